@@ -238,7 +238,7 @@ linters:
       - path: _test\.go$
         linters: [gosec]
         text: G404
-      # The budgets of tests are in internal/house: 1,000 lines a file, and tables are as long as their cases.
+      # The budgets of tests are in test/repocheck: 1,000 lines a file, and tables are as long as their cases.
       - path: _test\.go$
         linters: [funlen]
       - path: _test\.go$

@@ -1,4 +1,4 @@
-# Every verb is one line; what has logic lives in tools/dev, test/cluster and test/stories.
+# Every verb is one line; what has logic lives in tools/dev, test/cluster and test/e2e.
 # Variables: COUNT (e2e: how often in a row), RUN (tests or benchmarks by pattern), PACKAGE (mutate: one folder),
 # SYSTEM (demo, e2e, images: nats or garage alone), SHOW (unit, envtest: lines of the tests' output to pass on, by pattern), ARGS (up, down, demo: flags of the command, see ARGS=-h), CLEAN_CACHE=1 (clean: the built tools too).
 MAKEFLAGS += --no-print-directory
@@ -22,7 +22,7 @@ help: ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' Makefile
 
 demo: ## a Kubernetes of three nodes; NATS, then Garage on it, changed under load; tables; leaves nothing behind
-	@go -C test/stories run ./cmd/demo $(if $(SYSTEM),-system $(SYSTEM)) $(ARGS)
+	@go -C test/e2e run ./cmd/demo $(if $(SYSTEM),-system $(SYSTEM)) $(ARGS)
 
 up: ## a local Kubernetes to play with
 	@go -C test/cluster run ./cmd/holdfast-cluster up $(ARGS)

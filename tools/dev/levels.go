@@ -42,7 +42,7 @@ func levels() []level {
 }
 
 const (
-	stories = "test/stories"
+	stories = "test/e2e"
 	// systemVariable tells the stories which system's alone are to be told.
 	systemVariable = "HOLDFAST_SYSTEM"
 	rootModule     = "github.com/holdfast-dev/holdfast"
@@ -58,7 +58,7 @@ var proofs = regexp.MustCompile(`^ +\w+\.go:\d+: proof: `)
 // waited for alone.
 var longest = []string{
 	"test/sim/natsmodel", "test/sim/garagemodel", // of L0
-	"test/envtest/garagecluster", "internal/garage/adminapi/contract", "test/envtest/natscluster", // of L4
+	"test/integration/garagecluster", "test/contract/garage", "test/integration/natscluster", // of L4
 }
 
 // turn says how early a package begins.
@@ -83,13 +83,13 @@ func (p testPackage) level() string {
 	switch {
 	case in(stories):
 		return "L5"
-	case in("test/envtest/crd"):
+	case in("test/integration/crd"):
 		return "L3"
 	case in("test/sim/apimodel"), in("test/sim/fault"), in("test/sim/garagemodel"), in("test/sim/natsmodel"): // models, without processes
 		return "L0"
-	case in("internal/garage/adminapi/contract"): // real servers take minutes to forget a dead neighbour
+	case in("test/contract/garage"): // real servers take minutes to forget a dead neighbour
 		return "L4"
-	case in("test/envtest"), in("test/sim"), in("test/cluster"), slices.Contains(p.imports, rootModule+"/test/envtest/env"):
+	case in("test/integration"), in("test/sim"), in("test/cluster"), slices.Contains(p.imports, rootModule+"/test/integration/env"):
 		return "L4"
 	}
 	return "L0"

@@ -17,12 +17,12 @@ func TestLevelOfAPackage(t *testing.T) {
 		want    string
 	}{
 		"a decision":                      {path: "internal/nats/settled", imports: []string{"testing"}, want: "L0"},
-		"what starts an API server":       {path: "internal/kit/apply", imports: []string{"testing", rootModule + "/test/envtest/env"}, want: "L4"},
-		"a CRD, which starts one too":     {path: "test/envtest/crd", imports: []string{rootModule + "/test/envtest/env"}, want: "L3"},
-		"a controller":                    {path: "test/envtest/natscluster", want: "L4"},
+		"what starts an API server":       {path: "internal/kit/apply", imports: []string{"testing", rootModule + "/test/integration/env"}, want: "L4"},
+		"a CRD, which starts one too":     {path: "test/integration/crd", imports: []string{rootModule + "/test/integration/env"}, want: "L3"},
+		"a controller":                    {path: "test/integration/natscluster", want: "L4"},
 		"the local Kubernetes":            {path: "test/cluster", want: "L4"},
 		"a part of it":                    {path: "test/cluster/images", want: "L4"},
-		"a story":                         {path: "test/stories", want: "L5"},
+		"a story":                         {path: "test/e2e", want: "L5"},
 		"a kubelet with processes":        {path: "test/sim/kubelet", want: "L4"},
 		"a model of an API server":        {path: "test/sim/apimodel", want: "L0"},
 		"the fault harness":               {path: "test/sim/fault", want: "L0"},
@@ -49,7 +49,7 @@ func TestTheLongestAreThere(t *testing.T) {
 			t.Errorf("%s is number %d, want %d", folder, got, i)
 		}
 	}
-	if got := turn(rootModule + "/internal/house"); got != len(longest) {
+	if got := turn(rootModule + "/test/repocheck"); got != len(longest) {
 		t.Errorf("another package is number %d, before the longest", got)
 	}
 }

@@ -17,8 +17,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/drain"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/test/envtest/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 type roundTrip func(*http.Request) (*http.Response, error)

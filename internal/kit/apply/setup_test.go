@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/test/envtest/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 const (

@@ -31,7 +31,7 @@ import (
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/test/envtest/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 func TestMain(m *testing.M) { env.Main(m) }

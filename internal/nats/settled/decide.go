@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // Verdict is the judgement of one observation.
@@ -160,14 +160,14 @@ func (v *Verdict) worst(order roster) (reason, message string) {
 		return v1beta1.ReasonServersSilent, v.Silent[0] + " does not answer" + v.Lasting
 	}
 	if len(v.Silent) > 0 {
-		return v1beta1.ReasonServersSilent, words.Names(v.Silent) + " do not answer" + v.Lasting
+		return v1beta1.ReasonServersSilent, msgfmt.Names(v.Silent) + " do not answer" + v.Lasting
 	}
 	if len(v.Groups) > 0 && v.Groups[0].Reason == v1beta1.ReasonGroupsLeaderless {
 		return v1beta1.ReasonGroupsLeaderless, v.sentence(order)
 	}
 	if len(v.Down) > 0 {
 		// To its groups, a server without JetStream is offline.
-		return v1beta1.ReasonMembersOffline, "JetStream is not up on " + words.Names(v.Down)
+		return v1beta1.ReasonMembersOffline, "JetStream is not up on " + msgfmt.Names(v.Down)
 	}
 	if len(v.Groups) > 0 {
 		return v.Groups[0].Reason, v.sentence(order)
@@ -192,7 +192,7 @@ func (v *Verdict) sentence(order roster) string {
 	if count == 1 {
 		groups = "1 Raft group has"
 	}
-	on := words.Names(order.sorted(slices.Collect(maps.Keys(servers))))
+	on := msgfmt.Names(order.sorted(slices.Collect(maps.Keys(servers))))
 	switch reason {
 	case v1beta1.ReasonGroupsLeaderless:
 		return groups + " no leader"

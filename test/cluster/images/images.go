@@ -74,7 +74,7 @@ func sources() []source {
 			program: "garage-operator", user: unprivileged, system: Garage,
 		},
 		{
-			ref: "holdfast.dev/garage-operator:fast", module: "test/stories", pkg: "cmd/fast-garage-operator",
+			ref: "holdfast.dev/garage-operator:fast", module: "test/e2e", pkg: "cmd/fast-garage-operator",
 			program: "garage-operator", user: unprivileged, system: GarageSooner,
 		},
 		{

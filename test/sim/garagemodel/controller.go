@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/layout"
-	"github.com/holdfast-dev/holdfast/internal/garage/whole"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
@@ -138,10 +138,10 @@ func (c *controller) facts(record Record) drain.World {
 		w.Lost = source
 	}
 	if j := record.Journal; j == nil || j.Seen == 0 || j.Last != nil {
-		why := whole.Why(first, "")
+		why := health.Why(first, "")
 		if why == "" {
-			c.rest(whole.Apart)
-			why = whole.Why(c.members(&w, record), "")
+			c.rest(health.Apart)
+			why = health.Why(c.members(&w, record), "")
 		}
 		w.Lacks = fact.Known(why)
 	}
@@ -153,9 +153,9 @@ func (c *controller) facts(record Record) drain.World {
 	return w
 }
 
-func (c *controller) members(w *drain.World, record Record) []whole.Member {
+func (c *controller) members(w *drain.World, record Record) []health.Member {
 	w.Members = nil
-	var says []whole.Member
+	var says []health.Member
 	for _, n := range c.World.nodes {
 		if n.gone {
 			continue
@@ -165,12 +165,12 @@ func (c *controller) members(w *drain.World, record Record) []whole.Member {
 			Serves: n.number == c.World.Source && record.Serves,
 		}
 		told, err := do(c, fault.Service, "ask", "Node", n.name(), func() (answer, error) { return c.World.ask(n) })
-		one := whole.Member{Name: n.name(), ID: n.id}
+		one := health.Member{Name: n.name(), ID: n.id}
 		if err == nil {
 			member.Says = fact.Known(told.says)
-			one.Says = fact.Known(whole.Says{Health: told.health, Status: told.says.Status, Layout: told.says.Layout, History: told.says.History})
+			one.Says = fact.Known(health.Says{Health: told.health, Status: told.says.Status, Layout: told.says.Layout, History: told.says.History})
 		} else {
-			member.Says, one.Says = fact.Unknown[drain.Says](err.Error()), fact.Unknown[whole.Says](err.Error())
+			member.Says, one.Says = fact.Unknown[drain.Says](err.Error()), fact.Unknown[health.Says](err.Error())
 		}
 		w.Members, says = append(w.Members, member), append(says, one)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 )
 
 const enough = 600

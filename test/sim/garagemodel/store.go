@@ -3,7 +3,7 @@ package garagemodel
 import (
 	"errors"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 )
 
 // Record is what the API server has of the drain: the objects' parts that the controller reads and writes.

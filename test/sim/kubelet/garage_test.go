@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/test/envtest/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
 // garageBench is three Garage servers, store-0 to store-2, each a StatefulSet of its own.

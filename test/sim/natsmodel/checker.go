@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/apimodel"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
@@ -196,7 +196,7 @@ func (w *World) reportedStopped(server string) bool {
 	if !exists {
 		return true
 	}
-	return facts.Server{Pod: object}.Stopped()
+	return observe.Server{Pod: object}.Stopped()
 }
 
 // back says that a server which was taken down runs what its StatefulSet says, and is Ready; or that it is gone for good.
@@ -360,5 +360,5 @@ func (c *Checker) wroteStopped(server string, call *fault.Call, known issued, wr
 
 // revisionOf is the revision that a StatefulSet's template was written for.
 func revisionOf(set *appsv1.StatefulSet) string {
-	return facts.Server{StatefulSet: set}.TemplateRevision()
+	return observe.Server{StatefulSet: set}.TemplateRevision()
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -156,7 +156,7 @@ func (p *process) load(config string, now time.Time) {
 
 // versionOf is the tag of the image that a Pod's nats-server runs.
 func versionOf(spec corev1.PodSpec) string {
-	return facts.ImageTag(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}})
+	return observe.ImageTag(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}})
 }
 
 // podStatus is what the kubelet, or without one the node controller, has to report.
@@ -177,7 +177,7 @@ func (w *World) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 		}
 		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{unscheduled}}
 	}
-	container := corev1.ContainerStatus{Name: facts.Container, Started: &p.started}
+	container := corev1.ContainerStatus{Name: observe.Container, Started: &p.started}
 	switch {
 	case p.process != nil:
 		// As it is read again: DeepEqual tells time zones apart.

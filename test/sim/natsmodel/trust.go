@@ -8,7 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi/minted"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 // Names of what a NatsCluster with a system user refers to.
@@ -19,11 +19,11 @@ const (
 )
 
 // operator is one for all histories. Nothing in a history follows from its keys.
-var operator = sync.OnceValue(func() *minted.Operator { return minted.NewOperator(trustName) })
+var operator = sync.OnceValue(func() *testjwt.Operator { return testjwt.NewOperator(trustName) })
 
 // resigned are JWTs of the system account.
 var resigned = sync.OnceValue(func() []string {
-	limited := minted.WithJetStream()
+	limited := testjwt.WithJetStream()
 	return []string{operator().System.JWT, operator().Resign(operator().System, limited).JWT}
 })
 

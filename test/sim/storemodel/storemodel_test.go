@@ -18,7 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/sim/atrest"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
@@ -342,7 +342,7 @@ func (h *teller) rests(passes int) bool {
 		h.pass(instance)
 		h.move(20)
 		h.check()
-		if h.API.Revision() == before && len(h.Transitions()) == 0 && atrest.HoldsGarage(h.Cluster()) {
+		if h.API.Revision() == before && len(h.Transitions()) == 0 && steadystate.HoldsGarage(h.Cluster()) {
 			return true
 		}
 		h.Pass(time.Second)

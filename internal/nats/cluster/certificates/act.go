@@ -36,7 +36,7 @@ const (
 // that somebody else wrote at the same moment.
 func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, now time.Time) (Named, error) {
 	for range maxSteps {
-		w := observe(ctx, applier.Client, applier.Reader, cluster)
+		w := readInput(ctx, applier.Client, applier.Reader, cluster)
 		if w.Own != nil {
 			if secret, _ := w.Own.TLS.Secret.Get(); secret != nil {
 				w.Own.Edited = !applier.Owns(secret, "data", corev1.TLSCertKey)

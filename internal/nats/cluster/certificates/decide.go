@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -220,14 +220,14 @@ func (w World) beginAnew(plan *Plan) {
 }
 
 // runs says that the server has started with a certificate out of that Secret.
-func runs(server facts.Server, secret string) bool {
+func runs(server observe.Server, secret string) bool {
 	pod := server.Pod
 	if pod == nil || !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.Secret != nil && v.Secret.SecretName == secret
 	}) {
 		return false
 	}
-	container := pods.Container(pod, facts.Container)
+	container := pods.Container(pod, observe.Container)
 	return container != nil && ptr.Deref(container.Started, false)
 }
 
@@ -255,7 +255,7 @@ func (w World) allStartedWith(digest string) bool {
 // theirs may have come back from a backup. It is true while that is not known.
 func (w World) anyHas(shown shown) bool {
 	servers, known := w.Own.Servers.Get()
-	return !known || slices.ContainsFunc(servers, func(server facts.Server) bool {
+	return !known || slices.ContainsFunc(servers, func(server observe.Server) bool {
 		if server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationRouteCertificate] == shown.digest {
 			return true
 		}

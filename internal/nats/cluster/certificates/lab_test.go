@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -55,9 +55,9 @@ func newLab(t fataler) *lab {
 }
 
 func (l *lab) world() World {
-	var servers facts.Servers
+	var servers observe.Servers
 	for i, s := range l.servers {
-		server := facts.Server{Name: fmt.Sprintf("demo-%d", i), Ordinal: i}
+		server := observe.Server{Name: fmt.Sprintf("demo-%d", i), Ordinal: i}
 		if s.exists {
 			server.Pod = &corev1.Pod{
 				ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationRouteCertificate: s.digest}},
@@ -66,7 +66,7 @@ func (l *lab) world() World {
 					{Name: "routes-tls", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: s.mounts}}},
 				}},
 				Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
-					{Name: "exporter", Started: new(true)}, {Name: facts.Container, Started: new(s.started)},
+					{Name: "exporter", Started: new(true)}, {Name: observe.Container, Started: new(s.started)},
 				}},
 			}
 		}
@@ -79,7 +79,7 @@ func (l *lab) world() World {
 	}
 	known := fact.Known(servers)
 	if l.unknown != "" {
-		known = fact.Unknown[facts.Servers](l.unknown)
+		known = fact.Unknown[observe.Servers](l.unknown)
 	}
 	return World{
 		Cluster: "demo", UID: testUID, Replicas: 3, RouteDomain: testDomain,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -44,14 +44,14 @@ type Own struct {
 	// Edited says that somebody else wrote the certificate in TLS.
 	Edited bool
 	// Servers are the servers' objects.
-	Servers fact.Fact[facts.Servers]
+	Servers fact.Fact[observe.Servers]
 }
 
 // caSecretName is the Secret that no Pod mounts.
 func caSecretName(cluster string) string { return cluster + "-routes-ca" }
 
-// observe reads the Secrets from live, which is the API server: they are not cached. The servers come from cached.
-func observe(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) World {
+// readInput reads the Secrets from live, which is the API server: they are not cached. The servers come from cached.
+func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) World {
 	read := func(name string) Reference {
 		return Reference{Name: name, Secret: fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})}
 	}
@@ -79,7 +79,7 @@ func observe(ctx context.Context, cached, live client.Reader, cluster *v1beta1.N
 	w.Own = &Own{
 		CA:      read(caSecretName(cluster.Name)),
 		TLS:     read(render.RoutesSecretName(cluster.Name)),
-		Servers: facts.Read(ctx, cached, cluster),
+		Servers: observe.Read(ctx, cached, cluster),
 	}
 	return w
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -77,12 +77,12 @@ func (p *pass) reread(ctx context.Context) rollout.World {
 	err := p.Live.Get(ctx, client.ObjectKeyFromObject(p.cluster), &live)
 	switch {
 	case err != nil:
-		world.Servers = fact.Unknown[facts.Servers](err.Error())
+		world.Servers = fact.Unknown[observe.Servers](err.Error())
 	case live.UID != p.cluster.UID || live.ResourceVersion != p.cluster.ResourceVersion:
-		world.Servers = fact.Unknown[facts.Servers]("the NatsCluster was changed meanwhile")
+		world.Servers = fact.Unknown[observe.Servers]("the NatsCluster was changed meanwhile")
 	default:
 		if hold := p.planOn(servers).Hold; hold != nil {
-			world.Servers = fact.Unknown[facts.Servers](hold.Message)
+			world.Servers = fact.Unknown[observe.Servers](hold.Message)
 		}
 	}
 	return world
@@ -90,7 +90,7 @@ func (p *pass) reread(ctx context.Context) rollout.World {
 
 // stillThere reads the servers' objects again, since asking the servers takes a while, in which a machine may have been drained. Of what asked Pods
 // have said nothing is known once one of them is another.
-func (p *pass) stillThere(ctx context.Context, asked fact.Fact[facts.Servers]) fact.Fact[facts.Servers] {
+func (p *pass) stillThere(ctx context.Context, asked fact.Fact[observe.Servers]) fact.Fact[observe.Servers] {
 	before, _ := asked.Get()
 	read := p.read(ctx, p.Live)
 	now, known := read.Get()
@@ -99,7 +99,7 @@ func (p *pass) stillThere(ctx context.Context, asked fact.Fact[facts.Servers]) f
 	}
 	for _, server := range before {
 		if pod := now.Get(server.Name).Pod; server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID) {
-			return fact.Unknown[facts.Servers](server.Name + " has lost its Pod meanwhile")
+			return fact.Unknown[observe.Servers](server.Name + " has lost its Pod meanwhile")
 		}
 	}
 	return read
@@ -126,7 +126,7 @@ func (p *pass) takeOrder(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-func (p *pass) world(servers fact.Fact[facts.Servers], verdict settled.Verdict, changes reload.World) rollout.World {
+func (p *pass) world(servers fact.Fact[observe.Servers], verdict settled.Verdict, changes reload.World) rollout.World {
 	world := rollout.World{
 		Target: p.report.Rendered.Revision, Version: p.cluster.Spec.Version, Servers: servers, Settled: verdict, Journal: p.cluster.Status.Rollout,
 		Restarts: reload.Decide(changes, p.Clock.Now()).Restarts(),
@@ -171,7 +171,7 @@ func (p *pass) reload(ctx context.Context) outcome.Outcome {
 
 // changes compares the servers with what is rendered for them, without a request. A comparison that fails counts as a
 // difference: the step that follows fails with the same error, and says so.
-func (p *pass) changes(servers fact.Fact[facts.Servers], verdict settled.Verdict) reload.World {
+func (p *pass) changes(servers fact.Fact[observe.Servers], verdict settled.Verdict) reload.World {
 	known, _ := servers.Get()
 	world := reload.World{
 		Rendered: *p.report.Rendered, Servers: known, Processes: verdict.Servers, Credentials: p.hasSystemUser(),

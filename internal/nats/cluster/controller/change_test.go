@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // A step is taken on what servers have said only while their Pods are the ones that were asked.
@@ -19,7 +19,7 @@ func TestPodsAreStillThere(t *testing.T) {
 		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-0-0", UID: uid, Labels: map[string]string{v1beta1.LabelCluster: "demo"}}}
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo"}}
-	asked := facts.Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
+	asked := observe.Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
 	for name, c := range map[string]struct {
 		now   []client.Object
 		known bool

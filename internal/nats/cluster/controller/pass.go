@@ -11,12 +11,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/conditions"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
@@ -45,7 +45,7 @@ func newPass(r *Reconciler, cluster *v1beta1.NatsCluster) *pass {
 		Reconciler: r, cluster: cluster,
 		report: status.Report{
 			Cluster: cluster,
-			Failure: conditions.Failure{Before: conditions.Standing(cluster.Status.Conditions, cluster.Generation, v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)},
+			Failure: kitstatus.Failure{Before: kitstatus.Standing(cluster.Status.Conditions, cluster.Generation, v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)},
 		},
 	}
 }
@@ -55,7 +55,7 @@ func (p *pass) readServers(ctx context.Context) outcome.Outcome {
 	if p.cluster.DeletionTimestamp.IsZero() {
 		p.report.Servers, p.report.Settled = p.look(ctx, p.Client)
 		if servers, known := p.report.Servers.Get(); known && p.cluster.Spec.JetStream != nil {
-			p.report.Servers = facts.FindClaims(ctx, p.Live, p.cluster, servers, render.ServerNames(p.cluster))
+			p.report.Servers = observe.FindClaims(ctx, p.Live, p.cluster, servers, render.ServerNames(p.cluster))
 		}
 	}
 	return outcome.Continue()
@@ -72,7 +72,7 @@ func (p *pass) readNamed(ctx context.Context) outcome.Outcome {
 			names = append(names, server.Name)
 		}
 	}
-	p.report.Servers = facts.ReadNamed(ctx, p.Live, p.cluster, names)
+	p.report.Servers = observe.ReadNamed(ctx, p.Live, p.cluster, names)
 	servers, _ := p.report.Servers.Get()
 	servers.FindLacking(ctx, p.Live)
 	p.report.Settled = p.observe(ctx, servers)
@@ -121,7 +121,7 @@ func (p *pass) goOn(plan deletion.Plan) outcome.Outcome {
 func (p *pass) letLoose() bool {
 	servers, _ := p.report.Servers.Get()
 	return slices.Contains(p.cluster.Finalizers, metav1.FinalizerDeleteDependents) || slices.Contains(p.cluster.Finalizers, metav1.FinalizerOrphanDependents) ||
-		slices.ContainsFunc(servers, func(server facts.Server) bool { return server.Pod != nil && server.StatefulSet == nil })
+		slices.ContainsFunc(servers, func(server observe.Server) bool { return server.Pod != nil && server.StatefulSet == nil })
 }
 
 // everUp are the servers that are on record as having run.
@@ -134,7 +134,7 @@ func (p *pass) everUp() map[string]bool {
 }
 
 // served are the servers that have last reported the revision which their Pod was made for, or one that was reloaded since.
-func (p *pass) served(servers fact.Fact[facts.Servers]) map[string]bool {
+func (p *pass) served(servers fact.Fact[observe.Servers]) map[string]bool {
 	found := map[string]bool{}
 	known, _ := servers.Get()
 	for _, last := range p.cluster.Status.Servers {
@@ -146,14 +146,14 @@ func (p *pass) served(servers fact.Fact[facts.Servers]) map[string]bool {
 	return found
 }
 
-func (p *pass) look(ctx context.Context, reader client.Reader) (fact.Fact[facts.Servers], settled.Verdict) {
+func (p *pass) look(ctx context.Context, reader client.Reader) (fact.Fact[observe.Servers], settled.Verdict) {
 	servers := p.read(ctx, reader)
 	known, _ := servers.Get()
 	return servers, p.observe(ctx, known)
 }
 
-func (p *pass) read(ctx context.Context, reader client.Reader) fact.Fact[facts.Servers] {
-	servers := facts.Read(ctx, reader, p.cluster)
+func (p *pass) read(ctx context.Context, reader client.Reader) fact.Fact[observe.Servers] {
+	servers := observe.Read(ctx, reader, p.cluster)
 	known, _ := servers.Get()
 	known.FindLacking(ctx, p.Live)
 	return servers
@@ -173,7 +173,7 @@ func (p *pass) readTrust(ctx context.Context) outcome.Outcome {
 }
 
 // witnesses are the servers without the configurations that somebody has changed by hand.
-func (p *pass) witnesses() fact.Fact[facts.Servers] {
+func (p *pass) witnesses() fact.Fact[observe.Servers] {
 	servers, known := p.report.Servers.Get()
 	if !known {
 		return p.report.Servers
@@ -202,7 +202,7 @@ func (p *pass) refuse(ctx context.Context) outcome.Outcome {
 
 func (p *pass) plan() workload.Plan { return p.planOn(p.report.Servers) }
 
-func (p *pass) planOn(servers fact.Fact[facts.Servers]) workload.Plan {
+func (p *pass) planOn(servers fact.Fact[observe.Servers]) workload.Plan {
 	world := workload.World{
 		Rendered: *p.report.Rendered, JetStream: p.cluster.Spec.JetStream != nil,
 		CertificateMissing: len(p.certs.Waiting) > 0, Servers: servers, Unfinished: p.unfinished(), Edited: p.edited(servers),
@@ -224,7 +224,7 @@ func (p *pass) planOn(servers fact.Fact[facts.Servers]) workload.Plan {
 }
 
 // edited are the servers whose configuration somebody has changed by hand: it is no witness of what they run.
-func (p *pass) edited(servers fact.Fact[facts.Servers]) map[string]bool {
+func (p *pass) edited(servers fact.Fact[observe.Servers]) map[string]bool {
 	found := map[string]bool{}
 	known, _ := servers.Get()
 	for _, server := range known {

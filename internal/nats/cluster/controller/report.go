@@ -13,13 +13,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/kit/statuses"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
 // kind is what all NatsClusters have in common. Settled is no event: it changes with every restart.
-var kind = statuses.Kind[v1beta1.NatsClusterStatus]{Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, Told: events.Rules{
+var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, Told: events.Rules{
 	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionDeleting},
 	Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked, v1beta1.ReasonReplacementBlocked, v1beta1.ReasonQuorumUnavailable,
 		v1beta1.ReasonGateBlocked, v1beta1.ReasonNoGrant, v1beta1.ReasonTrustNotFound, v1beta1.ReasonTrustInvalid,

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -25,7 +25,7 @@ import (
 // observe asks the servers: over the system account where the spec names credentials, and else over their monitoring
 // ports. It never goes from one to the other by itself: whoever took the credentials away from a cluster whose
 // monitoring ports are closed would read a verdict that nobody gave.
-func (p *pass) observe(ctx context.Context, servers facts.Servers) settled.Verdict {
+func (p *pass) observe(ctx context.Context, servers observe.Servers) settled.Verdict {
 	api, targets, err := p.api(ctx, servers)
 	if err != nil {
 		return settled.NotObserved(err.Error())
@@ -44,7 +44,7 @@ func (p *pass) observe(ctx context.Context, servers facts.Servers) settled.Verdi
 }
 
 // streams asks every server which streams it holds.
-func (p *pass) streams(ctx context.Context, servers facts.Servers) fact.Fact[[]string] {
+func (p *pass) streams(ctx context.Context, servers observe.Servers) fact.Fact[[]string] {
 	api, targets, err := p.api(ctx, servers)
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
@@ -53,7 +53,7 @@ func (p *pass) streams(ctx context.Context, servers facts.Servers) fact.Fact[[]s
 }
 
 // api is how the servers are asked, and which.
-func (p *pass) api(ctx context.Context, servers facts.Servers) (settled.MonitorAPI, []settled.Target, error) {
+func (p *pass) api(ctx context.Context, servers observe.Servers) (settled.MonitorAPI, []settled.Target, error) {
 	var targets []settled.Target
 	if !p.hasSystemUser() {
 		for _, server := range servers.Running() {
@@ -73,7 +73,7 @@ func (p *pass) api(ctx context.Context, servers facts.Servers) (settled.MonitorA
 }
 
 // address is where a server's Pod answers: at its IP, since its name has none before the Pod is published.
-func address(server facts.Server, scheme string, port int) string {
+func address(server observe.Server, scheme string, port int) string {
 	if server.Pod == nil || server.Pod.Status.PodIP == "" {
 		return ""
 	}
@@ -85,8 +85,8 @@ func (p *pass) hasSystemUser() bool {
 }
 
 // connect is a connection to the system account as the user that the spec names.
-func (p *pass) connect(ctx context.Context, servers facts.Servers) (System, error) {
-	dial := func(ctx context.Context, key, cluster string, to facts.Servers) (System, error) {
+func (p *pass) connect(ctx context.Context, servers observe.Servers) (System, error) {
+	dial := func(ctx context.Context, key, cluster string, to observe.Servers) (System, error) {
 		by, err := p.reach(ctx, to)
 		if err != nil {
 			return nil, err
@@ -107,7 +107,7 @@ func (p *pass) connect(ctx context.Context, servers facts.Servers) (System, erro
 		return system, err
 	}
 	return oneByOne{system, func(ctx context.Context, server string) (System, error) {
-		return dial(ctx, key+"/"+server, "", facts.Servers{servers.Get(server)})
+		return dial(ctx, key+"/"+server, "", observe.Servers{servers.Get(server)})
 	}}, nil
 }
 
@@ -140,7 +140,7 @@ type way struct {
 }
 
 // reach is the way to those servers.
-func (p *pass) reach(ctx context.Context, servers facts.Servers) (way, error) {
+func (p *pass) reach(ctx context.Context, servers observe.Servers) (way, error) {
 	certificate, alike := p.listeners(servers)
 	by, err := p.with(ctx, certificate)
 	next := p.certificate()
@@ -167,7 +167,7 @@ func (p *pass) reach(ctx context.Context, servers facts.Servers) (way, error) {
 // listeners are those servers that can be connected to in one way, with the Secret of their certificate, which is empty where they listen in
 // the clear. That is not the spec's word: until a server is restarted it listens as it did. Where they differ it is the way of most, since
 // each of them reaches all the others.
-func (p *pass) listeners(servers facts.Servers) (certificate string, alike facts.Servers) {
+func (p *pass) listeners(servers observe.Servers) (certificate string, alike observe.Servers) {
 	certificate = p.certificate()
 	alike = withCertificate(servers, certificate)
 	for _, server := range servers {
@@ -191,8 +191,8 @@ func (p *pass) certificate() string {
 }
 
 // withCertificate are the servers whose Pod shows the certificate of that Secret.
-func withCertificate(servers facts.Servers, secret string) facts.Servers {
-	return slices.DeleteFunc(slices.Clone(servers), func(server facts.Server) bool {
+func withCertificate(servers observe.Servers, secret string) observe.Servers {
+	return slices.DeleteFunc(slices.Clone(servers), func(server observe.Server) bool {
 		return server.Pod == nil || render.ClientCertificate(server.Pod) != secret
 	})
 }

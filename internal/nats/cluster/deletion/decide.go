@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // An Action is one write of the finalizer.
@@ -46,14 +46,14 @@ func Decide(w World) Plan {
 		return Plan{Action: Release}
 	}
 	if gone := w.goneAlone(servers); len(gone) > 0 {
-		return w.notObserved(fmt.Sprintf("%s cannot answer without a Pod", words.Names(gone)))
+		return w.notObserved(fmt.Sprintf("%s cannot answer without a Pod", msgfmt.Names(gone)))
 	}
 	return w.onStreams()
 }
 
 // goneAlone names the servers that have run and of which only the claim is left, while others may run. What they held nobody
 // can tell.
-func (w World) goneAlone(servers facts.Servers) []string {
+func (w World) goneAlone(servers observe.Servers) []string {
 	var gone []string
 	for _, name := range slices.Sorted(maps.Keys(w.EverUp)) {
 		if server := servers.Get(name); w.EverUp[name] && server.StatefulSet == nil && server.Pod == nil {
@@ -77,7 +77,7 @@ func (w World) onStreams() Plan {
 		held = "1 stream is"
 	}
 	return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: fmt.Sprintf("%s on NATS cluster %s: %s; move or delete them, or let it go all the same with: %s",
-		held, w.Cluster, words.Names(streams), w.order())}
+		held, w.Cluster, msgfmt.Names(streams), w.order())}
 }
 
 func (w World) notObserved(why string) Plan {
@@ -90,6 +90,6 @@ func (w World) order() string {
 }
 
 // neverUp says that no server has ever run, and none does.
-func (w World) neverUp(servers facts.Servers) bool {
-	return !slices.ContainsFunc(servers, func(server facts.Server) bool { return w.EverUp[server.Name] || !server.Stopped() })
+func (w World) neverUp(servers observe.Servers) bool {
+	return !slices.ContainsFunc(servers, func(server observe.Server) bool { return w.EverUp[server.Name] || !server.Stopped() })
 }

@@ -9,13 +9,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // server is one that runs.
-func server(name string) facts.Server {
-	return facts.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}, Pod: &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
-		{Name: facts.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+func server(name string) observe.Server {
+	return observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}, Pod: &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
+		{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 	}}}}
 }
 
@@ -23,7 +23,7 @@ func server(name string) facts.Server {
 func deleted(changes ...func(*World)) World {
 	w := World{
 		Cluster: "demo", Namespace: "apps", JetStream: true, Held: true, Deleting: true,
-		Servers: fact.Known(facts.Servers{server("demo-0"), server("demo-1")}), EverUp: map[string]bool{"demo-0": true, "demo-1": true},
+		Servers: fact.Known(observe.Servers{server("demo-0"), server("demo-1")}), EverUp: map[string]bool{"demo-0": true, "demo-1": true},
 		Streams: fact.Known([]string{}),
 	}
 	for _, change := range changes {
@@ -36,8 +36,8 @@ func TestDecide(t *testing.T) {
 	const order = "kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-delete="
 	streams := func(names ...string) func(*World) { return func(w *World) { w.Streams = fact.Known(names) } }
 	silent := func(w *World) { w.Streams = fact.Unknown[[]string]("demo-1 does not answer") }
-	servers := func(list ...facts.Server) func(*World) {
-		return func(w *World) { w.Servers = fact.Known(facts.Servers(list)) }
+	servers := func(list ...observe.Server) func(*World) {
+		return func(w *World) { w.Servers = fact.Known(observe.Servers(list)) }
 	}
 	up := func(names ...string) func(*World) {
 		return func(w *World) {
@@ -47,7 +47,7 @@ func TestDecide(t *testing.T) {
 			}
 		}
 	}
-	claim := facts.Server{Name: "demo-1", Claim: &corev1.PersistentVolumeClaim{}}
+	claim := observe.Server{Name: "demo-1", Claim: &corev1.PersistentVolumeClaim{}}
 	forced := func(w *World) { w.Forced = true }
 	stays := func(w *World) { w.Deleting = false }
 	release, remains := Plan{Action: Release}, func(message string) Plan {
@@ -71,20 +71,20 @@ func TestDecide(t *testing.T) {
 		"one stream":              {deleted(streams("orders/ORDERS")), remains("1 stream is on NATS cluster demo: orders/ORDERS")},
 		"many streams":            {deleted(streams("a", "b", "c", "d", "e", "f", "g")), remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more")},
 		"a silent server":         {deleted(silent), unknown("demo-1 does not answer")},
-		"unknown servers":         {deleted(func(w *World) { w.Servers = fact.Unknown[facts.Servers]("no list") }), unknown("no list")},
+		"unknown servers":         {deleted(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list")},
 		"unknown, forced":         {deleted(silent, forced), release},
 		"streams, forced":         {deleted(streams("a"), forced), release},
-		"no server left":          {deleted(silent, servers(facts.Server{Name: "demo-0", Claim: &corev1.PersistentVolumeClaim{}})), release},
-		"a Pod is left":           {deleted(silent, servers(facts.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")), unknown("demo-1 does not answer")},
-		"never up":                {deleted(silent, servers(facts.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release},
-		"one was up":              {deleted(silent, servers(facts.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")), unknown("demo-1 does not answer")},
+		"no server left":          {deleted(silent, servers(observe.Server{Name: "demo-0", Claim: &corev1.PersistentVolumeClaim{}})), release},
+		"a Pod is left":           {deleted(silent, servers(observe.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")), unknown("demo-1 does not answer")},
+		"never up":                {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release},
+		"one was up":              {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")), unknown("demo-1 does not answer")},
 		"one is up, on no record": {deleted(silent, servers(server("demo-0")), up()), unknown("demo-1 does not answer")},
 
 		"no stream, and one has but its claim":             {deleted(servers(server("demo-0"), claim), up("demo-0", "demo-1")), unknown("demo-1 cannot answer without a Pod")},
 		"no stream, and two have nothing":                  {deleted(servers(server("demo-0")), up("demo-2", "demo-1")), unknown("demo-1, demo-2 cannot answer without a Pod")},
 		"no stream, and one that never ran has nothing":    {deleted(servers(server("demo-0"), claim), up("demo-0")), release},
-		"no stream, and one has a StatefulSet without Pod": {deleted(servers(server("demo-0"), facts.Server{Name: "demo-1", StatefulSet: &appsv1.StatefulSet{}})), release},
-		"no stream, and one has but a Pod":                 {deleted(servers(server("demo-0"), facts.Server{Name: "demo-1", Pod: &corev1.Pod{}})), release},
+		"no stream, and one has a StatefulSet without Pod": {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", StatefulSet: &appsv1.StatefulSet{}})), release},
+		"no stream, and one has but a Pod":                 {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", Pod: &corev1.Pod{}})), release},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tc.want, Decide(tc.world)); diff != "" {

@@ -2,7 +2,7 @@ package deletion
 
 import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // World is what the decision rests on.
@@ -16,7 +16,7 @@ type World struct {
 	// Forced says that a person has set force-delete.
 	Forced bool
 	// Servers are the servers' objects.
-	Servers fact.Fact[facts.Servers]
+	Servers fact.Fact[observe.Servers]
 	// EverUp are the servers that are on record as having run.
 	EverUp map[string]bool
 	// Streams are the streams that any server holds, as account/stream, sorted. It is unknown while a server does not answer.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
@@ -46,7 +46,7 @@ func Act(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster
 	return errors.Join(errs...)
 }
 
-func put(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server facts.Server) error {
+func put(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server) error {
 	at := apply.Precondition{}
 	if server.ConfigMap != nil {
 		at = apply.At(server.ConfigMap)
@@ -56,7 +56,7 @@ func put(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 
 // ask has the process read its configuration. Silence is asked again at the next pass, until the window closes; a refusal
 // is put on record, and then the server waits for its restart.
-func ask(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, w World, wanted render.Server, server facts.Server) error {
+func ask(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, w World, wanted render.Server, server observe.Server) error {
 	process, answers := w.Processes[server.Name]
 	if reloader == nil || !answers {
 		return nil
@@ -95,7 +95,7 @@ const maxReason = 512
 func toRestart(rendered *corev1.ConfigMap, reason string) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
 	annotate(out, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyRestart))
-	annotate(out, v1beta1.AnnotationRestartReason, words.UpTo(reason, maxReason))
+	annotate(out, v1beta1.AnnotationRestartReason, msgfmt.UpTo(reason, maxReason))
 	return out
 }
 

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -87,7 +87,7 @@ func TestDecideOnCertificates(t *testing.T) {
 			return w
 		}(), want: Restart, reason: late},
 		"shown, but not the rest": {world: world(t, renewed).given(time.Second).loaded().process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), want: Confirm},
-		"a template for another certificate": {world: edit(world(t), func(s *facts.Server) {
+		"a template for another certificate": {world: edit(world(t), func(s *observe.Server) {
 			s.StatefulSet = s.StatefulSet.DeepCopy()
 			s.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationRouteCertificate] = "edited"
 		}), want: Restart, reason: "the StatefulSet spec is restart-only"},

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -33,7 +33,7 @@ func Decide(w World, now time.Time) Plan {
 
 // renews says that the process shows a certificate that was renewed since in the Secret that its Pod mounts. Its restart may be a long time coming,
 // and what it has to read for that is on its disk already.
-func (w World) renews(wanted render.Server, server facts.Server) bool {
+func (w World) renews(wanted render.Server, server observe.Server) bool {
 	process, answers := w.Processes[server.Name]
 	if !w.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil || process.ConfigDigest != Digest(server.ConfigMap.Data[render.ConfigKey]) ||
 		wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] != server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] {
@@ -44,7 +44,7 @@ func (w World) renews(wanted render.Server, server facts.Server) bool {
 	})
 }
 
-func (w World) need(wanted render.Server, server facts.Server, now time.Time) (Need, string) {
+func (w World) need(wanted render.Server, server observe.Server, now time.Time) (Need, string) {
 	if server.ConfigMap == nil {
 		return w.missing(wanted, server)
 	}
@@ -85,7 +85,7 @@ func (w World) edited(changed []difference) bool { return len(changed) > 0 && w.
 // missing is what a server needs whose ConfigMap somebody has deleted. The next Pod would wait for it, and may come before the rollout is let
 // go on: where the process runs what is rendered, it is put back at once. What the process has reloaded since its start only it can say, and the
 // ConfigMap has to say that it was reloaded: the template is for what it was started with.
-func (w World) missing(wanted render.Server, server facts.Server) (Need, string) {
+func (w World) missing(wanted render.Server, server observe.Server) (Need, string) {
 	process, answers := w.Processes[server.Name]
 	switch {
 	case !w.Pods[server.Name]:
@@ -99,17 +99,17 @@ func (w World) missing(wanted render.Server, server facts.Server) (Need, string)
 
 // strayed says that the server's Pod is the one that its StatefulSet asks for, and that its process still runs something else
 // than its ConfigMap, which was put back since.
-func (w World) strayed(server facts.Server, given handed) bool {
+func (w World) strayed(server observe.Server, given handed) bool {
 	process, answers := w.Processes[server.Name]
 	return answers && process.ConfigRevision != given.revision && server.NotReady() == ""
 }
 
 // podReason is what of the Pod asks for a restart.
-func (w World) podReason(wanted render.Server, server facts.Server) string {
+func (w World) podReason(wanted render.Server, server observe.Server) string {
 	if w.Pods[server.Name] {
 		return ""
 	}
-	from, to := server.ImageTag(), facts.ImageTag(wanted.StatefulSet)
+	from, to := server.ImageTag(), observe.ImageTag(wanted.StatefulSet)
 	if from != to {
 		return fmt.Sprintf("version %s -> %s is restart-only", from, to)
 	}
@@ -117,17 +117,17 @@ func (w World) podReason(wanted render.Server, server facts.Server) string {
 }
 
 // startedWith says that the server's Pod template is for what its ConfigMap has.
-func startedWith(server facts.Server) bool { return madeFor(server, server.ConfigMap) }
+func startedWith(server observe.Server) bool { return madeFor(server, server.ConfigMap) }
 
 // madeFor says that the server's Pod template is for what that ConfigMap has.
-func madeFor(server facts.Server, of *corev1.ConfigMap) bool {
+func madeFor(server observe.Server, of *corev1.ConfigMap) bool {
 	config, template := of.Annotations, server.StatefulSet.Spec.Template.Annotations
 	return !slices.ContainsFunc(render.StartedWith, func(key string) bool { return config[key] != template[key] })
 }
 
 // certificateReason is what of the certificates asks for a restart. A server's report tells two certificates apart by their ends
 // alone, and nothing tells whom it trusts: what could not be proved is not reloaded.
-func (w World) certificateReason(wanted render.Server, server facts.Server) string {
+func (w World) certificateReason(wanted render.Server, server observe.Server) string {
 	next, has := wanted.ConfigMap.Annotations, server.ConfigMap.Annotations
 	if next[v1beta1.AnnotationRouteAuthorities] != has[v1beta1.AnnotationRouteAuthorities] {
 		return "the CA of the routes is restart-only"
@@ -179,7 +179,7 @@ func (w World) showsCertificates(process settled.ServerFacts) bool {
 }
 
 // configReason is what of the configuration asks for a restart.
-func (w World) configReason(server facts.Server, changed []difference) string {
+func (w World) configReason(server observe.Server, changed []difference) string {
 	var restartOnly, all []string
 	for _, change := range changed {
 		if change.path == "server_metadata" {
@@ -208,7 +208,7 @@ func paths(of []string, are string) string {
 }
 
 // version is that of the process that would be asked, or, while it is silent, of the image that it was started from.
-func (w World) version(server facts.Server) string {
+func (w World) version(server observe.Server) string {
 	if process, answers := w.Processes[server.Name]; answers {
 		return process.Version
 	}
@@ -217,7 +217,7 @@ func (w World) version(server facts.Server) string {
 
 // confirm looks at whether the process runs the ConfigMap that it was given, and shows the certificates. One that does not answer may be on its way up
 // again, and then reads it. One that reports the revision runs all of it but what no reload brings to it.
-func (w World) confirm(server facts.Server, given handed, now time.Time) (Need, string) {
+func (w World) confirm(server observe.Server, given handed, now time.Time) (Need, string) {
 	process, answers := w.Processes[server.Name]
 	shows := w.showsCertificates(process)
 	late := answers && now.Sub(given.since) > window
@@ -238,7 +238,7 @@ func (w World) confirm(server facts.Server, given handed, now time.Time) (Need, 
 
 // unreached says that nobody answers the controller, though the server is up: such as for a certificate that the controller does not trust,
 // which the new one is to replace.
-func (w World) unreached(server facts.Server) bool {
+func (w World) unreached(server observe.Server) bool {
 	return len(w.Processes) == 0 && server.NotReady() == ""
 }
 
@@ -250,7 +250,7 @@ type handed struct {
 	reason   string
 }
 
-func given(server facts.Server) handed {
+func given(server observe.Server) handed {
 	annotations := server.ConfigMap.Annotations
 	out := handed{
 		revision: annotations[v1beta1.AnnotationConfigRevision],

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -66,7 +66,7 @@ func world(t *testing.T, changes ...func(*render.Input)) World {
 		Pods: map[string]bool{}, Configs: map[string]bool{},
 	}
 	for i, server := range before.Servers {
-		w.Servers = append(w.Servers, facts.Server{Name: server.Name, Ordinal: i, StatefulSet: server.StatefulSet, ConfigMap: server.ConfigMap})
+		w.Servers = append(w.Servers, observe.Server{Name: server.Name, Ordinal: i, StatefulSet: server.StatefulSet, ConfigMap: server.ConfigMap})
 		w.Processes[server.Name] = settled.ServerFacts{
 			ID: "N" + server.Name, Version: "2.15.2", ConfigRevision: before.Revision, ConfigDigest: Digest(string(server.Config)),
 			RouteCertificateEnds: ends,
@@ -126,7 +126,7 @@ func file(quantity string) func(*render.Input) {
 }
 
 // edit changes the first server's objects.
-func edit(w World, change func(*facts.Server)) World { change(&w.Servers[0]); return w }
+func edit(w World, change func(*observe.Server)) World { change(&w.Servers[0]); return w }
 
 func TestDecide(t *testing.T) {
 	memory := func(quantity string) func(*render.Input) {
@@ -188,19 +188,19 @@ func TestDecide(t *testing.T) {
 		"tags on a silent server of a minor version that is not known": {world: func() World {
 			w := world(t, tags)
 			delete(w.Processes, "demo-0")
-			return edit(w, func(s *facts.Server) { s.StatefulSet.Spec.Template.Spec.Containers[0].Image = "nats:2.14.9" })
+			return edit(w, func(s *observe.Server) { s.StatefulSet.Spec.Template.Spec.Containers[0].Image = "nats:2.14.9" })
 		}(), want: Restart, reason: "server_tags is restart-only"},
 
 		"a new JWT of the system account":                    {world: world(t, preload), want: Rewrite},
 		"a new JWT of the system account, and nobody to ask": {world: func() World { w := world(t, preload); w.Credentials = false; return w }(), want: Rewrite},
 		"a new JWT of the system account, and tags":          {world: world(t, preload, tags), want: Reload},
 		"a ConfigMap whose labels somebody edited":           {world: func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), want: Rewrite},
-		"a configuration that somebody edited":               {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *facts.Server) { s.ConfigMap = with(s.ConfigMap, `"pid_file": "`, `"pid_file": "/tmp`) }), want: Restart, reason: "pid_file is restart-only"},
-		"tags that somebody edited": {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *facts.Server) {
+		"a configuration that somebody edited":               {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `"pid_file": "`, `"pid_file": "/tmp`) }), want: Restart, reason: "pid_file is restart-only"},
+		"tags that somebody edited": {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) {
 			s.ConfigMap = with(s.ConfigMap, `"zone:`, `"zoned:`)
 		}), want: Reload},
-		"a configuration that somebody broke":   {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *facts.Server) { s.ConfigMap = with(s.ConfigMap, `{`, `[`) }), want: Restart, reason: "the configuration file is restart-only"},
-		"a configuration that somebody deleted": {world: edit(world(t), func(s *facts.Server) { s.ConfigMap = nil }), want: Rewrite},
+		"a configuration that somebody broke":   {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `{`, `[`) }), want: Restart, reason: "the configuration file is restart-only"},
+		"a configuration that somebody deleted": {world: edit(world(t), func(s *observe.Server) { s.ConfigMap = nil }), want: Rewrite},
 		"one that was reloaded, deleted": {world: func() World {
 			w := world(t, tags).given(time.Hour).loaded()
 			w.Servers[0].ConfigMap = nil
@@ -211,11 +211,11 @@ func TestDecide(t *testing.T) {
 			w.Servers[0].ConfigMap = nil
 			return w
 		}(), want: Restart, reason: "ConfigMap demo-0-config does not exist"},
-		"and another one is wanted": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"a": "b"} })), func(s *facts.Server) {
+		"and another one is wanted": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"a": "b"} })), func(s *observe.Server) {
 			s.ConfigMap = nil
 		}), want: Restart, reason: "ConfigMap demo-0-config does not exist"},
-		"a restart that was cut short after its ConfigMap": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), func(s *facts.Server) { s.ConfigMap = rendered(t, tags).Servers[0].ConfigMap }), want: Restart, reason: "the StatefulSet spec is restart-only"},
-		"a restart that was cut short, and what it was for": {world: edit(world(t, tags), func(s *facts.Server) {
+		"a restart that was cut short after its ConfigMap": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), func(s *observe.Server) { s.ConfigMap = rendered(t, tags).Servers[0].ConfigMap }), want: Restart, reason: "the StatefulSet spec is restart-only"},
+		"a restart that was cut short, and what it was for": {world: edit(world(t, tags), func(s *observe.Server) {
 			s.ConfigMap = toRestart(rendered(t, tags).Servers[0].ConfigMap, "reload failed: no")
 		}), want: Restart, reason: "reload failed: no"},
 		"a reload that was asked for a moment ago":           {world: world(t, tags).given(time.Second), want: Confirm},
@@ -228,7 +228,7 @@ func TestDecide(t *testing.T) {
 		"the same, a moment ago":                             {world: unreached(t, window, corev1.ConditionTrue), want: Confirm},
 		"the same, of a server that is down":                 {world: unreached(t, time.Hour, corev1.ConditionFalse), want: Confirm},
 		"a reload, and the credentials are gone":             {world: func() World { w := world(t, tags).given(time.Second); w.Credentials = false; return w }(), want: Nothing},
-		"a reload since nobody knows when":                   {world: edit(world(t, tags).given(0), func(s *facts.Server) { s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x" }), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
+		"a reload since nobody knows when":                   {world: edit(world(t, tags).given(0), func(s *observe.Server) { s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x" }), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
 		"reloaded, and then a new JWT of the system account": {world: func() World {
 			w := world(t, tags).given(time.Hour).loaded()
 			w.Rendered = rendered(t, tags, preload)
@@ -267,7 +267,7 @@ func with(config *corev1.ConfigMap, old, next string) *corev1.ConfigMap {
 func TestOnlyPlannedServersThatExist(t *testing.T) {
 	w := world(t)
 	w.Servers[0].StatefulSet = nil
-	w.Servers = append(w.Servers, facts.Server{Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}})
+	w.Servers = append(w.Servers, observe.Server{Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}})
 	want := Plan{Changes: []Change{{Server: "demo-1", Need: Nothing}}}
 	if diff := cmp.Diff(want, Decide(w, now)); diff != "" {
 		t.Errorf("plan (-want +got):\n%s", diff)

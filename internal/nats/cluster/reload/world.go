@@ -2,7 +2,7 @@ package reload
 
 import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -12,7 +12,7 @@ type World struct {
 	// Rendered is what the spec asks for.
 	Rendered render.Output
 	// Servers are the servers' objects.
-	Servers facts.Servers
+	Servers observe.Servers
 	// Pods are the servers whose StatefulSet is as rendered but for the revision and the certificates, by a comparison that knows
 	// what the API server fills in, and Configs those whose ConfigMap is.
 	Pods, Configs map[string]bool
@@ -84,7 +84,7 @@ func (p Plan) Pending() []string {
 }
 
 // Given says whether the server was given that revision to reload.
-func Given(server facts.Server, revision string) bool {
+func Given(server observe.Server, revision string) bool {
 	if server.ConfigMap == nil {
 		return false
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi/minted"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 // A keyChange is a change of one key on a running server.
@@ -45,7 +45,7 @@ type renewal struct{ dir string }
 
 // keyChanges has a row for each key that is rendered.
 func keyChanges(b box) map[string][]keyChange {
-	other := minted.NewOperator("other")
+	other := testjwt.NewOperator("other")
 	memory, file := []string{"jetstream", "config", "max_memory"}, []string{"jetstream", "config", "max_storage"}
 	return map[string][]keyChange{
 		"server_name":            {{what: "changed", to: "other", seen: []string{"server_name"}}},
@@ -123,7 +123,7 @@ func TestRealServerReloads(t *testing.T) {
 
 func tryReload(t *testing.T, b box, version, program, key string, change keyChange) {
 	t.Helper()
-	operator := minted.NewOperator("main")
+	operator := testjwt.NewOperator("main")
 	out := mustRender(t, with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 		spec.Version, spec.Replicas = version, 2
 		spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
@@ -218,11 +218,11 @@ func (b box) shown(t *testing.T, dir string, client, routes int) {
 }
 
 // value is what the key is set to.
-func (c keyChange) value(operator *minted.Operator) any {
+func (c keyChange) value(operator *testjwt.Operator) any {
 	if _, is := c.to.(signedAnew); !is {
 		return c.to
 	}
-	operator.Sign("main", minted.NewOperator("signer").Key)
+	operator.Sign("main", testjwt.NewOperator("signer").Key)
 	return operator.JWT
 }
 
@@ -239,7 +239,7 @@ func verdict(err error, visible, seen bool) string {
 	return "accepted, took no effect"
 }
 
-func systemClient(t *testing.T, b box, operator *minted.Operator, port int) *sysapi.Client {
+func systemClient(t *testing.T, b box, operator *testjwt.Operator, port int) *sysapi.Client {
 	t.Helper()
 	ca, err := os.ReadFile(b.path("/etc/nats-client-tls/ca.crt"))
 	if err != nil {
@@ -251,7 +251,7 @@ func systemClient(t *testing.T, b box, operator *minted.Operator, port int) *sys
 	gomega.NewWithT(t).Eventually(func() (err error) {
 		client, err = sysapi.Dial(t.Context(), sysapi.Options{
 			URLs:        []string{fmt.Sprintf("nats://127.0.0.1:%d", port)},
-			Credentials: operator.System.User("controller", minted.ClusterController()),
+			Credentials: operator.System.User("controller", testjwt.ClusterController()),
 			TLS:         &tls.Config{MinVersion: tls.VersionTLS12, ServerName: certificateName, RootCAs: roots},
 		})
 		return err

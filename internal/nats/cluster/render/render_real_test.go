@@ -26,7 +26,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi/minted"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 // serversVariable names the nats-server programs to try: 2.15.2=/path/to/one,2.15.3=/path/to/another.
@@ -77,11 +77,11 @@ func variants() map[string]render.Input {
 // trusting is the quickstart with a new operator, and accounts kept in one way or the other.
 func trusting(resolver v1beta1.ResolverKind) render.Input {
 	return with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
-		spec.Auth, in.Trust = &v1beta1.Auth{Resolver: resolver}, trust(minted.NewOperator("main"))
+		spec.Auth, in.Trust = &v1beta1.Auth{Resolver: resolver}, trust(testjwt.NewOperator("main"))
 	})
 }
 
-func trust(operator *minted.Operator) *render.Trust {
+func trust(operator *testjwt.Operator) *render.Trust {
 	return &render.Trust{OperatorJWT: operator.JWT, SystemAccount: operator.System.Key, SystemAccountJWT: operator.System.JWT}
 }
 

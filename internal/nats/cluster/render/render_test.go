@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/test/sim/golden"
+	"github.com/holdfast-dev/holdfast/test/support/golden"
 )
 
 // quickstart is the first story's NatsCluster: three servers, 4Gi of memory and a claim of 20Gi each.

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -54,7 +54,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out rende
 // restart writes the configuration, then the template: the StatefulSet restarts the Pod when the template
 // changes, and the new Pod must find the new configuration. Where the template is as it should be and the process is not, the
 // template gets a mark: otherwise nothing would restart it.
-func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, world World, server facts.Server) error {
+func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, world World, server observe.Server) error {
 	wanted, planned := out.Server(server.Name)
 	if !planned {
 		return fmt.Errorf("%s is not rendered", server.Name)
@@ -84,7 +84,7 @@ func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out r
 
 // strayed says that the server's process runs something else than it was ever given: another revision, or what somebody has made of its
 // ConfigMap, which may still name the revision that it was.
-func (w World) strayed(server facts.Server, wanted render.Server) bool {
+func (w World) strayed(server observe.Server, wanted render.Server) bool {
 	process, answers := w.Settled.Servers[server.Name]
 	if !answers || server.ConfigMap == nil {
 		return answers && process.ConfigRevision != w.Target
@@ -94,7 +94,7 @@ func (w World) strayed(server facts.Server, wanted render.Server) bool {
 }
 
 // remove deletes the StatefulSet, and with it the Pod, and then the configuration.
-func (a *Actor) remove(ctx context.Context, server facts.Server) error {
+func (a *Actor) remove(ctx context.Context, server observe.Server) error {
 	if server.StatefulSet != nil {
 		return a.Applier.Delete(ctx, server.StatefulSet, apply.At(server.StatefulSet))
 	}
@@ -116,7 +116,7 @@ func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server 
 
 // mark changes the StatefulSet, and nothing that its Pod is made of unless the Pod is to be restarted. It is no part of what is
 // applied, and so has a field owner of its own.
-func (a *Actor) mark(ctx context.Context, cluster *v1beta1.NatsCluster, server facts.Server, restart bool) error {
+func (a *Actor) mark(ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool) error {
 	if _, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {
 		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
 		if restart {

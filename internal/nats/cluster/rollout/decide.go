@@ -9,8 +9,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
 // A Plan is the next step, or what it waits for.
@@ -36,7 +36,7 @@ type Plan struct {
 // view is the World as seen for one step.
 type view struct {
 	World
-	servers facts.Servers
+	servers observe.Servers
 	// next is the server of the step, empty where there is none.
 	next string
 	// removes says that the step takes it away for good.
@@ -65,7 +65,7 @@ func Decide(w World, now metav1.Time) Plan {
 }
 
 // next chooses the next step, if one is left, and says what holds it.
-func next(w World, servers facts.Servers, waiting []Step) Plan {
+func next(w World, servers observe.Servers, waiting []Step) Plan {
 	v := view{World: w, servers: servers}
 	var plan Plan
 	if len(waiting) > 0 {
@@ -84,7 +84,7 @@ func next(w World, servers facts.Servers, waiting []Step) Plan {
 }
 
 // halfGone says that the server's removal has begun: that is carried through, paused or not (nats-operator v1 design, 4.5 Removal).
-func halfGone(servers facts.Servers, step Step) bool {
+func halfGone(servers observe.Servers, step Step) bool {
 	return step.Kind == Remove && servers.Get(step.Server).StatefulSet == nil
 }
 
@@ -120,12 +120,12 @@ func (v view) takesNothing(name string) bool {
 }
 
 // keeps says that the server's Pod may have a store in it that has served.
-func (v view) keeps(server facts.Server) bool {
+func (v view) keeps(server observe.Server) bool {
 	return v.goes(server) && server.HasRun() && (v.Served[server.Name] || !v.recorded())
 }
 
 // goes says that the server's store goes with its Pod: it is on no claim, or on one that is being deleted, which only the Pod holds up.
-func (v view) goes(server facts.Server) bool {
+func (v view) goes(server observe.Server) bool {
 	return v.Ephemeral || server.ClaimGoes()
 }
 
@@ -150,7 +150,7 @@ func (v view) unproven(name string) bool {
 
 // fence is the journalled server, if the journal is about to drop it, or the revision that it was chosen for, and its step has not come about:
 // its StatefulSet is not at that revision. One that is was written, and a write that was sent before that fails.
-func fence(w World, servers facts.Servers, next *v1beta1.RolloutStatus) string {
+func fence(w World, servers observe.Servers, next *v1beta1.RolloutStatus) string {
 	if w.current() == "" || next != nil && next.Current == w.current() && next.TargetRevision == w.Journal.TargetRevision {
 		return ""
 	}
@@ -164,7 +164,7 @@ func fence(w World, servers facts.Servers, next *v1beta1.RolloutStatus) string {
 // order lists what is still to be done: servers beyond the plan first, then restarts; the highest ordinal
 // first, and the meta leader's server last, since each step down is a pause for every stream that is created
 // or changed meanwhile.
-func order(w World, servers facts.Servers) []Step {
+func order(w World, servers observe.Servers) []Step {
 	var removals, restarts, last []Step
 	for _, server := range slices.Backward(servers) {
 		switch {
@@ -183,7 +183,7 @@ func order(w World, servers facts.Servers) []Step {
 }
 
 // needsRestart says whether the server has to be restarted to come to the target.
-func (w World) needsRestart(server facts.Server) bool {
+func (w World) needsRestart(server observe.Server) bool {
 	_, needs := w.Restarts[server.Name]
 	return needs || server.Orphaned(w.Target)
 }
@@ -206,7 +206,7 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 }
 
 // journal is the status.rollout that goes with the plan.
-func journal(w World, servers facts.Servers, waiting []Step, plan Plan, now metav1.Time) *v1beta1.RolloutStatus {
+func journal(w World, servers observe.Servers, waiting []Step, plan Plan, now metav1.Time) *v1beta1.RolloutStatus {
 	next := &v1beta1.RolloutStatus{TargetRevision: w.Target}
 	if w.Journal != nil {
 		next.Current, next.Minors = w.Journal.Current, w.Journal.Minors
@@ -235,10 +235,10 @@ func journal(w World, servers facts.Servers, waiting []Step, plan Plan, now meta
 
 // minors are those that the journal has, that of the server's template, and the one that it is to get: a process may come and
 // go between two looks, and the template that it was started from is gone then.
-func minors(w World, server facts.Server, journalled []string) []string {
+func minors(w World, server observe.Server, journalled []string) []string {
 	next := slices.Clone(journalled)
 	for _, version := range []string{server.ImageTag(), w.Version} {
-		if minor := facts.Minor(version); minor != "" && !slices.Contains(next, minor) {
+		if minor := observe.Minor(version); minor != "" && !slices.Contains(next, minor) {
 			next = append(next, minor)
 		}
 	}
@@ -279,7 +279,7 @@ func notEvacuated(v view) (string, bool) {
 	case len(sole) == 0:
 		return "", false
 	}
-	return fmt.Sprintf("%s has the only copy of %s, %s, and loses it with its Pod", v.next, words.Names(sole), on), true
+	return fmt.Sprintf("%s has the only copy of %s, %s, and loses it with its Pod", v.next, msgfmt.Names(sole), on), true
 }
 
 // notSettled blocks until every Raft group has a leader and every member is online and current. For a server
@@ -292,7 +292,7 @@ func notSettled(v view) (string, bool) {
 	}
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.forgiven)
 	if len(outside) > 0 {
-		return words.Reasons(outside) + ": not in the meta leader's list of members", true
+		return msgfmt.Reasons(outside) + ": not in the meta leader's list of members", true
 	}
 	return "", false
 }
@@ -320,7 +320,7 @@ func notReady(v view) (string, bool) {
 		}
 	}
 	why = append(why, v.Settled.Apart(v.next)...)
-	return words.Reasons(why), len(why) > 0
+	return msgfmt.Reasons(why), len(why) > 0
 }
 
 // unready is why that server holds the next one; empty when it does not.
@@ -357,5 +357,5 @@ func notReported(v view) (string, bool) {
 			why = append(why, fmt.Sprintf("%s does not report revision %s", name, v.Target))
 		}
 	}
-	return words.Reasons(why), len(why) > 0
+	return msgfmt.Reasons(why), len(why) > 0
 }

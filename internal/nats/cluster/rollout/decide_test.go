@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -29,9 +29,9 @@ var (
 )
 
 // server makes a server that runs revision and is Ready at its template.
-func server(ordinal int, revision string, changes ...func(*facts.Server)) facts.Server {
+func server(ordinal int, revision string, changes ...func(*observe.Server)) observe.Server {
 	name := "demo-" + string(rune('0'+ordinal))
-	s := facts.Server{
+	s := observe.Server{
 		Name: name, Ordinal: ordinal, ConfigMap: &corev1.ConfigMap{},
 		StatefulSet: &appsv1.StatefulSet{Status: appsv1.StatefulSetStatus{UpdateRevision: "hash"}},
 		Pod: &corev1.Pod{
@@ -40,7 +40,7 @@ func server(ordinal int, revision string, changes ...func(*facts.Server)) facts.
 				OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: name, Controller: new(true)}},
 			},
 			Status: corev1.PodStatus{
-				ContainerStatuses: []corev1.ContainerStatus{{Name: facts.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}},
+				ContainerStatuses: []corev1.ContainerStatus{{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}},
 				Conditions:        []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 			},
 		},
@@ -52,22 +52,22 @@ func server(ordinal int, revision string, changes ...func(*facts.Server)) facts.
 	return s
 }
 
-func down(s *facts.Server) { s.Pod.Status.Conditions = nil }
+func down(s *observe.Server) { s.Pod.Status.Conditions = nil }
 
 // lame has a Pod that is not Ready by something beside nats-server.
-func lame(s *facts.Server) {
+func lame(s *observe.Server) {
 	s.Pod.Status.Conditions, s.Pod.Status.ContainerStatuses[0].Ready = nil, true
 }
 
-func orphaned(s *facts.Server) { s.StatefulSet = nil }
+func orphaned(s *observe.Server) { s.StatefulSet = nil }
 
-func gone(s *facts.Server) { s.StatefulSet, s.Pod = nil, nil }
+func gone(s *observe.Server) { s.StatefulSet, s.Pod = nil, nil }
 
 // stopped has no process in the server's Pod: the kubelet says so, with that reason.
-func stopped(reason string) func(*facts.Server) {
-	return func(s *facts.Server) {
+func stopped(reason string) func(*observe.Server) {
+	return func(s *observe.Server) {
 		s.Pod.Status = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
-			{Name: facts.Container, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}},
+			{Name: observe.Container, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}},
 		}}
 	}
 }
@@ -79,7 +79,7 @@ var (
 )
 
 // neverStarted is on no record as having run.
-func neverStarted(s *facts.Server) {
+func neverStarted(s *observe.Server) {
 	stopped("ImagePullBackOff")(s)
 	s.Pod.Annotations = map[string]string{neverUp: "true"}
 }
@@ -90,7 +90,7 @@ const neverUp = "never up"
 func world(changes ...func(*World)) World {
 	w := World{
 		Target: revisionNew, Planned: []string{"demo-0", "demo-1", "demo-2"},
-		Servers: fact.Known(facts.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld)}),
+		Servers: fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld)}),
 		Settled: settled.Verdict{Known: true, Settled: true, MetaLeader: "demo-1", Servers: map[string]settled.ServerFacts{
 			"demo-0": {ConfigRevision: revisionOld, Remotes: 2}, "demo-1": {ConfigRevision: revisionOld, Remotes: 2}, "demo-2": {ConfigRevision: revisionOld, Remotes: 2},
 		}},
@@ -112,9 +112,9 @@ func world(changes ...func(*World)) World {
 	return w
 }
 
-func with(servers ...facts.Server) func(*World) {
+func with(servers ...observe.Server) func(*World) {
 	return func(w *World) {
-		w.Servers = fact.Known(facts.Servers(servers))
+		w.Servers = fact.Known(observe.Servers(servers))
 		w.Settled.Servers = map[string]settled.ServerFacts{}
 		for _, s := range servers {
 			if !s.Stopped() {
@@ -231,7 +231,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"nothing known of the objects": {
-			world: world(func(w *World) { w.Servers = fact.Unknown[facts.Servers]("no list") },
+			world: world(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") },
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"})),
 			want: want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}, journal: &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"}},
 		},
@@ -411,7 +411,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a claim that is left of a removed server blocks nobody": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), facts.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
+			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), observe.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
@@ -446,7 +446,7 @@ func TestDecide(t *testing.T) {
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}},
 		},
 		"a server that was scaled to nothing": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *facts.Server) {
+			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) {
 				s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0))
 			})), unsettled("m", []string{"demo-2"}), func(w *World) { w.Restarts = map[string]string{"demo-2": "edited"} }),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
@@ -454,7 +454,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a server that lags behind its own template is not kept waiting by that": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *facts.Server) { s.Pod.Labels = nil })),
+			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) { s.Pod.Labels = nil })),
 				func(w *World) { w.Restarts = map[string]string{"demo-2": "edited"} }),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
@@ -497,7 +497,7 @@ func TestDecide(t *testing.T) {
 					w.Settled.Servers[name] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2, Up: up}
 				}
 				w.Planned = append(w.Planned, "demo-3") // of one that does not answer, others tell
-				w.Servers = fact.Known(facts.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew)})
+				w.Servers = fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew)})
 			}),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-1 has run for less than 1m0s, and may not have learnt from the others yet which accounts there are"},
 				{Name: "TargetRevision", Why: "demo-3 does not report revision " + revisionNew}}, journal: &v1beta1.RolloutStatus{
@@ -518,7 +518,10 @@ func TestDecide(t *testing.T) {
 		},
 		"what was removed has to be gone": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld),
-				server(4, revisionOld, func(s *facts.Server) { s.StatefulSet, s.ConfigMap = nil, nil; s.Pod.DeletionTimestamp = &metav1.Time{} })),
+				server(4, revisionOld, func(s *observe.Server) {
+					s.StatefulSet, s.ConfigMap = nil, nil
+					s.Pod.DeletionTimestamp = &metav1.Time{}
+				})),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-4"})),
 			want: want{next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-4-0 is still there"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-4", Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
@@ -691,11 +694,11 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"what cannot be read is not forced": {
-			world: world(force("demo-0"), func(w *World) { w.Servers = fact.Unknown[facts.Servers]("no list") }),
+			world: world(force("demo-0"), func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }),
 			want:  want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}},
 		},
 		"a claim alone is not a server": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), facts.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
+			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), observe.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
 		},
 	}
 	for name, tc := range cases {
@@ -725,9 +728,9 @@ func TestManyReasonsAreCounted(t *testing.T) {
 
 // TestMinors: the journal keeps every minor version that a restarted server had or was given, until the rollout is over.
 func TestMinors(t *testing.T) {
-	runs := func(version string) func(*facts.Server) {
-		return func(s *facts.Server) {
-			s.StatefulSet.Spec.Template.Spec.Containers = []corev1.Container{{Name: facts.Container, Image: "nats:" + version}}
+	runs := func(version string) func(*observe.Server) {
+		return func(s *observe.Server) {
+			s.StatefulSet.Spec.Template.Spec.Containers = []corev1.Container{{Name: observe.Container, Image: "nats:" + version}}
 		}
 	}
 	to := func(version string, journalled ...string) func(*World) {
@@ -763,7 +766,7 @@ func TestMinors(t *testing.T) {
 
 // TestAStoreWaitsForItsSecret: a server that cannot start for a missing Secret gets a new template, unless its store would go with its Pod.
 func TestAStoreWaitsForItsSecret(t *testing.T) {
-	lacking := func(s *facts.Server) {
+	lacking := func(s *observe.Server) {
 		evicted(s)
 		s.Lacks, s.Pod.Status.ContainerStatuses[0].RestartCount = "certificate", 1
 	}
@@ -796,7 +799,7 @@ func TestEvacuated(t *testing.T) {
 		w.Settled.Settled, w.Settled.Silent = false, []string{"demo-2"}
 	}
 	reads := func(w *World) { w.Settled.Settled, w.Settled.Down = false, []string{"demo-2"} }
-	crashed := with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes, func(s *facts.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
+	crashed := with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes, func(s *observe.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
 	unknown := []gates.Gate{{Name: "Evacuated", Why: "whether demo-2 has the only copy of a stream, on no claim, is not known: it does not answer, or reads its disk"}}
 	for name, tc := range map[string]struct {
 		world World
@@ -809,7 +812,7 @@ func TestEvacuated(t *testing.T) {
 		"it has, and it is on a claim":                 {world(keeps("demo-2")), nil, true},
 		"its step is under way, and it is silent":      {world(ephemeral, underWay, silent), unknown, false},
 		"its step is under way, and it reads its disk": {world(ephemeral, underWay, reads), unknown, false},
-		"it has, and the claim is being deleted": {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *facts.Server) {
+		"it has, and the claim is being deleted": {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
 			s.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
 		})), keeps("demo-2")), []gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only copy of $G/KEEP, on a claim that is being deleted, and loses it with its Pod"}}, false},
 		"it is silent, and on a claim":              {world(underWay, silent), nil, true},

@@ -5,7 +5,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -18,7 +18,7 @@ type World struct {
 	// Planned are the names of the servers that the spec asks for, lowest ordinal first.
 	Planned []string
 	// Servers are the servers' objects.
-	Servers fact.Fact[facts.Servers]
+	Servers fact.Fact[observe.Servers]
 	// Restarts are the planned servers that need one to come to the target, and why. What a reload can bring about is not
 	// among them.
 	Restarts map[string]string

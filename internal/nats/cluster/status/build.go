@@ -8,9 +8,9 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/conditions"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -40,13 +40,13 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	if r.Deletion.Reason != "" {
 		wanted = append(wanted, condition(v1beta1.ConditionDeleting, metav1.ConditionTrue, r.Deletion.Reason, r.Deletion.Message))
 	}
-	next.Conditions = conditions.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, wanted...)
+	next.Conditions = kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, wanted...)
 	return next
 }
 
 // serverEntries has one entry per server that exists or is planned. What a server last reported stays while it
 // is silent: a server without a version has never been up.
-func serverEntries(r Report, servers facts.Servers) []v1beta1.ServerStatus {
+func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	names := []string{}
 	for _, server := range servers.Existing() {
 		names = append(names, server.Name)
@@ -64,7 +64,7 @@ func serverEntries(r Report, servers facts.Servers) []v1beta1.ServerStatus {
 		}
 		entry.Ready = new(servers.Get(name).NotReady() == "")
 		if reported, ok := r.Settled.Servers[name]; ok {
-			entry.Version, entry.ConfigRevision = words.UpTo(reported.Version, 64), words.UpTo(reported.ConfigRevision, 63)
+			entry.Version, entry.ConfigRevision = msgfmt.UpTo(reported.Version, 64), msgfmt.UpTo(reported.ConfigRevision, 63)
 		}
 		entries = append(entries, entry)
 	}
@@ -76,7 +76,7 @@ func planned(r Report) []string {
 	return render.ServerNames(r.Cluster)
 }
 
-func countReady(r Report, servers facts.Servers) int {
+func countReady(r Report, servers observe.Servers) int {
 	ready := 0
 	for _, name := range planned(r) {
 		if servers.Get(name).NotReady() == "" {
@@ -109,7 +109,7 @@ func configStatus(r Report) v1beta1.ConfigStatus {
 		RestartReason: r.Cluster.Status.Config.RestartReason,
 	}
 	if r.RestartReason != "" {
-		config.RestartReason = words.UpTo(r.RestartReason, 1024)
+		config.RestartReason = msgfmt.UpTo(r.RestartReason, 1024)
 	}
 	return config
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -28,8 +28,8 @@ import (
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func server(name string, isReady bool) facts.Server {
-	s := facts.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}, Pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+func server(name string, isReady bool) observe.Server {
+	s := observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}, Pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
 		Name: name + "-0", OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: name, Controller: new(true)}},
 	}}}
 	if isReady {
@@ -49,7 +49,7 @@ func whole(changes ...func(*Report)) Report {
 			Revision: "rev2", Endpoints: v1beta1.Endpoints{Client: "nats://demo", Monitor: "http://demo"},
 			Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("19Gi"))},
 		},
-		Servers: fact.Known(facts.Servers{server("demo-0", true), server("demo-1", true), server("demo-2", true)}),
+		Servers: fact.Known(observe.Servers{server("demo-0", true), server("demo-1", true), server("demo-2", true)}),
 		Settled: settled.Verdict{Known: true, Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "all", MetaLeader: "demo-1",
 			Servers: map[string]settled.ServerFacts{
 				"demo-0": {Version: "2.15.3", ConfigRevision: "rev2"}, "demo-1": {Version: "2.15.3", ConfigRevision: "rev2"}, "demo-2": {Version: "2.15.3", ConfigRevision: "rev2"},
@@ -91,8 +91,8 @@ func TestBuildWhole(t *testing.T) {
 	}
 }
 
-func servers(list ...facts.Server) func(*Report) {
-	return func(r *Report) { r.Servers = fact.Known(facts.Servers(list)) }
+func servers(list ...observe.Server) func(*Report) {
+	return func(r *Report) { r.Servers = fact.Known(observe.Servers(list)) }
 }
 
 // alone gives demo-2 the only copy of a stream.
@@ -104,14 +104,14 @@ func alone(r *Report) {
 
 // pulling has a server wait for an image that is nowhere.
 func pulling(name string) func(*Report) {
-	return with(name, func(s *facts.Server) {
+	return with(name, func(s *observe.Server) {
 		waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
 		s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "nats", State: waiting}}
 	})
 }
 
 // with changes one server, which is not ready.
-func with(name string, change func(*facts.Server)) func(*Report) {
+func with(name string, change func(*observe.Server)) func(*Report) {
 	return func(r *Report) {
 		all, _ := r.Servers.Get()
 		for i := range all {
@@ -211,7 +211,7 @@ func TestConditions(t *testing.T) {
 			brief{"False", "QuorumUnavailable", "1 of 2 servers ready"}},
 		"a server beyond the plan does not count": {whole(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false), server("demo-3", true))), "Ready",
 			brief{"True", "QuorumAvailable", "2 of 3 servers ready"}},
-		"the objects are unknown": {whole(func(r *Report) { r.Servers = fact.Unknown[facts.Servers]("no list") }), "Ready",
+		"the objects are unknown": {whole(func(r *Report) { r.Servers = fact.Unknown[observe.Servers]("no list") }), "Ready",
 			brief{"Unknown", "ObservationFailed", "no list"}},
 		"a write failed": {whole(func(r *Report) { r.Failure.Text = "no" }), "Ready", brief{"False", "ReconcileFailed", "no"}},
 
@@ -283,7 +283,7 @@ func TestConditions(t *testing.T) {
 		"a Pod whose Secret is missing": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: Secret a does not exist"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), with("demo-2", func(s *facts.Server) { s.Lacks = "a" })), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
+		}), with("demo-2", func(s *observe.Server) { s.Lacks = "a" })), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
 		"a Pod that cannot start": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
@@ -315,7 +315,7 @@ func TestConditions(t *testing.T) {
 		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: demo-1 does not answer: meta on demo-1; " +
 			"and for Ready: Pod demo-1-0 is not Ready: container nats, ImagePullBackOff; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
 		"blocked by a server that runs and does not get well": {whole(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-0-0 is not Ready"})),
-			with("demo-0", func(*facts.Server) {})), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not Ready; it opens by itself when that holds; " +
+			with("demo-0", func(*observe.Server) {})), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not Ready; it opens by itself when that holds; " +
 			"if demo-0 needs what it is restarted for, restart it now, which takes no other server away: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-0"}},
 		"not blocked yet": {whole(plan(closed(10*time.Minute-time.Second, gates.Gate{Name: "Settled", Why: "a"}))), "Progressing",
 			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; " + patience("demo-2")}},
@@ -346,7 +346,7 @@ func TestConditions(t *testing.T) {
 			r.Cluster.Spec.JetStream = nil
 			r.Settled.Servers = map[string]settled.ServerFacts{"demo-0": {Remotes: 1}, "demo-1": {Remotes: 1}, "demo-2": {Remotes: 2}}
 		}), "Settled", brief{"False", "MembersOffline", "demo-0 has routes to 1 of 2 other servers; demo-1 has routes to 1 of 2 other servers: messages do not reach clients of the others"}},
-		"a Pod with a disk of its own that does not start": {whole(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *facts.Server) {
+		"a Pod with a disk of its own that does not start": {whole(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *observe.Server) {
 			waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 			s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "nats", RestartCount: 3, State: waiting}}
 		}), recorded, func(r *Report) {

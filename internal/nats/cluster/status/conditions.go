@@ -10,9 +10,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 )
 
@@ -39,7 +39,7 @@ func settledCondition(r Report) metav1.Condition {
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
 	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.Apart("")) > 0: // no Raft group tells of it
-		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, words.Reasons(r.Settled.Apart(""))+": messages do not reach clients of the others")
+		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, msgfmt.Reasons(r.Settled.Apart(""))+": messages do not reach clients of the others")
 	case r.Settled.Settled:
 		value = metav1.ConditionTrue
 	}
@@ -85,7 +85,7 @@ func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Co
 	if pending := r.Reload.Pending(); len(pending) > 0 {
 		return is(metav1.ConditionTrue, v1beta1.ReasonReloadPending, fmt.Sprintf(
 			"waiting for %s to load the new configuration, without a restart; you need do nothing: a kubelet may take two minutes to bring it, and after three the server is restarted instead",
-			words.Names(pending)))
+			msgfmt.Names(pending)))
 	}
 	return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "every server runs what the spec asks for")
 }
@@ -109,7 +109,7 @@ func creating(r Report, next v1beta1.NatsClusterStatus) string {
 		return ""
 	}
 	total := int(r.Cluster.Spec.Replicas)
-	return fmt.Sprintf("creating servers (%d of %d are up); %s", total-len(missing), total, words.Reasons(why))
+	return fmt.Sprintf("creating servers (%d of %d are up); %s", total-len(missing), total, msgfmt.Reasons(why))
 }
 
 // blockedAfter is how long a gate may be closed before that is worth a warning (nats-operator v1 design, 4.4 Rollout).
@@ -167,7 +167,7 @@ func groups(r Report) string {
 		if group.Reason == v1beta1.ReasonGroupsLeaderless {
 			trouble = " without a leader"
 		} else if len(group.Servers) > 0 {
-			trouble = " on " + words.Names(group.Servers)
+			trouble = " on " + msgfmt.Names(group.Servers)
 		}
 		if named[trouble] == nil {
 			troubles = append(troubles, trouble)
@@ -175,9 +175,9 @@ func groups(r Report) string {
 		named[trouble] = append(named[trouble], group.Group)
 	}
 	for i, trouble := range troubles {
-		troubles[i] = words.Within(named[trouble], mostOfGroups) + trouble
+		troubles[i] = msgfmt.Within(named[trouble], mostOfGroups) + trouble
 	}
-	return ": " + words.Clauses(troubles)
+	return ": " + msgfmt.Clauses(troubles)
 }
 
 // wayOut is what opens a gate that has been closed for long.
@@ -210,7 +210,7 @@ func wayOut(r Report) string {
 func ailing(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, name := range r.Rollout.Journal.Pending {
-		others := func(server facts.Server) bool { return server.Name != name && server.NotServing() != "" }
+		others := func(server observe.Server) bool { return server.Name != name && server.NotServing() != "" }
 		itself := func(server string) bool { return server == name }
 		unwell := !r.Settled.Settled || servers.Get(name).NotServing() != ""
 		if unwell && !mayLose(r, name) && r.Settled.SettledApart(itself) && !slices.ContainsFunc(servers, others) {
@@ -299,10 +299,10 @@ func stuck(r Report) string {
 }
 
 // founding says that the meta group has never had a leader as far as is known, for want of that server.
-func founding(r Report, server facts.Server) bool {
+func founding(r Report, server observe.Server) bool {
 	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
 	servers, _ := r.Servers.Get()
-	kept := slices.ContainsFunc(servers, func(s facts.Server) bool {
+	kept := slices.ContainsFunc(servers, func(s observe.Server) bool {
 		return s.Claim != nil && s.Claim.CreationTimestamp.Time.Before(r.Cluster.CreationTimestamp.Time)
 	})
 	return r.Cluster.Spec.JetStream != nil && !known && !kept && r.Settled.MetaLeader == "" && !server.HasRun() &&
@@ -310,7 +310,7 @@ func founding(r Report, server facts.Server) bool {
 }
 
 // waitsForRestart says that the server does not have the template of the rollout yet.
-func waitsForRestart(r Report, server facts.Server) bool {
+func waitsForRestart(r Report, server observe.Server) bool {
 	journal := r.Rollout.Journal
 	return slices.Contains(journal.Pending, server.Name) || server.Name == journal.Current && server.TemplateRevision() != journal.TargetRevision
 }

@@ -5,11 +5,11 @@ package status
 
 import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/conditions"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
@@ -24,7 +24,7 @@ type Report struct {
 	// Hold is why nothing was written, of whichever concern; nil when nothing holds.
 	Hold *workload.Hold
 	// Failure is why a write failed; empty when none did.
-	Failure conditions.Failure
+	Failure kitstatus.Failure
 	// Deletion is what holds the NatsCluster although it is to be deleted.
 	Deletion deletion.Plan
 	// Waiting are the certificates that are not there yet.
@@ -32,7 +32,7 @@ type Report struct {
 	// Rendered are the objects that the spec asks for; nil when it could not be rendered.
 	Rendered *render.Output
 	// Servers are the servers' objects.
-	Servers fact.Fact[facts.Servers]
+	Servers fact.Fact[observe.Servers]
 	// Workload is what is missing.
 	Workload workload.Plan
 	// Settled is the verdict over the servers.

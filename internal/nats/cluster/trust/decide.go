@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -53,7 +53,7 @@ func Decide(w World, now time.Time) Plan {
 	if others := w.otherSystemAccount(); len(others) > 0 {
 		return hold(v1beta1.ReasonUnsupportedSpec, "%s names another system account than %s runs with; restarted one by one, they would lose each other and the controller them: "+
 			"name a NatsOperatorTrust with system account %s, or make a second NatsCluster and move the clients over",
-			name, words.Names(others), w.Running[others[0]])
+			name, msgfmt.Names(others), w.Running[others[0]])
 	}
 	return Plan{Trust: &render.Trust{
 		OperatorJWT:      w.Operator.Token,

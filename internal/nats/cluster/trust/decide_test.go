@@ -11,13 +11,13 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi/minted"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // whole is a trust that can be used, by a NatsCluster that is admitted to it.
-func whole(operator *minted.Operator) World {
+func whole(operator *testjwt.Operator) World {
 	trust := &natsv1beta1.NatsOperatorTrust{Spec: natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT}}
 	w := World{
 		Name: "apps/main", Version: "2.15.3", Refusal: fact.Known(""), Trust: fact.Known(trust),
@@ -28,7 +28,7 @@ func whole(operator *minted.Operator) World {
 }
 
 func TestDecide(t *testing.T) {
-	operator, other := minted.NewOperator("main"), minted.NewOperator("other")
+	operator, other := testjwt.NewOperator("main"), testjwt.NewOperator("other")
 	signer, err := nkeys.CreateOperator()
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 )
@@ -42,7 +42,7 @@ type Claims[T any] struct {
 }
 
 // Read reads the world of a NatsCluster with spec.auth.
-func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[facts.Servers]) World {
+func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[observe.Servers]) World {
 	ref := cluster.Spec.Auth.TrustRef
 	key := client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}
 	w := World{
@@ -90,7 +90,7 @@ func (c *Claims[T]) read(decode func(string) (*T, error)) {
 }
 
 // running reads the system accounts from the configurations that the servers have.
-func running(servers fact.Fact[facts.Servers]) map[string]string {
+func running(servers fact.Fact[observe.Servers]) map[string]string {
 	found := map[string]string{}
 	known, _ := servers.Get()
 	for _, server := range known.Existing() {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -18,7 +18,7 @@ import (
 // so that its own names every object that belongs to somebody else, and not only the first. But no server comes
 // into being while anything is in the way: one would run with somebody else's configuration, or wait for others
 // that cannot come.
-func Act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, out render.Output, servers facts.Servers, plan Plan) error {
+func Act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, out render.Output, servers observe.Servers, plan Plan) error {
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: cluster.Name}}
 	errs := []error{applier.ApplyAll(ctx, cluster, out.Shared, policy)}
 	for _, server := range out.Servers {
@@ -37,7 +37,7 @@ func Act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 
 // create makes what is missing of a server, and completes what was begun: never more than was seen. The configuration
 // first: a Pod that finds none waits, but one that finds an old one, or somebody else's, runs it.
-func create(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, wanted render.Server, seen facts.Server) error {
+func create(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, wanted render.Server, seen observe.Server) error {
 	config, set := apply.Precondition{}, apply.Precondition{}
 	if seen.ConfigMap != nil {
 		config = apply.At(seen.ConfigMap)

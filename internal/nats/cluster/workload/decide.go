@@ -10,8 +10,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/words"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -60,7 +60,7 @@ func Decide(w World) Plan {
 	return plan
 }
 
-func holdOf(w World, servers facts.Servers) *Hold {
+func holdOf(w World, servers observe.Servers) *Hold {
 	if hold := farVersion(w, servers); hold != nil {
 		return hold
 	}
@@ -70,7 +70,7 @@ func holdOf(w World, servers facts.Servers) *Hold {
 	if !w.JetStream {
 		return rerouting(w, servers)
 	}
-	for _, check := range []func(World, facts.Servers) *Hold{crossing, otherAccount, fewerDisks, shrinking, otherDisks, smallerDisks} {
+	for _, check := range []func(World, observe.Servers) *Hold{crossing, otherAccount, fewerDisks, shrinking, otherDisks, smallerDisks} {
 		if hold := check(w, servers); hold != nil {
 			return hold
 		}
@@ -81,12 +81,12 @@ func holdOf(w World, servers facts.Servers) *Hold {
 // farVersion refuses a step over a minor version: a server may not be able to read the Raft log of one that is two minors
 // newer (nats-operator v1 design, 4.1 Workload). The spec alone cannot tell, since it may have moved on before every
 // server had followed; nor can a server's template, which may have been written and not been started.
-func farVersion(w World, servers facts.Servers) *Hold {
-	wanted := facts.ImageTag(w.Rendered.Servers[0].StatefulSet)
+func farVersion(w World, servers observe.Servers) *Hold {
+	wanted := observe.ImageTag(w.Rendered.Servers[0].StatefulSet)
 	for _, one := range w.Rendered.Servers {
 		given, ran := servers.Get(one.Name).ImageTag(), w.Ran[one.Name]
 		switch {
-		case facts.Minor(given) == facts.Minor(wanted): // it gets no other minor version
+		case observe.Minor(given) == observe.Minor(wanted): // it gets no other minor version
 		case given != "" && !neighbours(given, wanted) && (ran == "" || !unreadable(given)):
 			return far(wanted, one.Name+" runs "+given+byHand(ran, wanted))
 		case ran != "" && !neighbours(ran, wanted):
@@ -133,7 +133,7 @@ func neighbours(a, b string) bool {
 
 // switching refuses to turn JetStream on or off under servers that run. Off, they forget their streams. On, the first
 // to be restarted is one of three in the meta group and has no leader, so the gate never opens for the second.
-func switching(w World, servers facts.Servers) *Hold {
+func switching(w World, servers observe.Servers) *Hold {
 	for _, server := range servers.Existing() {
 		config, ok := w.running(server)
 		if on := config.JetStream != nil; ok && on != w.JetStream {
@@ -146,7 +146,7 @@ func switching(w World, servers facts.Servers) *Hold {
 
 // rerouting refuses other certificates for the routes of servers that have some already: each that is restarted would be cut off from the rest.
 // The API server refuses it, too, but for a NatsCluster of one server, and the others may still run.
-func rerouting(w World, servers facts.Servers) *Hold {
+func rerouting(w World, servers observe.Servers) *Hold {
 	for _, server := range servers.Existing() {
 		config, _ := w.running(server)
 		if len(w.Rendered.Servers) == 1 || config.Cluster == nil || render.RoutesSecretOf(server.StatefulSet) == w.Routes {
@@ -160,7 +160,7 @@ func rerouting(w World, servers facts.Servers) *Hold {
 
 // crossing refuses the step between one server and more. A server that ran alone and starts as one of several
 // deletes the streams in its store, without a word in its log, and one that was a member cannot run alone.
-func crossing(w World, servers facts.Servers) *Hold {
+func crossing(w World, servers observe.Servers) *Hold {
 	alone := len(w.Rendered.Servers) == 1
 	var standalone, clustered []string
 	for _, server := range servers {
@@ -180,17 +180,17 @@ func crossing(w World, servers facts.Servers) *Hold {
 	switch {
 	case !alone && len(standalone) > 0:
 		return &Hold{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is %d, and the store of %s was written by a server that ran alone: "+
-			"as one of several it would delete its streams; delete this NatsCluster and make it with spec.replicas 1, and %s", len(w.Rendered.Servers), words.Names(standalone), wayOut)}
+			"as one of several it would delete its streams; delete this NatsCluster and make it with spec.replicas 1, and %s", len(w.Rendered.Servers), msgfmt.Names(standalone), wayOut)}
 	case alone && len(clustered) > 0:
 		return &Hold{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is 1, and the store of %s was written by one of several servers: "+
-			"alone it cannot serve its streams; delete this NatsCluster and make it with as many as before, and %s", words.Names(clustered), wayOut)}
+			"alone it cannot serve its streams; delete this NatsCluster and make it with as many as before, and %s", msgfmt.Names(clustered), wayOut)}
 	}
 	return nil
 }
 
 // otherAccount refuses to start a NatsCluster on stores that were written under another system account: the meta group keeps its records there,
 // and without them every stream is deleted. A server alone has no meta group. Servers that run are compared by package trust.
-func otherAccount(w World, servers facts.Servers) *Hold {
+func otherAccount(w World, servers observe.Servers) *Hold {
 	if len(servers.Existing()) > 0 || len(w.Rendered.Servers) == 1 {
 		return nil
 	}
@@ -216,7 +216,7 @@ func otherAccount(w World, servers facts.Servers) *Hold {
 
 // AsMade has the StatefulSets that are there keep claim templates that were made before those carried the system account: a claim template cannot
 // be changed.
-func AsMade(out render.Output, servers facts.Servers) {
+func AsMade(out render.Output, servers observe.Servers) {
 	for _, wanted := range out.Servers {
 		live := servers.Get(wanted.Name).StatefulSet
 		if live == nil || len(live.Spec.VolumeClaimTemplates) == 0 || len(wanted.StatefulSet.Spec.VolumeClaimTemplates) == 0 {
@@ -229,7 +229,7 @@ func AsMade(out render.Output, servers facts.Servers) {
 }
 
 // shrinking refuses fewer servers: what a server holds has to be moved off it first.
-func shrinking(w World, servers facts.Servers) *Hold {
+func shrinking(w World, servers observe.Servers) *Hold {
 	var surplus []string
 	most := 0
 	for _, server := range servers.Existing() {
@@ -242,12 +242,12 @@ func shrinking(w World, servers facts.Servers) *Hold {
 		return nil
 	}
 	return &Hold{v1beta1.ReasonScaleDownBlocked, fmt.Sprintf("%s cannot be removed: with JetStream its copies of streams have to be moved to other servers first, "+
-		"which this version does not do; set spec.replicas to %d", words.Names(surplus), most)}
+		"which this version does not do; set spec.replicas to %d", msgfmt.Names(surplus), most)}
 }
 
 // fewerDisks refuses to make a NatsCluster anew with fewer servers than have left claims: the others may have the only copy of a stream, and the
 // meta group still counts them.
-func fewerDisks(w World, servers facts.Servers) *Hold {
+func fewerDisks(w World, servers observe.Servers) *Hold {
 	if len(servers.Existing()) > 0 || len(w.Rendered.Servers) == 1 || len(w.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
 		return nil
 	}
@@ -263,19 +263,19 @@ func fewerDisks(w World, servers facts.Servers) *Hold {
 		return nil
 	}
 	return &Hold{v1beta1.ReasonScaleDownBlocked, fmt.Sprintf("spec.replicas is %d, and %s of servers beyond that were kept, with what may be the only copy of a stream: "+
-		"set spec.replicas to %d, or delete these claims if nothing on them is needed", len(w.Rendered.Servers), words.Names(kept), most)}
+		"set spec.replicas to %d, or delete these claims if nothing on them is needed", len(w.Rendered.Servers), msgfmt.Names(kept), most)}
 }
 
 // neverRan says that nothing has ever been on the server: its Pod is there and was never started, for want of a machine or of an image, and nobody
 // has heard of it, nor was its claim there before it. The way back from there is to ask for fewer.
-func (w World) neverRan(server facts.Server) bool {
+func (w World) neverRan(server observe.Server) bool {
 	kept := server.Claim != nil && server.StatefulSet != nil && server.Claim.CreationTimestamp.Before(&server.StatefulSet.CreationTimestamp)
 	return w.Ran[server.Name] == "" && server.Pod != nil && !server.HasRun() && !kept
 }
 
 // otherDisks refuses a changed claim template: a StatefulSet keeps the one it was made with, and other disks
 // mean that every copy on the old ones has to be made again.
-func otherDisks(w World, servers facts.Servers) *Hold {
+func otherDisks(w World, servers observe.Servers) *Hold {
 	var differ []string
 	unused := true
 	for _, wanted := range w.Rendered.Servers {
@@ -289,15 +289,15 @@ func otherDisks(w World, servers facts.Servers) *Hold {
 		return nil
 	case unused:
 		return &Hold{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from what %s was made with, on which nothing has run yet: "+
-			"delete the NatsCluster and those claims, and make it anew", words.Names(differ))}
+			"delete the NatsCluster and those claims, and make it anew", msgfmt.Names(differ))}
 	}
 	return &Hold{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from what %s was made with: other disks need their copies of streams "+
-		"moved off first, which this version does not do; set the template back", words.Names(differ))}
+		"moved off first, which this version does not do; set the template back", msgfmt.Names(differ))}
 }
 
 // smallerDisks refuses to take up a claim that is smaller than the template asks for: the server would believe in a store that its disk has
 // no room for, and all of them would be full at about the same time. Nor does one of another class pass for what was asked for.
-func smallerDisks(w World, servers facts.Servers) *Hold {
+func smallerDisks(w World, servers observe.Servers) *Hold {
 	for _, wanted := range w.Rendered.Servers {
 		server := servers.Get(wanted.Name)
 		templates := wanted.StatefulSet.Spec.VolumeClaimTemplates

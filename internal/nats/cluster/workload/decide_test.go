@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -38,8 +38,8 @@ func rendered(n int) render.Output {
 	return out
 }
 
-func server(ordinal int, changes ...func(*facts.Server)) facts.Server {
-	s := facts.Server{
+func server(ordinal int, changes ...func(*observe.Server)) observe.Server {
+	s := observe.Server{
 		Name: render.ServerName("demo", ordinal), Ordinal: ordinal, StatefulSet: set("d1"),
 		ConfigMap: &corev1.ConfigMap{Data: map[string]string{render.ConfigKey: configClustered}},
 	}
@@ -52,16 +52,16 @@ func server(ordinal int, changes ...func(*facts.Server)) facts.Server {
 // at has a StatefulSet run that version.
 func at(version string, sets ...*appsv1.StatefulSet) {
 	for _, set := range sets {
-		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: facts.Container, Image: "nats:" + version}}
+		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: observe.Container, Image: "nats:" + version}}
 	}
 }
 
-func config(text string) func(*facts.Server) {
-	return func(s *facts.Server) { s.ConfigMap.Data[render.ConfigKey] = text }
+func config(text string) func(*observe.Server) {
+	return func(s *observe.Server) { s.ConfigMap.Data[render.ConfigKey] = text }
 }
 
-func claim(annotations map[string]string, deleted bool) func(*facts.Server) {
-	return func(s *facts.Server) {
+func claim(annotations map[string]string, deleted bool) func(*observe.Server) {
+	return func(s *observe.Server) {
 		s.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}
 		if deleted {
 			s.Claim.DeletionTimestamp = &metav1.Time{}
@@ -70,14 +70,14 @@ func claim(annotations map[string]string, deleted bool) func(*facts.Server) {
 }
 
 // called gives the claim its name.
-func called(s facts.Server) facts.Server {
+func called(s observe.Server) observe.Server {
 	s.Claim.Name = "data-" + s.Name + "-0"
 	return s
 }
 
 // of is the size of the claim.
-func of(size string) func(*facts.Server) {
-	return func(s *facts.Server) {
+func of(size string) func(*observe.Server) {
+	return func(s *observe.Server) {
 		s.Claim.Name, s.Claim.Spec.Resources.Requests = "data-"+s.Name+"-0", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 	}
 }
@@ -97,7 +97,7 @@ func asksFor100Gi(w World) World {
 	return w
 }
 
-func bare(s *facts.Server) { s.StatefulSet, s.ConfigMap = nil, nil }
+func bare(s *observe.Server) { s.StatefulSet, s.ConfigMap = nil, nil }
 
 // account is the mark of a server with that system account.
 func account(name string) map[string]string {
@@ -126,8 +126,8 @@ func under(name string, w World) World {
 var standalone = map[string]string{v1beta1.AnnotationStandalone: "true"}
 
 func TestDecide(t *testing.T) {
-	world := func(n int, jetstream bool, servers ...facts.Server) World {
-		return World{Rendered: rendered(n), JetStream: jetstream, Servers: fact.Known(facts.Servers(servers))}
+	world := func(n int, jetstream bool, servers ...observe.Server) World {
+		return World{Rendered: rendered(n), JetStream: jetstream, Servers: fact.Known(observe.Servers(servers))}
 	}
 	hold := func(reason, message string) Plan { return Plan{Hold: &Hold{Reason: reason, Message: message}} }
 	const (
@@ -141,13 +141,13 @@ func TestDecide(t *testing.T) {
 		"all to be created":                  {world(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
 		"nothing to do":                      {world(2, true, server(0), server(1)), Plan{}},
 		"one is missing, its claim is there": {world(2, true, server(0), server(1, bare, claim(nil, false))), Plan{Create: []string{"demo-1"}}},
-		"a creation was cut short": {World{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(facts.Servers{server(0), server(1)})},
+		"a creation was cut short": {World{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(observe.Servers{server(0), server(1)})},
 			Plan{Create: []string{"demo-1"}}},
 		"an old claim has to go first": {world(2, true, server(0), server(1, bare, claim(nil, true))),
 			Plan{Terminating: []string{"demo-1"}}},
 		"a claim that goes under a server that is there": {world(1, false, server(0, config(`{}`), claim(nil, true))), Plan{}},
-		"a certificate is missing":                       {World{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(facts.Servers{server(1, bare, claim(nil, true))})}, Plan{}},
-		"the servers are unknown":                        {World{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[facts.Servers]("no list")}, Plan{Unknown: "no list"}},
+		"a certificate is missing":                       {World{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(observe.Servers{server(1, bare, claim(nil, true))})}, Plan{}},
+		"the servers are unknown":                        {World{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")}, Plan{Unknown: "no list"}},
 
 		"one server to three, by its configuration": {world(3, true, server(0, config(configStandalone))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
 		"one server to three, by its claim alone":   {world(3, true, server(0, bare, claim(standalone, false))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
@@ -161,24 +161,24 @@ func TestDecide(t *testing.T) {
 			"spec.jetstream cannot be turned on or off: demo-0 was made for the other; set it back, or make a second NatsCluster and move the clients over")},
 		"JetStream off under a running server": {world(3, false, server(0)), hold(v1beta1.ReasonUnsupportedSpec,
 			"spec.jetstream cannot be turned on or off: demo-0 was made for the other; set it back, or make a second NatsCluster and move the clients over")},
-		"JetStream on over a configuration that no server runs": {world(1, true, server(0, config(configNoStream), func(s *facts.Server) { s.StatefulSet = nil })), Plan{Create: []string{"demo-0"}}},
+		"JetStream on over a configuration that no server runs": {world(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })), Plan{Create: []string{"demo-0"}}},
 		"a configuration that does not parse":                   {world(3, true, server(0, config(`{"jetstream":`))), Plan{Create: []string{"demo-1", "demo-2"}}},
 		"a standalone claim that nobody plans on":               {world(2, true, server(0), server(1), server(7, bare, claim(standalone, false))), Plan{}},
 
 		"fewer servers with JetStream": {world(2, true, server(0), server(1), server(2)), hold(v1beta1.ReasonScaleDownBlocked,
 			"demo-2 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 3")},
-		"a server that no machine takes is no reason": {world(2, true, server(0), server(1), server(2, func(s *facts.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
-		"but one that was given a disk of before": {world(2, true, server(0), server(1), server(2, claim(nil, false), func(s *facts.Server) {
+		"a server that no machine takes is no reason": {world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
+		"but one that was given a disk of before": {world(2, true, server(0), server(1), server(2, claim(nil, false), func(s *observe.Server) {
 			s.Pod, s.StatefulSet.CreationTimestamp = &corev1.Pod{}, metav1.Now()
 		})), hold(v1beta1.ReasonScaleDownBlocked,
 			"demo-2 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 3")},
 		"but one that has run": {func() World {
-			w := world(2, true, server(0), server(1), server(2, func(s *facts.Server) { s.Pod = &corev1.Pod{} }))
+			w := world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} }))
 			w.Ran = map[string]string{"demo-2": "2.15.3"}
 			return w
 		}(), hold(v1beta1.ReasonScaleDownBlocked,
 			"demo-2 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 3")},
-		"a claim that was kept is of another class": {world(1, true, server(0, bare, claim(standalone, false), func(s *facts.Server) {
+		"a claim that was kept is of another class": {world(1, true, server(0, bare, claim(standalone, false), func(s *observe.Server) {
 			s.Claim.Name, s.Claim.Spec.StorageClassName = "data-demo-0-0", new("d2")
 		})), hold(v1beta1.ReasonReplacementBlocked, `claim data-demo-0-0, which was kept, is of StorageClass "d2", and spec.jetstream.volumeClaimTemplate asks for "d1": `+
 			"set the template back, or delete the claim if nothing on it is needed")},
@@ -231,10 +231,10 @@ func TestDecide(t *testing.T) {
 				"(spec.resources.requests.storage), where its StorageClass lets it grow, or have the template ask for what it has")},
 		"one that is too small goes":    {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, true), of("10Gi")))), Plan{Terminating: []string{"demo-1"}}},
 		"one that was kept is as large": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("0.1Ti")))), Plan{Create: []string{"demo-1"}}},
-		"another claim template": {world(2, true, server(0), server(1, func(s *facts.Server) { s.StatefulSet = set("d2") })), hold(v1beta1.ReasonReplacementBlocked,
+		"another claim template": {world(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })), hold(v1beta1.ReasonReplacementBlocked,
 			"spec.jetstream.volumeClaimTemplate differs from what demo-1 was made with: other disks need their copies of streams moved off first, which this version does not do; set the template back")},
-		"another claim template before anything has run": {world(2, true, server(0, func(s *facts.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
-			server(1, func(s *facts.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), hold(v1beta1.ReasonReplacementBlocked,
+		"another claim template before anything has run": {world(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
+			server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), hold(v1beta1.ReasonReplacementBlocked,
 			"spec.jetstream.volumeClaimTemplate differs from what demo-0, demo-1 was made with, on which nothing has run yet: delete the NatsCluster and those claims, and make it anew")},
 		"five servers are all named": {world(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)), hold(v1beta1.ReasonScaleDownBlocked,
 			"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 7")},
@@ -269,7 +269,7 @@ func TestVersions(t *testing.T) {
 		"what cannot be read, under a version": {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, held: "demo-1 runs edge"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(facts.Servers{server(0), server(1), server(2)})}
+			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1), server(2)})}
 			servers, _ := w.Servers.Get()
 			for i, version := range tc.runs {
 				at(version, servers[i].StatefulSet)
@@ -320,7 +320,7 @@ func TestVersionsOfStores(t *testing.T) {
 			if at(tc.template, one.StatefulSet); tc.template == "" {
 				one.StatefulSet = nil
 			}
-			w := World{Rendered: rendered(1), Servers: fact.Known(facts.Servers{one}), Given: tc.given,
+			w := World{Rendered: rendered(1), Servers: fact.Known(observe.Servers{one}), Given: tc.given,
 				Ran: map[string]string{"demo-0": tc.ran}, Proved: map[string]bool{"demo-0": tc.proved}}
 			at(tc.wanted, w.Rendered.Servers[0].StatefulSet)
 			hold := Decide(w).Hold
@@ -358,7 +358,7 @@ func TestClaimTemplates(t *testing.T) {
 		"another annotation": {func(c *corev1.PersistentVolumeClaim) { c.Annotations = map[string]string{"a": "b"} }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(facts.Servers{server(0), server(1)})}
+			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1)})}
 			servers, _ := w.Servers.Get()
 			for _, set := range []*appsv1.StatefulSet{
 				servers[0].StatefulSet, servers[1].StatefulSet, w.Rendered.Servers[0].StatefulSet, w.Rendered.Servers[1].StatefulSet,
@@ -376,7 +376,7 @@ func TestClaimTemplates(t *testing.T) {
 
 // What somebody has edited says nothing of what a server runs, and a Pod without its StatefulSet is not made anew.
 func TestWhatPeopleDoToServers(t *testing.T) {
-	edited := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(facts.Servers{server(0), server(1, config(configNoStream))})}
+	edited := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))})}
 	if hold := Decide(edited).Hold; hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec {
 		t.Errorf("a configuration of ours without JetStream: %+v", hold)
 	}
@@ -385,11 +385,11 @@ func TestWhatPeopleDoToServers(t *testing.T) {
 		t.Errorf("an edited one without JetStream: %+v", hold)
 	}
 
-	orphan := func(s *facts.Server) {
+	orphan := func(s *observe.Server) {
 		s.StatefulSet = nil
 		s.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationConfigRevision: "old"}}}
 	}
-	lost := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(facts.Servers{server(0, orphan), server(1, orphan)})}
+	lost := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0, orphan), server(1, orphan)})}
 	lost.Rendered.Revision = "new"
 	if plan := Decide(lost); len(plan.Create) != 0 {
 		t.Errorf("over Pods of another revision it creates %v", plan.Create)
@@ -399,7 +399,7 @@ func TestWhatPeopleDoToServers(t *testing.T) {
 		t.Errorf("over Pods of the revision it creates %v", plan.Create)
 	}
 
-	shrunk := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(facts.Servers{server(0), server(1, bare), server(2)})}
+	shrunk := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)})}
 	if hold := Decide(shrunk).Hold; hold == nil || !strings.Contains(hold.Message, "set spec.replicas to 3") {
 		t.Errorf("two are wanted, and demo-0 and demo-2 exist: %+v", hold)
 	}
@@ -418,7 +418,7 @@ func TestAsMade(t *testing.T) {
 	for i := range 4 {
 		out.Servers = append(out.Servers, render.Server{Name: render.ServerName("demo", i), StatefulSet: marked("A")})
 	}
-	AsMade(out, facts.Servers{{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")}, {Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}}})
+	AsMade(out, observe.Servers{{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")}, {Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}}})
 	for i, want := range []string{"", "A", "A", "A"} {
 		if got := out.Servers[i].StatefulSet.Spec.VolumeClaimTemplates[0].Annotations; got[v1beta1.AnnotationSystemAccount] != want || got["note"] != "kept" {
 			t.Errorf("demo-%d: %v, want %q", i, got, want)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/facts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -30,7 +30,7 @@ type World struct {
 	// Routes is the Secret with the certificate of the routes that the spec asks for; empty for routes without TLS.
 	Routes string
 	// Servers are the servers' objects.
-	Servers fact.Fact[facts.Servers]
+	Servers fact.Fact[observe.Servers]
 }
 
 // A store is what a server's JetStream directory was written by.
@@ -44,7 +44,7 @@ const (
 
 // storeOf tells from the claim, which outlives everything else, or else from the configuration that the server
 // runs.
-func (w World) storeOf(server facts.Server) store {
+func (w World) storeOf(server observe.Server) store {
 	if server.Claim != nil {
 		if server.Claim.Annotations[v1beta1.AnnotationStandalone] != "" {
 			return storeStandalone
@@ -68,7 +68,7 @@ type shape struct {
 }
 
 // running is the shape that the server was last written for. A configuration that somebody has edited says nothing.
-func (w World) running(server facts.Server) (shape, bool) {
+func (w World) running(server observe.Server) (shape, bool) {
 	var config shape
 	if server.ConfigMap == nil || w.Edited[server.Name] {
 		return config, false

@@ -17,7 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/sysapi/minted"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
@@ -295,8 +295,8 @@ func rollingRestart(t *testing.T, all servers, js jetstream.JetStream) {
 // only when the ledger has been refused for a while.
 func TestGuardedServer(t *testing.T) {
 	certificate, key := selfSigned(t)
-	operator := minted.NewOperator("main")
-	account := operator.Account("orders", minted.WithJetStream())
+	operator := testjwt.NewOperator("main")
+	account := operator.Account("orders", testjwt.WithJetStream())
 	extra := operator.Settings(t.TempDir())
 	extra["tls"] = map[string]any{"cert_file": certificate, "key_file": key}
 	extra["resolver"].(map[string]any)["timeout"] = "50ms" // there is nobody to ask for an account
@@ -323,7 +323,7 @@ func TestGuardedServer(t *testing.T) {
 	system, err := nats.Connect(all.url(), nats.UserCredentialBytes(operator.System.User("test")), nats.RootCAs(certificate))
 	must(t, err)
 	defer system.Close()
-	must(t, minted.Push(t.Context(), system, 1, account))
+	must(t, testjwt.Push(t.Context(), system, 1, account))
 	eventually(t, time.Minute, "ledger ready", client.Ready)
 	awaitAcknowledged(t, client, 20)
 	expect(t, finish(t, client), nil)

@@ -1,0 +1,40 @@
+package controller
+
+import (
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+)
+
+// All copies of a partition may have moved at once where as many nodes have joined as there are copies.
+func TestOneStays(t *testing.T) {
+	for name, c := range map[string]struct {
+		factor  int32
+		since   []int64 // of each node, the version in which it joined
+		version uint64
+		stays   bool
+	}{
+		"one more":                  {3, []int64{1, 1, 1, 2}, 2, true},
+		"one fewer than the copies": {3, []int64{1, 1, 1, 2, 2}, 2, true},
+		"as many":                   {3, []int64{1, 1, 1, 2, 2, 2}, 2, false},
+		"in two versions, as many":  {2, []int64{1, 1, 2, 2, 3}, 3, false},
+		"five versions ago":         {3, []int64{1, 1, 1, 2, 2, 2}, 7, true},
+		"four versions ago":         {3, []int64{1, 1, 1, 2, 2, 2}, 6, false},
+		"nobody":                    {2, []int64{1, 1, 0}, 3, true},
+		"with one copy":             {1, []int64{1, 1}, 3, false},
+	} {
+		cluster := &v1beta2.GarageCluster{}
+		cluster.Spec.Replication.Factor = c.factor
+		var nodes observe.Nodes
+		for _, since := range c.since {
+			nodes = append(nodes, observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: v1beta1.GarageNodeStatus{RoleVersion: since}}})
+		}
+		if got := newPass(&Reconciler{}, cluster).oneStays(nodes, c.version); got != c.stays {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}

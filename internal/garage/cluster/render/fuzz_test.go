@@ -1,0 +1,294 @@
+package render_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// FuzzRender feeds specs that no schema has seen, as JSON over those of the quickstart. Whatever comes, nothing panics, and there is
+// either a refusal that names a field, or something that the rest of the controller can rely on.
+func FuzzRender(f *testing.F) {
+	cluster, err := json.Marshal(fullCluster())
+	if err != nil {
+		f.Fatal(err)
+	}
+	node, err := json.Marshal(fullNode())
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add("demo", string(cluster), plainNode)
+	f.Add("demo", `{}`, string(node))
+	f.Add("demo", `{}`, `{"storage":{"metadata":{"size":"1Gi"},"data":{"size":"1Gi"},"dataPaths":[{"path":"/data/a","size":"1Gi"}]}}`)
+	f.Add("1", `{"storage":{"replicas":-1}}`, `{"storage":{}}`)
+	f.Add("demo", `{"storage":{"metadata":null,"data":{"paths":[{"path":"/a/b"},{}]}}}`, `{"storage":null,"external":{"address":"","port":-1}}`)
+	f.Add("demo", `{"storage":{"rpcPublicAddr":"a{ordinal}:1{ordinal}","metadataSnapshotsDir":"/","podDisruptionBudget":{"minAvailable":"x%"}}}`,
+		`{"storage":{"data":null,"dataPaths":[{"path":"/data/a","size":"1e30"},{"path":"/data/a/","existingClaim":"x","capacity":"1m"}]}}`)
+	f.Add("demo", `{"network":{"bootstrapPeers":["@"],"service":{"labels":{"":""},"loadBalancerIP":"::"}}}`,
+		`{"storage":{"metadata":{"type":"EmptyDir"},"data":{"existingClaim":"x"}},"env":[{"name":"GARAGE_RPC_SECRET"}],"resources":{"limits":{"cpu":"-1"}},"podLabels":{"a]b.c":"d e"},"nodeSelector":{"[":"\n"}}`)
+	f.Add("demo", `{"database":{"engine":"x","lmdbMapSize":"0"},"blocks":{"compressionLevel":"99999999999999999999"},"s3Api":{"bindAddress":":"}}`,
+		`{"storage":{"metadata":{"selector":{"matchExpressions":[{"operator":"?"}]}},"metadataAutoSnapshotInterval":"1e9y"},"capacity":null,"zone":""}`)
+	f.Fuzz(func(t *testing.T, name, cluster, node string) { judge(t, name, cluster, node) })
+}
+
+// plainNode is the spec of a GarageNode with nothing odd.
+const plainNode = `{"storage":{"metadata":{"size":"1Gi"},"data":{"size":"1Gi"}}}`
+
+// judge renders the quickstart and a GarageNode with what the two documents say over their specs, and says whether that is what runs.
+func judge(t *testing.T, name, cluster, node string) bool {
+	t.Helper()
+	in := quickstart()
+	in.Cluster.Name = name
+	own := &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Name: name + "-a", Namespace: in.Cluster.Namespace},
+		Spec:       v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: name}, Zone: "a", Capacity: size("1Gi")},
+	}
+	if json.Unmarshal([]byte(cluster), &in.Cluster.Spec) != nil || json.Unmarshal([]byte(node), &own.Spec) != nil {
+		return false
+	}
+	p, err := render.NewPlan(in)
+	if err != nil {
+		checkRefusal(t, err)
+		return false
+	}
+	nodes, err := p.AutoNodes()
+	checkRefusal(t, err)
+	if objects := p.Shared(int32(len(nodes)), true); len(objects) == 0 {
+		t.Error("nothing is shared")
+	}
+	all := len(nodes) > 0
+	for _, node := range append(nodes, own) {
+		all = checkNode(t, p, in.Cluster, node) && all
+	}
+	return all
+}
+
+// TestOddParts puts what nobody means in the place of each part of a GarageCluster and a GarageNode that have nearly everything.
+func TestOddParts(t *testing.T) {
+	odd := []any{
+		nil, "", "x", "../..", "a b", "\x00", "[::]:", "-1", "1e18", strings.Repeat("a", 300), -1, math.MaxInt32, true,
+		[]any{}, []any{nil}, map[string]any{}, map[string]any{"a]b.c": "d e"},
+	}
+	for _, c := range []struct {
+		spec  any
+		judge func(t *testing.T, document string) bool
+	}{
+		{fullCluster(), func(t *testing.T, document string) bool { t.Helper(); return judge(t, "demo", document, plainNode) }},
+		{fullNode(), func(t *testing.T, document string) bool { t.Helper(); return judge(t, "demo", "{}", document) }},
+	} {
+		if text, err := json.Marshal(c.spec); err != nil || !c.judge(t, string(text)) {
+			t.Fatalf("what is to be changed is refused as it is (%v): %s", err, text)
+		}
+		for nth, left := 0, true; left; nth++ {
+			for _, value := range odd {
+				document, path := replaced(parts(t, c.spec), nth, value)
+				if left = path != ""; !left {
+					break
+				}
+				text, err := json.Marshal(document)
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Run(fmt.Sprintf("%s is %.20q", path, fmt.Sprint(value)), func(t *testing.T) { c.judge(t, string(text)) })
+			}
+		}
+	}
+}
+
+// fullCluster and fullNode are specs that have nearly everything, and are carried out.
+func fullCluster() v1beta2.GarageClusterSpec {
+	spec := everything().Cluster.Spec
+	spec.Storage.Replicas, spec.Storage.PodTemplate = new(int32(1)), fullTemplate()
+	spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MaxUnavailable: new(intstr.FromString("50%"))}
+	spec.Network.Service = &v1beta2.ServiceSpec{
+		Type: v1beta2.ServiceTypeLoadBalancer, Labels: map[string]string{"a": "b"}, Annotations: map[string]string{"a": "b"},
+		LoadBalancerIP: "192.0.2.7", LoadBalancerSourceRanges: []string{"192.0.2.0/24"},
+	}
+	return spec
+}
+
+func fullNode() v1beta1.GarageNodeSpec {
+	shape := v1beta1.NodeVolumeShape{
+		Size: size("1Gi"), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: new("x"),
+		Selector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "a", Operator: "In", Values: []string{"b"}}}},
+		Labels:   map[string]string{"a": "b"}, Annotations: map[string]string{"a": "b"},
+	}
+	return v1beta1.GarageNodeSpec{
+		ClusterRef: v1beta1.ClusterReference{Name: "demo"}, Zone: "a", Capacity: size("1Gi"), Tags: []string{"b"}, Image: "garage:v2.3.0",
+		PodTemplate: fullTemplate(),
+		Storage: &v1beta1.NodeStorage{
+			Metadata: v1beta1.NodeVolume{NodeVolumeShape: shape},
+			DataPaths: []v1beta1.NodeDataPath{
+				{Path: "/data/a", NodeVolumeShape: shape, ReadOnly: new(true)}, {Path: "/data/b", Capacity: size("1Gi"), NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: "x"}},
+			},
+			DataFsync: new(true), MetadataAutoSnapshotInterval: "6h", MetadataSnapshotsDir: "/data/a/b",
+		},
+		Network: v1beta1.NodeNetwork{RPCPublicAddr: "a:1"}, Logging: v1beta2.Logging{Level: "debug"},
+	}
+}
+
+// fullTemplate has every setting of a Pod that is checked.
+func fullTemplate() v1beta2.PodTemplate {
+	return v1beta2.PodTemplate{
+		Resources:    &corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": *size("1")}, Limits: corev1.ResourceList{"cpu": *size("2")}},
+		NodeSelector: map[string]string{"a": "b"}, PodLabels: map[string]string{"a": "b"}, PodAnnotations: map[string]string{"a": "b"},
+		Env: []corev1.EnvVar{{Name: "A", Value: "b"}}, EnvFrom: []corev1.EnvFromSource{{Prefix: "X_"}}, PriorityClassName: "high",
+	}
+}
+
+// parts is a spec as a document.
+func parts(t *testing.T, spec any) any {
+	t.Helper()
+	var document any
+	text, err := json.Marshal(spec)
+	if err == nil {
+		err = json.Unmarshal(text, &document)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return document
+}
+
+// replaced is a document with another value in the place of its nth part, and where that is; nowhere when it has not so many.
+func replaced(document any, nth int, value any) (changed any, path string) {
+	var walk func(at string, part any) any
+	walk = func(at string, part any) any {
+		if nth--; nth == -1 {
+			path = at
+			return value
+		}
+		switch part := part.(type) {
+		case map[string]any:
+			for _, key := range slices.Sorted(maps.Keys(part)) {
+				part[key] = walk(at+"."+key, part[key])
+			}
+		case []any:
+			for i := range part {
+				part[i] = walk(fmt.Sprintf("%s[%d]", at, i), part[i])
+			}
+		}
+		return part
+	}
+	return walk("spec", document), path
+}
+
+// checkNode holds what the controller's promises rest on, whatever the specs say; false where the node is refused.
+func checkNode(t *testing.T, p *render.Plan, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	t.Helper()
+	role, err := p.Role(node)
+	checkRefusal(t, err)
+	if err == nil && (role.Zone == "" || role.Capacity < 1024 || !slices.Contains(role.Tags, v1beta2.TagClusterUID+string(cluster.UID))) {
+		t.Errorf("%s has the role %v", node.Name, role)
+	}
+	_, err = render.Claims(node)
+	checkRefusal(t, err)
+	if node.Spec.External != nil {
+		return true // runs from nothing here
+	}
+	out, err := p.Node(node)
+	checkRefusal(t, err)
+	if err != nil {
+		return false
+	}
+	checkConfig(t, cluster, out)
+	garage := container(out)
+	if garage.Name != render.ContainerGarage || !slices.Equal(garage.Command, []string{"/garage", "server"}) {
+		t.Errorf("the container garage is %v", garage)
+	}
+	return true
+}
+
+// checkConfig holds what a garage.toml has to say for the node to start, and to be what the others are.
+func checkConfig(t *testing.T, cluster *v1beta2.GarageCluster, node render.Node) {
+	t.Helper()
+	config := parse(t, node.Config)
+	if config["metadata_dir"] != "/data/metadata" || config["replication_factor"] != int64(render.Factor(cluster)) {
+		t.Errorf("%s is configured as %v", node.Name, config)
+	}
+	disks, _ := config["data_dir"].([]any)
+	for _, disk := range disks {
+		// Garage takes a disk with a capacity, or one that is only read.
+		if entry := disk.(map[string]any); entry["read_only"] != true && (entry["capacity"] == nil || entry["capacity"] == "0B") {
+			t.Errorf("%s has a disk that Garage cannot weigh: %v", node.Name, entry)
+		}
+	}
+}
+
+// checkRefusal wants an error, if there is one, to name a field of the object that it is about, and to say something.
+func checkRefusal(t *testing.T, err error) {
+	t.Helper()
+	if err == nil {
+		return
+	}
+	var refusal *render.UnsupportedError
+	if !errors.As(err, &refusal) || refusal.Message == "" {
+		t.Errorf("error %#v, want an UnsupportedError with a message", err)
+		return
+	}
+	of := reflect.TypeFor[v1beta2.GarageCluster]()
+	if refusal.Node != "" {
+		of = reflect.TypeFor[v1beta1.GarageNode]()
+	}
+	if refusal.Path == "" || !hasField(of, refusal.Path) {
+		t.Errorf("%s has no field %q: %v", of.Name(), refusal.Path, err)
+	}
+}
+
+// hasField says whether a type has a field under a path as refusals have it, such as spec.storage.dataPaths[1].path. What follows a map,
+// or an entry by its name, is a user's own text.
+func hasField(of reflect.Type, path string) bool {
+	switch {
+	case of.Kind() == reflect.Pointer:
+		return hasField(of.Elem(), path)
+	case path == "" || of.Kind() == reflect.Map:
+		return true
+	case of.Kind() == reflect.Slice:
+		entry, below, _ := strings.Cut(strings.TrimPrefix(path, "["), "]")
+		_, err := strconv.Atoi(entry)
+		return err != nil || hasField(of.Elem(), strings.TrimPrefix(below, "."))
+	}
+	return of.Kind() == reflect.Struct && structHasField(of, path)
+}
+
+func structHasField(of reflect.Type, path string) bool {
+	name, below := path, ""
+	if end := strings.IndexAny(path, ".["); end >= 0 {
+		name, below = path[:end], strings.TrimPrefix(path[end:], ".")
+	}
+	for field := range of.Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		if key == "" && field.Anonymous && hasField(field.Type, path) || key == name && hasField(field.Type, below) {
+			return true
+		}
+	}
+	return false
+}
+
+// TestHasField holds that the fuzzer's judge can say no.
+func TestHasField(t *testing.T) {
+	for path, want := range map[string]bool{
+		"metadata.name": true, "spec.storage.dataPaths[1].path": true, "spec.storage.metadata.size": true, "spec.env[A.B]": true,
+		"spec.podLabels[a/b.c]": true, "spec.resources.limits.cpu": true, "spec.storage.dataPaths[1].volume": false, "spec.storage.size": false,
+		"spec.image.tag": false, "storage": false,
+	} {
+		if got := hasField(reflect.TypeFor[v1beta1.GarageNode](), path); got != want {
+			t.Errorf("%s: %v", path, got)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package render_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// drainedNode is a node with two disks for blocks, and its Pod.
+func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
+	size := resource.MustParse("1Gi")
+	path := func(at string) v1beta1.NodeDataPath {
+		path := v1beta1.NodeDataPath{Path: at, Capacity: &size}
+		path.Size = &size
+		return path
+	}
+	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n"}, Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{
+		DataPaths: []v1beta1.NodeDataPath{path("/a"), path("/b")},
+	}}}
+	node.Spec.Storage.Metadata.Size = &size
+	pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "k", SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(7))}}}
+	pod.Spec.Containers = []corev1.Container{{Name: "sidecar", SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(8))}}, {
+		Name: render.ContainerGarage, SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(9)), RunAsGroup: new(int64(10)), AllowPrivilegeEscalation: new(true)},
+	}}
+	for _, volume := range []string{"metadata", "data-0", "data-1"} {
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume + "-n-0"},
+		}})
+	}
+	return node, pod
+}
+
+// The Pod that looks at disks sees those with blocks alone, can write nothing, and is taken for no node.
+func TestListing(t *testing.T) {
+	node, pod := drainedNode()
+	looker, err := render.Listing("garage", node, pod, "own", "token")
+	if err != nil {
+		t.Fatal(err)
+	}
+	container := looker.Spec.Containers[0]
+	as := container.SecurityContext
+	if !slices.Equal(container.Args, []string{"blocks", "/a", "/b"}) || len(container.VolumeMounts) != 2 || looker.Spec.NodeName != "k" {
+		t.Errorf("%+v", looker.Spec)
+	}
+	if diff := cmp.Diff([]int64{7, 9, 10}, []int64{*looker.Spec.SecurityContext.RunAsUser, *as.RunAsUser, *as.RunAsGroup}); diff != "" {
+		t.Errorf("it looks as somebody else (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff([]int{2, 2}, []int{len(container.Resources.Requests), len(container.Resources.Limits)}); diff != "" {
+		t.Errorf("a quota refuses it (-want +got):\n%s", diff)
+	}
+	for _, mount := range container.VolumeMounts {
+		if !mount.ReadOnly {
+			t.Errorf("%s can be written to", mount.MountPath)
+		}
+	}
+	if diff := cmp.Diff([]bool{false, false, true}, []bool{
+		*looker.Spec.AutomountServiceAccountToken, *as.AllowPrivilegeEscalation, *as.ReadOnlyRootFilesystem,
+	}); diff != "" {
+		t.Errorf("it may more than look (-want +got):\n%s", diff)
+	}
+	for _, label := range []string{v1beta2.LabelNode, v1beta2.LabelTier, v1beta2.LabelS3Member} {
+		if looker.Labels[label] != "" {
+			t.Errorf("it has the label %s", label)
+		}
+	}
+}
+
+// A disk that no other Pod can have holds the drain.
+func TestDisksThatCannotBeLookedAt(t *testing.T) {
+	once := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-1-n-0"}, Spec: corev1.PersistentVolumeClaimSpec{
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod},
+	}}
+	node, pod := drainedNode()
+	if found, err := render.DataDirectories(node, pod, nil); err != nil || !slices.Equal(found, []string{"/a", "/b"}) {
+		t.Errorf("%v, %v", found, err)
+	}
+	if _, err := render.DataDirectories(node, pod, []corev1.PersistentVolumeClaim{once}); err == nil {
+		t.Error("a ReadWriteOncePod claim is looked at")
+	}
+	if _, err := render.DataDirectories(node, nil, nil); err == nil {
+		t.Error("a node without a Pod is looked at")
+	}
+	pod.Spec.Volumes[2].VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
+	if _, err := render.DataDirectories(node, pod, nil); err == nil {
+		t.Error("an EmptyDir is looked at")
+	}
+}
+
+// How a look has ended is what its container says, and nothing while it has not.
+func TestListed(t *testing.T) {
+	ended := func(code int32, message string) *corev1.Pod {
+		return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+			Name: "listing", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message}},
+		}}}}
+	}
+	for name, c := range map[string]struct {
+		pod          *corev1.Pod
+		says, failed string
+	}{
+		"goes on": {&corev1.Pod{}, "", ""},
+		"done":    {ended(0, "{}"), "{}", ""},
+		"failed":  {ended(1, "no"), "", "it has ended with 1: no"},
+		"evicted": {&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "", "its Pod has failed: Evicted"},
+	} {
+		if says, failed := render.Listed(c.pod); says != c.says || failed != c.failed {
+			t.Errorf("%s: %q, %q", name, says, failed)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// A node without a role that is away for good keeps a version of the layout from being taken over, and who reads that is told the way on.
+func TestLayoutThatWaitsForALostNode(t *testing.T) {
+	const on = "kubectl annotate garagecluster g -n ns garage.rajsingh.info/skip-dead-nodes=true"
+	for name, c := range map[string]struct {
+		factor int32
+		ago    uint64
+		want   string
+	}{
+		"it may only restart":      {3, 599, ""},
+		"three copies":             {3, 600, on},
+		"fewer may miss something": {2, 600, on + " garage.rajsingh.info/allow-missing-data=2"},
+	} {
+		r := resting()
+		r.Cluster.Spec.Replication.Factor = c.factor
+		for i := range 3 {
+			says(r, i, func(p *observe.Process) {
+				p.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(i): {Sync: 2}, id(7): {Sync: 1}}
+				p.Status.Nodes = append(p.Status.Nodes, adminapi.NodeStatus{ID: id(7), LastSeenSecondsAgo: fact.Known(c.ago)})
+			})
+		}
+		status, _ := r.all()
+		message := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionStorageTopologyReady).Message
+		if _, order, _ := strings.Cut(message, "without its word: "); order != c.want || !strings.HasPrefix(message, "version 2 of the layout is being taken over") {
+			t.Errorf("%s: %s", name, message)
+		}
+	}
+}
+
+// Members that were started after a node was lost never heard of it, and after ten minutes that says as much.
+func TestPeerThatNobodyHasHeardOf(t *testing.T) {
+	for runs, want := range map[time.Duration]metav1.ConditionStatus{599 * time.Second: metav1.ConditionFalse, 600 * time.Second: metav1.ConditionTrue} {
+		r := resting()
+		r.Asked = now
+		silence(r, 2)
+		for i := range 2 {
+			says(r, i, func(p *observe.Process) { p.Started, p.Status.Nodes[2].Up = now.Add(-runs), false })
+		}
+		status, _ := r.all()
+		if got := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionPeerUnreachable); got.Status != want {
+			t.Errorf("after %s: %s: %s", runs, got.Status, got.Message)
+		}
+	}
+}
+
+// What kubectl get shows says that the spec is not carried out, however well the nodes are.
+func TestPhaseOfAFailure(t *testing.T) {
+	r := resting()
+	before, _ := r.all()
+	r.Failure.Text = "Secret a does not exist"
+	after, _ := r.all()
+	if diff := cmp.Diff([]v1beta2.Phase{v1beta2.PhaseRunning, v1beta2.PhaseFailed}, []v1beta2.Phase{before.Phase, after.Phase}); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// A mark that does not say true is no order, and who has set it finds out.
+func TestMarks(t *testing.T) {
+	for mark, want := range map[string]string{
+		"":      "",
+		"false": "",
+		"yes":   `garage.rajsingh.info/drain is "yes", and means nothing: the value has to be true`,
+	} {
+		r := resting()
+		(*r.Nodes)[1].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: mark}
+		_, nodes := r.all()
+		got := ""
+		if said := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); said != nil {
+			got = said.Message
+		}
+		if got != want {
+			t.Errorf("%q: %s", mark, got)
+		}
+	}
+	r := resting()
+	node := (*r.Nodes)[1].GarageNode
+	node.Annotations, node.Status = map[string]string{v1beta2.AnnotationDrain: "true"}, v1beta1.GarageNodeStatus{RoleVersion: 1}
+	silence(r, 1)
+	_, nodes := r.all()
+	if said := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); said == nil || !strings.Contains(said.Message, "before it has said who it is") {
+		t.Errorf("one that is nobody yet: %+v", said)
+	}
+}

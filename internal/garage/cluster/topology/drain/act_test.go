@@ -1,0 +1,166 @@
+package drain
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// A teller is a member that notes what it is told, and answers as somebody.
+type teller struct {
+	API
+	as     adminapi.NodeID
+	at     adminapi.Layout
+	called []string
+}
+
+func (m *teller) LaunchRepairOperation(context.Context, adminapi.Repair) (adminapi.NodeID, error) {
+	m.called = append(m.called, "Launch")
+	return m.as, nil
+}
+
+func (m *teller) SetWorkerVariable(_ context.Context, name, value string) (adminapi.NodeID, error) {
+	m.called = append(m.called, name+"="+value)
+	return m.as, nil
+}
+
+func (m *teller) GetClusterLayout(context.Context) (adminapi.Layout, error) { return m.at, nil }
+
+func (m *teller) UpdateClusterLayout(_ context.Context, change adminapi.LayoutChange) (adminapi.Layout, error) {
+	m.called, m.at.Staged = append(m.called, "Update"), change.Roles
+	return m.at, nil
+}
+
+func (m *teller) PreviewClusterLayoutChanges(context.Context) (adminapi.Computation, error) {
+	m.called = append(m.called, "Preview")
+	return adminapi.Computation{}, &adminapi.Error{Class: adminapi.Refused, Message: "too few zones"}
+}
+
+func (m *teller) RevertClusterLayout(context.Context) (adminapi.Layout, error) {
+	m.called, m.at.Staged = append(m.called, "Revert"), nil
+	return m.at, nil
+}
+
+// act takes the action of the plan that the drive is at, in a World that has changed meanwhile.
+func (d *drive) act(m *teller, meanwhile func(*World)) (Plan, bool, error) {
+	d.Helper()
+	w := d.w
+	w.Journal, w.Members = d.plan.Journal, slices.Clone(w.Members)
+	meanwhile(&w)
+	actor := Actor{
+		Reread: func(context.Context) (World, observe.Nodes) { return w, nil }, Now: func() time.Time { return d.now.Add(time.Second) },
+		Of: func(context.Context, observe.Nodes, adminapi.NodeID) (API, error) { return m, nil },
+	}
+	plan, out, err := actor.Act(d.Context(), *d.plan.Action)
+	return plan, !out.Stops(), err
+}
+
+func nothingElse(*World) {}
+
+// An action is taken if it is still called for, and by the member that it is for.
+func TestActDecidesAgain(t *testing.T) {
+	d := to(t, E4)
+	d.goes(time.Second, E4, Launch, GateCopied)
+	for name, c := range map[string]struct {
+		meanwhile   func(*World)
+		as          adminapi.NodeID
+		calls       int
+		done, fails bool
+	}{
+		"as before":          {nothingElse, id(0), 1, true, false},
+		"another answers":    {nothingElse, id(1), 1, true, true},
+		"it has begun":       {func(w *World) { says(w, 0, repaired(3)) }, id(0), 0, false, false},
+		"a member is away":   {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, id(0), 0, false, false},
+		"nothing was read":   {func(w *World) { *w = World{} }, id(0), 0, false, false},
+		"another life of it": {func(w *World) { w.Members[0].Life = "pod-0/1" }, id(0), 1, true, false},
+	} {
+		m := &teller{as: c.as}
+		_, done, err := d.act(m, c.meanwhile)
+		if len(m.called) != c.calls || done != c.done || (err != nil) != c.fails {
+			t.Errorf("%s: told %v, done %t, %v", name, m.called, done, err)
+		}
+	}
+}
+
+// A destination is told for how long to rest.
+func TestActPaces(t *testing.T) {
+	d := follows(t)
+	d.goes(patience, E4, Pace, GateCopied)
+	m := &teller{as: id(0)}
+	if _, done, err := d.act(m, nothingElse); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
+		t.Errorf("told %v, done %t, %v", m.called, done, err)
+	}
+	if _, _, err := d.act(&teller{as: id(1)}, nothingElse); err == nil {
+		t.Error("another one has answered, and that is no error")
+	}
+	m = &teller{as: id(0)}
+	if _, done, err := d.act(m, func(w *World) { says(w, 0, rests(7)) }); done || err != nil || len(m.called) > 0 {
+		t.Errorf("somebody has chosen 7, of which the journal does not know: told %v, done %t, %v", m.called, done, err)
+	}
+}
+
+// A removal that Garage refuses is withdrawn, and the reason is for the journal.
+func TestActRefused(t *testing.T) {
+	d := to(t, E1)
+	d.goes(0, E1, Remove)
+	says, _ := d.w.Members[0].Says.Get()
+	m := &teller{at: says.Layout}
+	plan, _, err := d.act(m, nothingElse)
+	if err != nil || plan.Journal.Refused != "too few zones" || !slices.Equal(m.called, []string{"Update", "Preview", "Revert"}) {
+		t.Errorf("refused %q, told %v, %v", plan.Journal.Refused, m.called, err)
+	}
+}
+
+// That all was seen is of the second look.
+func TestActCompletes(t *testing.T) {
+	d := to(t, E9)
+	d.goes(0, E9, List, GateListedAgain)
+	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Corrupted: []string{"x"}})
+	d.goes(time.Second, E9, Complete)
+	if files := d.plan.Figures.Corrupted; !slices.Equal(files, []string{"x"}) {
+		t.Errorf("put aside are %v", files)
+	}
+	if plan, done, err := d.act(&teller{}, nothingElse); err != nil || !done || !plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
+		t.Errorf("done %t at %s, %v", done, plan.Journal.CompletedAt, err)
+	}
+	if plan, done, _ := d.act(&teller{}, func(w *World) { w.Lacks = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
+		t.Error("it is called proved by a second look that does not say so")
+	}
+}
+
+// A drain whose source is gone ends with nothing in the journal.
+func TestActAbandons(t *testing.T) {
+	d := to(t, E6)
+	d.w.Gone, d.w.Members = true, d.w.Members[:source]
+	d.goes(time.Second, EG, Abandon)
+	if plan, done, err := d.act(&teller{}, nothingElse); err != nil || !done || plan.Journal != nil || plan.Step != "" {
+		t.Errorf("done %t, %+v, %v", done, plan, err)
+	}
+	if _, done, _ := d.act(&teller{}, func(w *World) { w.Gone = false }); done {
+		t.Error("it has ended, and the source is there")
+	}
+}
+
+// While a look goes on nobody looks again; and a proved node that is gone ends the drain.
+func TestLookingAndTheEnd(t *testing.T) {
+	d := to(t, E7)
+	d.goes(time.Second, E7, List, GateListed)
+	d.w.Looking = d.plan.Action.Token
+	d.goes(time.Second, E7, "", GateListed)
+	d.w.Looking = ""
+	d.goes(time.Second, E7, List, GateListed)
+
+	d = to(t, end)
+	d.w.Members = d.w.Members[:source]
+	if plan := Decide(d.w, d.now); plan.Journal != nil || plan.Step != "" {
+		t.Errorf("it goes on: %+v", plan)
+	}
+	d = to(t, E9)
+	d.w.Members = d.w.Members[:source]
+	d.goes(time.Second, E1, "", GateShown)
+}

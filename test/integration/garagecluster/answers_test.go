@@ -1,0 +1,112 @@
+package garagecluster
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+)
+
+// TestAnswersThatAreNotUnderstood changes the image, the zone and the number of nodes of a store while a proxy in front of the Admin APIs
+// spoils answers, in one way after the other: first one answer of one member in each look, so that all the others say what is so, then
+// those to the calls that write the layout. For as long as that lasts no Pod is stopped and no version of the layout is made, and the status
+// says what is not understood. Then the change goes through.
+func TestAnswersThatAreNotUnderstood(t *testing.T) {
+	t.Parallel()
+	const another = "docker.io/" + image
+	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	between := &proxy{servers: http.Transport{DisableKeepAlives: true}}
+	l.startController(controllerOptions{admin: between})
+	cluster := l.cluster()
+	l.isReady(cluster)
+	between.before(l.kubelet.Addr("garage-storage-1-0"))
+	pods, made := l.podUIDs(), len(between.wrote())
+
+	for i, flaw := range flaws(1) {
+		between.have(flaw)
+		if i == 0 {
+			l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) {
+				spec.Image, spec.Zone, spec.Storage.Replicas = another, "elsewhere", new(int32(4))
+			})
+		}
+		l.isHeldBy(cluster, between, flaw)
+		if diff := cmp.Diff(pods, l.podUIDs()); diff != "" {
+			t.Errorf("%s: Pods (-before +after):\n%s", flaw.name, diff)
+		}
+		// What a server has staged before its answer was spoiled is not applied, and not dropped.
+		if wrote := between.wrote()[made:]; slices.ContainsFunc(wrote, func(call string) bool { return call != "UpdateClusterLayout" }) || len(wrote) > 1 {
+			t.Errorf("%s: the layout was written with %v", flaw.name, wrote)
+		}
+	}
+	for _, event := range l.kubelet.History() {
+		if event.Kind == kubelet.Stopping {
+			t.Errorf("a Pod was stopped: %s", event)
+		}
+	}
+
+	between.have(nil)
+	l.wake()
+	l.isReady(cluster)
+	l.neverTwoAway()
+	if count := l.run(another, "elsewhere"); count != 4 || *cluster.Status.LayoutVersion != 3 {
+		t.Errorf("%d nodes, and version %d of the layout", count, *cluster.Status.LayoutVersion)
+	}
+}
+
+// run wants every node to run that image, with a role in that zone, and counts them.
+func (l *lab) run(image, zone string) int {
+	l.Helper()
+	nodes := l.nodes()
+	for name, node := range nodes {
+		var pod corev1.Pod
+		l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)}, &pod)).To(gomega.Succeed())
+		if runs := pod.Spec.Containers[0].Image; node.Status.Zone != zone || runs != image {
+			l.Errorf("%s runs %s in zone %s", name, runs, node.Status.Zone)
+		}
+	}
+	return len(nodes)
+}
+
+// isHeldBy waits until a flaw has spoiled an answer in each of so many looks that every question had its turn, and the status names it. One
+// that keeps the controller waiting has one look.
+func (l *lab) isHeldBy(cluster *v1beta2.GarageCluster, between *proxy, by *flaw) {
+	l.Helper()
+	begun, looks := time.Now(), len(reads)
+	if by.writes || by.says == "context deadline exceeded" {
+		looks = 1
+	}
+	says := gomega.MatchRegexp("ask Garage at http://[0-9.]+:3903 for [A-Za-z]+: .*" + by.says)
+	l.Eventually(func(g gomega.Gomega) {
+		l.wake()
+		g.Expect(between.count()).To(gomega.BeNumerically(">=", looks))
+		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
+		g.Expect(ready.Status).To(gomega.Equal(metav1.ConditionFalse))
+		g.Expect(cluster.Status.LayoutDiagnosis + "; " + ready.Message).To(says)
+	}).Should(gomega.Succeed(), by.name)
+	l.Logf("%s: %d answers in %s", by.name, between.count(), time.Since(begun).Round(100*time.Millisecond))
+}
+
+// wake has the controller look at once, as it does when something with its label has changed.
+func (l *lab) wake() {
+	l.Helper()
+	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "wakes"}}
+	_, err := controllerutil.CreateOrUpdate(l.Context(), l.client, config, func() error {
+		config.Labels = map[string]string{v1beta2.LabelCluster: clusterName}
+		config.Data = map[string]string{"at": time.Now().String()}
+		return nil
+	})
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+}

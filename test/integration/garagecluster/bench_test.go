@@ -1,0 +1,236 @@
+package garagecluster
+
+import (
+	"cmp"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/benchutil"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+)
+
+// trio are the Pods of three nodes.
+var trio = []string{"garage-storage-0-0", "garage-storage-1-0", "garage-storage-2-0"}
+
+// BenchmarkFirstPut says how long it takes from the apply of three nodes to an object on them, and who takes that time.
+func BenchmarkFirstPut(b *testing.B) {
+	took := map[string][]float64{}
+	for range benchutil.Rounds {
+		for part, duration := range firstPut(b) {
+			took[part] = append(took[part], duration.Seconds())
+		}
+	}
+	for _, part := range []string{"all", "ours"} {
+		benchutil.Report(b, part+"-s", took[part])
+		delete(took, part)
+	}
+	for part, durations := range took {
+		b.ReportMetric(benchutil.Median(durations), part+"-s")
+	}
+}
+
+func firstPut(b *testing.B) map[string]time.Duration {
+	b.Helper()
+	l, asked := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
+	stop := l.startController(controllerOptions{admin: asked})
+	defer stop()
+	change := l.withToken()
+	l.untilAtWork()
+	observer := l.observe(trio...)
+	begun := time.Now()
+	l.cluster(change)
+	put := l.putFirst()
+	seen := l.untilWhole(observer)
+	connected := first(seen, begun, func(now glance) bool { return now.meshed })
+	laidOut := first(seen, begun, glance.whole)
+
+	parts, now := map[string]time.Duration{"all": put.Sub(begun)}, begun
+	for _, next := range []struct {
+		part  string
+		until time.Time
+	}{
+		{"ours", first(seen, begun, func(now glance) bool { return now.sets == len(trio) })},
+		{"pods", first(seen, begun, func(now glance) bool { return len(now.answering) == len(trio) })},
+		{"ours", asked.last("ConnectClusterNodes", connected)},
+		{"connect", connected},
+		{"ours", asked.last("ApplyClusterLayout", laidOut)},
+		{"layout", laidOut},
+		{"ours", first(seen, begun, func(now glance) bool { return len(now.serving) > 0 })},
+		{"put", put},
+	} {
+		if next.until.IsZero() {
+			l.Fatalf("the observer has not seen the end of %s", next.part)
+		}
+		if next.until.After(put) { // the observer looks seldom
+			next.until = put
+		}
+		if next.until.After(now) { // what was over already took no time of its own
+			parts[next.part] += next.until.Sub(now)
+			now = next.until
+		}
+	}
+	return parts
+}
+
+// untilAtWork waits until the controller has looked at a GarageCluster: it runs long before a user makes one.
+func (l *lab) untilAtWork() {
+	l.Helper()
+	other := l.cluster(func(cluster *v1beta2.GarageCluster) {
+		cluster.Name, cluster.Spec.Maintenance.Suspended = "other", new(true)
+	})
+	l.Eventually(func() []metav1.Condition {
+		l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
+		return other.Status.Conditions
+	}).ShouldNot(gomega.BeEmpty())
+}
+
+// putFirst writes an object as soon as a Pod is in the S3 Service, and returns when it was taken.
+func (l *lab) putFirst() time.Time {
+	l.Helper()
+	ordinal := -1
+	l.Eventually(func() bool {
+		ordinal = slices.IndexFunc(trio, func(pod string) bool { return slices.Contains(l.glance(l.Context(), nil).serving, pod) })
+		return ordinal >= 0
+	}).WithPolling(glances).Should(gomega.BeTrue())
+	bucket, err := realgarage.NewBucket(l.Context(), l.server(ordinal), "bucket")
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	l.Expect(bucket.Put(l.Context(), l.server(ordinal), "object", []byte("first"))).To(gomega.Succeed())
+	return time.Now()
+}
+
+// BenchmarkImageChange brings three nodes from one minor version to the next, and compares how long that takes with what the
+// servers themselves need.
+func BenchmarkImageChange(b *testing.B) {
+	var rollouts benchutil.Rollouts
+	for range benchutil.Rounds {
+		l := startServers(b, kubelet.GarageFromEnv(b))
+		stop := l.startController(controllerOptions{})
+		rollouts = append(rollouts, l.changeImage())
+		stop()
+	}
+	rollouts.Report(b)
+}
+
+func (l *lab) changeImage() benchutil.Rolled {
+	l.Helper()
+	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
+	l.isReady(cluster)
+	l.putFirst() // a process of a store with nothing in it ends sooner than any that is in use
+	l.untilWhole(l.observe(trio...))
+	past := len(l.kubelet.History())
+	observer := l.observe(trio...)
+	r := benchutil.Rolled{Begun: time.Now()}
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
+	l.isReady(cluster)
+	r.Ended = time.Now()
+	seen := l.untilWhole(observer)
+	r.Servers = benchutil.Restarts(l.kubelet.History()[past:])
+	if len(r.Servers) != len(trio) {
+		l.Fatalf("%d servers were restarted", len(r.Servers))
+	}
+	idle := r.Begun
+	for i := range r.Servers {
+		server, until := &r.Servers[i], r.Ended
+		if i+1 < len(r.Servers) {
+			until = r.Servers[i+1].Signalled
+		}
+		pod := server.Name + "-0"
+		server.Out = since(seen, idle, server.Signalled, func(now glance) bool { return !slices.Contains(now.serving, pod) })
+		server.Back = first(seen, server.Started, func(now glance) bool { return slices.Contains(now.answering, pod) })
+		server.Whole = since(seen, server.Back, until, glance.whole)
+		idle = server.Whole
+		if server.Back.IsZero() || server.Whole.IsZero() {
+			for _, now := range seen {
+				if now.at.After(server.Started) && now.at.Before(until.Add(time.Second)) {
+					l.Logf("%s: %q", now.at.Format(time.StampMilli), now.not)
+				}
+			}
+			l.Fatalf("the observer has not seen %s come back until %s", server.Name, until.Format(time.StampMilli))
+		}
+	}
+	return r
+}
+
+// BenchmarkDrain takes one of four nodes away, by Garage's own delays, and compares how long that takes with how long the servers
+// have something of the node's to do: from the Apply without it until the last block has gone from its disk.
+func BenchmarkDrain(b *testing.B) {
+	l, asked := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
+	l.startController(controllerOptions{admin: asked})
+	cluster, _, _ := l.filled()
+	d := drained{begun: time.Now(), steps: map[string]time.Duration{}}
+	d.last = d.begun
+	disks := map[string]string{}
+	for _, event := range l.kubelet.History() {
+		disks[event.Server] = filepath.Join("/proc", strconv.Itoa(event.PID), "root", "data", "data")
+	}
+	l.scale(cluster, 3)
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		d.look(cluster.Status.StorageDrain.Step, disks)
+		_, exists := l.nodes()[leaving]
+		g.Expect(exists || cluster.Status.StorageDrain.GarageNodeName != "").To(gomega.BeFalse())
+	}, 25*time.Minute, time.Second).Should(gomega.Succeed())
+	if d.blocks == 0 || d.gone.IsZero() {
+		b.Fatalf("the observer has not seen the blocks move: %+v", d)
+	}
+	whole, servers := d.last.Sub(d.begun), d.gone.Sub(asked.last("ApplyClusterLayout", d.gone))
+	b.ReportMetric(whole.Seconds(), "whole-s")
+	b.ReportMetric(servers.Seconds(), "servers-s")
+	b.ReportMetric((whole - servers).Seconds(), "beyond-s")
+	b.ReportMetric(d.copied.Sub(d.begun).Seconds(), "copied-s")
+	for step, took := range d.steps {
+		b.ReportMetric(took.Seconds(), "in-"+step+"-s")
+	}
+}
+
+// leaving is the node that is taken away of four.
+const leaving = "garage-storage-3"
+
+// drained is a drain as its disks and its status show it.
+type drained struct {
+	begun, last time.Time
+	// copied is when the others last had more blocks than before, and gone when the node had none.
+	copied, gone time.Time
+	blocks       int
+	// steps are how long the status had each step.
+	steps map[string]time.Duration
+}
+
+// look counts the blocks on each server's disk, and the time since the last look to a step.
+func (d *drained) look(step string, disks map[string]string) {
+	now, others := time.Now(), 0
+	d.steps[cmp.Or(step, "none")] += now.Sub(d.last)
+	d.last = now
+	for server, disk := range disks {
+		if server != leaving {
+			others += blocksIn(disk)
+		}
+	}
+	if others > d.blocks {
+		d.blocks, d.copied = others, now
+	}
+	if d.gone.IsZero() && blocksIn(disks[leaving]) == 0 {
+		d.gone = now
+	}
+}
+
+// blocksIn counts the files of blocks in a data directory.
+func blocksIn(directory string) (n int) {
+	_ = filepath.WalkDir(directory, func(_ string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && len(entry.Name()) >= 64 {
+			n++
+		}
+		return nil // what goes meanwhile is not there
+	})
+	return n
+}

@@ -1,0 +1,228 @@
+package garagecluster
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+)
+
+// What a change is brought about by.
+const (
+	rolling = "rollout"
+	growing = "scale-up"
+)
+
+// TestKilledAtEveryCall takes a GarageCluster through rollouts, and through the joining of a node, and ends the controller before
+// and after every call that has an effect, on the API server or on a Garage, until each has had its two crashes. After each,
+// another controller goes on from there. There are never two Pods away, and every node stays who it is.
+func TestKilledAtEveryCall(t *testing.T) {
+	t.Parallel()
+	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	stop := l.startController(controllerOptions{})
+	cluster := l.cluster()
+	l.isReady(cluster)
+	l.isGuarded(cluster)
+	stop()
+	identities := l.identities()
+	r := newReaper()
+
+	for round := 0; round == 0 || !all(r); round++ {
+		if round == 5 {
+			calls, due, fired := r.Count()
+			t.Fatalf("after %d rounds: %d calls, %d of %d crashes", round, calls, fired, due)
+		}
+		r.Begin(rolling)
+		l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = []string{"debug", "info"}[round%2] })
+		l.through(r, controllerOptions{}, l.rests(cluster))
+	}
+	r.Begin(growing)
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
+	l.through(r, controllerOptions{}, l.rests(cluster))
+	sawAll(t, r)
+	if layout, err := l.admin("garage-storage-0-0").GetClusterLayout(t.Context()); err != nil || layout.Version != 2 || len(layout.Roles) != 4 {
+		t.Errorf("the layout is %+v, %v", layout, err)
+	}
+	after := l.identities()
+	for name, id := range identities {
+		if after[name] != id {
+			t.Errorf("%s was %s, and is %s", name, id, after[name])
+		}
+	}
+	l.neverTwoAway()
+	tell(t, r)
+}
+
+// isGuarded waits until evictions are held back by the Pods that get requests, which is the last that is written when a store has begun. A
+// rollout does not write it again.
+func (l *lab) isGuarded(cluster *v1beta2.GarageCluster) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		var budget policyv1.PodDisruptionBudget
+		g.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: cluster.Namespace, Name: render.BudgetName(cluster.Name)}, &budget)).To(gomega.Succeed())
+		g.Expect(budget.Spec.Selector.MatchLabels).To(gomega.HaveKey(v1beta2.LabelS3Member))
+	}).Should(gomega.Succeed())
+}
+
+// sawAll fails unless the calls were among those that matter.
+func sawAll(t *testing.T, r *crashinject.Reaper) {
+	t.Helper()
+	applied := false
+	for ordinal := range 3 {
+		node := render.NodeName(clusterName, ordinal)
+		for _, wanted := range []crashinject.Call{
+			{Step: rolling + " of " + node, Verb: http.MethodPatch, Object: "statefulsets/" + node},
+			{Step: rolling + " of " + node, Verb: http.MethodDelete, Object: "pods/" + render.PodName(node)},
+		} {
+			if !r.Saw(wanted) {
+				t.Errorf("no call was %s", wanted)
+			}
+		}
+		applied = applied || r.Saw(crashinject.Call{Step: growing, Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node})
+	}
+	if !applied {
+		t.Error("no controller was ended as it applied a layout")
+	}
+}
+
+// all says that each call has had its crashes.
+func all(r *crashinject.Reaper) bool {
+	_, due, fired := r.Count()
+	return fired == due
+}
+
+// whenever says that a call may come up whichever Pod is being replaced: what is seen of nodes, members that connect, events.
+func whenever(verb, object string) bool {
+	return object == crashinject.Events || object == connecting || verb == http.MethodPut && strings.HasPrefix(object, "garagenodes/")
+}
+
+// underWay is the node whose Pod a status is about to say is being replaced, or the step of a drain.
+func underWay(object string, body []byte) (string, bool) {
+	var cluster v1beta2.GarageCluster
+	if !strings.HasPrefix(object, "garageclusters/") || json.Unmarshal(body, &cluster) != nil {
+		return "", false
+	}
+	if drain := cluster.Status.StorageDrain; drain.CompletedAt != nil {
+		return "proved", true
+	}
+	return cmp.Or(cluster.Status.StorageRollout.GarageNodeName, cluster.Status.StorageDrain.Step), true
+}
+
+// named is what the Pods that look at disks are called, each of which has a name of its own.
+func named(object string) string {
+	if of, _, looks := strings.Cut(object, "-listing-"); looks {
+		return of + "-listing"
+	}
+	return object
+}
+
+// newReaper makes one that ends controllers before and after each call with an effect, and loses the replies to those and to each
+// question in each step. A sample has one of the three at each call with an effect, and one of 32 questions, by the sum of the words.
+func newReaper() *crashinject.Reaper {
+	return crashinject.New(crashinject.Options{Anytime: whenever, Part: underWay, Named: named, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
+		due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
+		switch {
+		case !effect(c):
+			if crashinject.Every() || c.Number()%32 == 0 {
+				return due[2:]
+			}
+			return nil
+		case crashinject.Every():
+			return due
+		}
+		return c.One(due)
+	}})
+}
+
+// effect says that a call does something. Garage is also asked with POST.
+func effect(c crashinject.Call) bool {
+	endpoint, _, _ := strings.Cut(c.Object, " ")
+	return c.Effect() && !slices.Contains([]string{"ListWorkers", "GetWorkerVariable", "PreviewClusterLayoutChanges"}, endpoint)
+}
+
+// tell tells what there was.
+func tell(t *testing.T, r *crashinject.Reaper) {
+	t.Helper()
+	for _, left := range r.Left() {
+		fmt.Printf("crash that did not come up: %s\n", left)
+	}
+	calls, due, fired := r.Count()
+	violations := "0 violations"
+	if t.Failed() {
+		violations = "it failed"
+	}
+	fmt.Printf("%d calls of %s, %d crashes, %d replies lost, %d of %d that were due, %s\n",
+		calls, t.Name(), r.Fired(crashinject.Before)+r.Fired(crashinject.After), r.Fired(crashinject.Lost), fired, due, violations)
+}
+
+// through has controllers go on until it has come to that, each ended at the first call at which none was ended before, until
+// one gets there without that.
+func (l *lab) through(r *crashinject.Reaper, o controllerOptions, until func(gomega.Gomega)) {
+	l.Helper()
+	r.Through(l.victim(o), l.getsThere(until))
+}
+
+// victim begins a controller in the reaper's hands.
+func (l *lab) victim(o controllerOptions) func(*crashinject.Victim) (stop func()) {
+	return func(v *crashinject.Victim) func() {
+		o.transport, o.admin = v.Through, v.Asking(&http.Transport{DisableKeepAlives: true}, l.asked)
+		return l.startController(o)
+	}
+}
+
+// getsThere waits until it has come to that, or the controller is dead.
+func (l *lab) getsThere(until func(gomega.Gomega)) func(dead <-chan struct{}) {
+	return func(dead <-chan struct{}) {
+		l.Eventually(func(g gomega.Gomega) {
+			select {
+			case <-dead:
+			default:
+				until(g)
+			}
+		}, 2*wait).Should(gomega.Succeed()) // a drain has clocks of its own
+	}
+}
+
+// connecting is asked of whichever member sees the fewest.
+const connecting = "ConnectClusterNodes"
+
+// asked is what a request asks of which node.
+func (l *lab) asked(request *http.Request) string {
+	if strings.HasSuffix(request.URL.Path, connecting) {
+		return connecting
+	}
+	for ordinal := range 4 {
+		name := render.NodeName(clusterName, ordinal)
+		if l.kubelet.Addr(render.PodName(name)) == request.URL.Hostname() {
+			return strings.TrimPrefix(request.URL.Path, "/v2/") + " of " + name
+		}
+	}
+	return request.URL.Path
+}
+
+// rests says that the GarageCluster is at rest.
+func (l *lab) rests(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
+	return func(g gomega.Gomega) {
+		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageRolloutReady} {
+			found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
+			g.Expect(found).NotTo(gomega.BeNil())
+			g.Expect(found.ObservedGeneration).To(gomega.Equal(cluster.Generation))
+			g.Expect(string(found.Status)).To(gomega.Equal("True"), found.Message)
+		}
+		g.Expect(cluster.Status.StorageRollout.GarageNodeName).To(gomega.BeEmpty())
+	}
+}

@@ -1,0 +1,120 @@
+package garagecluster
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// One manifest becomes a store: three identities, one version of the layout, and every Pod in the S3 Service.
+func TestOneManifestBecomesAStore(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster()
+	begun := time.Now()
+	l.isReady(cluster)
+	t.Logf("ready in %s", time.Since(begun).Round(100*time.Millisecond))
+	if version := cluster.Status.LayoutVersion; version == nil || *version != 1 {
+		t.Errorf("the layout's version is %v, and all roles come at once", version)
+	}
+	identities := map[string]bool{}
+	for name, node := range l.nodes() {
+		identities[node.Status.NodeID] = true
+		if node.Status.InLayout == nil || !*node.Status.InLayout || node.Status.Zone != "default" || node.Status.ObservedPodUID == "" {
+			t.Errorf("%s: %+v", name, node.Status)
+		}
+	}
+	if len(identities) != 3 {
+		t.Errorf("%d identities", len(identities))
+	}
+	l.Eventually(func(g gomega.Gomega) {
+		var pods corev1.PodList
+		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
+		g.Expect(pods.Items).To(gomega.HaveLen(3))
+	}).Should(gomega.Succeed())
+}
+
+// More replicas are one edit. Six nodes more come in a version or two, not in six: Garage would look for blocks that have not moved yet only
+// where the last five versions had them. With one copy of everything that shows soonest: every object can be read at once.
+func TestManyNodesJoin(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Replication.Factor, cluster.Spec.Storage.Replicas = 1, new(int32(1))
+		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "1m"} // a block is looked for twice that long after its row came
+	})
+	l.isReady(cluster)
+	bucket, err := realgarage.NewBucket(t.Context(), l.server(0), "bucket")
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	objects := map[string][]byte{}
+	for i := range 40 {
+		name := fmt.Sprintf("object-%d", i)
+		objects[name] = []byte(strings.Repeat(name+" is no row of a table ", 500))
+		l.Expect(bucket.Put(t.Context(), l.server(0), name, objects[name])).To(gomega.Succeed())
+	}
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(7)) })
+	l.isReady(cluster)
+	if version := *cluster.Status.LayoutVersion; version > 4 || *cluster.Status.ReadyReplicas != 7 {
+		t.Errorf("version %d with %d nodes, want no more than 4 with 7", version, *cluster.Status.ReadyReplicas)
+	}
+	readable := func() {
+		t.Helper()
+		for name, want := range objects {
+			if got, err := bucket.Get(t.Context(), l.server(6), name); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("%s: %d bytes, want %d, %v", name, len(got), len(want), err)
+			}
+		}
+	}
+	readable()
+
+	// With one copy of each block the next version waits until those have moved that the last one has sent on their way.
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(8)) })
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady).Message).To(gomega.ContainSubstring("may have blocks to move until"))
+	}).Should(gomega.Succeed())
+	l.isReady(cluster)
+	readable()
+}
+
+// A node that no machine has room for holds nobody, not even a rollout, and goes when it is not asked for any more.
+func TestANodeThatNeverStarts(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster()
+	l.isReady(cluster)
+	l.kubelet.NoRoom(render.PodName(render.NodeName(cluster.Name, 3)))
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.nodes()).To(gomega.HaveLen(4))
+		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
+		g.Expect(ready.Reason).To(gomega.Equal(v1beta2.ReasonNotAllReplicasReady))
+		g.Expect(l.rolled(cluster)).To(gomega.HavePrefix("True Converged"))
+	}).Should(gomega.Succeed())
+	old := l.uids()
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.rolled(cluster)).To(gomega.HavePrefix("True Converged"))
+		for name, uid := range l.uids() {
+			g.Expect(uid).NotTo(gomega.Equal(old[name]), name)
+		}
+	}).Should(gomega.Succeed())
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(3)) })
+	l.Eventually(l.nodes).Should(gomega.HaveLen(3))
+	l.isReady(cluster)
+	if version := *cluster.Status.LayoutVersion; version != 1 {
+		t.Errorf("version %d of the layout, and nothing came of it", version)
+	}
+}

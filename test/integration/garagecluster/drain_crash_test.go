@@ -1,0 +1,209 @@
+package garagecluster
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+)
+
+// What is brought about of a drain.
+const (
+	draining    = "drain"
+	withdrawing = "drain called off early"
+	restoring   = "drain called off late"
+)
+
+// TestDrainKilledAtEveryCall takes a node away, and ends the controller as TestKilledAtEveryCall does. A first drain is called off
+// when its removal is staged, a second one when it is applied; the third goes to its end. Each time there is exactly one more version
+// of the layout for what was done, every object can be read, no other Pod is stopped, and nothing of somebody else's is touched.
+func TestDrainKilledAtEveryCall(t *testing.T) {
+	t.Parallel()
+	l, stop := startDrains(t)
+	foreign := l.disturb()
+	stop()
+	r, o := newReaper(), controllerOptions{clock: l.clock}
+	source := render.NodeName(clusterName, 3)
+	version := l.settledAt(4)
+
+	l.mark(source, "true")
+	crashinject.New(crashinject.Options{Part: underWay, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
+		if strings.HasPrefix(c.Object, "UpdateClusterLayout ") {
+			return []crashinject.Ending{crashinject.After}
+		}
+		return nil
+	}}).One(l.victim(o), l.getsThere(func(g gomega.Gomega) { g.Expect(false).To(gomega.BeTrue(), "nothing is staged") }))
+	r.Begin(withdrawing)
+	l.mark(source, "")
+	l.through(r, o, l.drainedNothing)
+	l.hasVersion(version, 4)
+
+	r.Begin(draining)
+	l.mark(source, "true")
+	l.through(r, o, func(g gomega.Gomega) { g.Expect(l.seen(g).Status.StorageDrain.SettledAt).NotTo(gomega.BeNil()) })
+	r.Begin(restoring)
+	l.mark(source, "")
+	l.through(r, o, l.drainedNothing)
+	l.hasVersion(version+2, 4)
+	l.keeps(0, 1, 2, 3)
+
+	for round := 0; ; round++ {
+		version = l.settledAt(4)
+		r.Begin(draining)
+		l.scale(l.cluster, 3)
+		l.through(r, o, func(g gomega.Gomega) {
+			l.drainedNothing(g)
+			g.Expect(l.nodes()).To(gomega.HaveLen(3))
+			g.Expect(l.claims()).To(gomega.HaveLen(6 + 1)) // and the one that is foreign
+		})
+		l.hasVersion(version+1, 3)
+		l.keeps(0, 1, 2)
+		if !crashinject.Every() || all(r) || round == 3 {
+			break
+		}
+		stop := l.startController(o)
+		l.scale(l.cluster, 4)
+		l.Eventually(l.drainedNothing).Should(gomega.Succeed())
+		l.settledAt(4)
+		stop()
+	}
+	l.untouched(foreign)
+	for _, event := range l.kubelet.History() {
+		if event.Kind == kubelet.Stopping && event.Pod != render.PodName(source) {
+			t.Errorf("Pod %s was stopped", event.Pod)
+		}
+	}
+	sawDrain(t, r, source)
+	tell(t, r)
+}
+
+// sawDrain fails unless the calls were among those that matter.
+func sawDrain(t *testing.T, r *crashinject.Reaper, source string) {
+	t.Helper()
+	for step, calls := range map[string][]crashinject.Call{
+		"E1": {{Verb: http.MethodPost, Object: "ApplyClusterLayout of " + render.NodeName(clusterName, 0)}},
+		"E6": {{Verb: http.MethodPost, Object: "LaunchRepairOperation of " + source}},
+		"E7": {{Verb: http.MethodPost, Object: "pods"}},
+		"E9": {{Verb: http.MethodPost, Object: "pods"}},
+		"proved": {
+			{Verb: http.MethodDelete, Object: "garagenodes/" + source}, {Verb: http.MethodDelete, Object: "statefulsets/" + source},
+			{Verb: http.MethodDelete, Object: "persistentvolumeclaims/data-" + render.PodName(source)},
+			{Verb: http.MethodDelete, Object: "persistentvolumeclaims/metadata-" + render.PodName(source)},
+		},
+	} {
+		for _, wanted := range calls {
+			if wanted.Step = draining + " of " + step; !r.Saw(wanted) {
+				t.Errorf("no call was %s", wanted)
+			}
+		}
+	}
+}
+
+// seen is the GarageCluster as it is.
+func (l *drainLab) seen(g gomega.Gomega) *v1beta2.GarageCluster {
+	g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(l.cluster), l.cluster)).To(gomega.Succeed())
+	return l.cluster
+}
+
+// drainedNothing says that no node is being taken away any more, the GarageCluster is at rest, and nobody looks at disks.
+func (l *drainLab) drainedNothing(g gomega.Gomega) {
+	l.rests(l.cluster)(g)
+	found := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
+	g.Expect(found).NotTo(gomega.BeNil())
+	g.Expect(found.Reason).To(gomega.Equal(v1beta2.ReasonIdle), found.Message)
+	g.Expect(found.ObservedGeneration).To(gomega.Equal(l.cluster.Generation))
+	g.Expect(l.cluster.Status.StorageDrain).To(gomega.BeZero())
+	var pods corev1.PodList
+	g.Expect(l.client.List(l.Context(), &pods, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	for _, pod := range pods.Items {
+		g.Expect(pod.Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationListing), pod.Name)
+	}
+}
+
+// settledAt waits until the layout of so many nodes is taken over, and is its version.
+func (l *lab) settledAt(nodes int) (version uint64) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		for ordinal := range nodes {
+			api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
+			g.Expect(err).NotTo(gomega.HaveOccurred())
+			layout, err := api.GetClusterLayout(l.Context())
+			g.Expect(err).NotTo(gomega.HaveOccurred())
+			history, err := api.GetClusterLayoutHistory(l.Context())
+			g.Expect(err).NotTo(gomega.HaveOccurred())
+			g.Expect(layout.Roles).To(gomega.HaveLen(nodes))
+			g.Expect(layout.Staged).To(gomega.BeEmpty())
+			g.Expect(history.Settled()).To(gomega.BeTrue())
+			version = layout.Version
+		}
+	}).Should(gomega.Succeed())
+	return version
+}
+
+// hasVersion holds that the layout of so many nodes is of a version.
+func (l *lab) hasVersion(wanted uint64, nodes int) {
+	l.Helper()
+	if version := l.settledAt(nodes); version != wanted {
+		l.Errorf("the layout is version %d, want %d", version, wanted)
+	}
+}
+
+// disturb makes what is somebody else's, with the label of the GarageCluster, and writes some of it over and over: the controller is
+// woken by that.
+func (l *drainLab) disturb() []client.Object {
+	l.Helper()
+	about := metav1.ObjectMeta{Namespace: l.namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName}}
+	config, claim := &corev1.ConfigMap{ObjectMeta: about}, &corev1.PersistentVolumeClaim{ObjectMeta: about, Spec: corev1.PersistentVolumeClaimSpec{
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+	}}
+	for _, object := range []client.Object{config, claim} {
+		l.Expect(l.client.Create(l.Context(), object)).To(gomega.Succeed())
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	l.Cleanup(cancel)
+	go func() {
+		for ticks := time.NewTicker(700 * time.Millisecond); ctx.Err() == nil; {
+			select {
+			case <-ctx.Done():
+			case now := <-ticks.C:
+				patch := fmt.Appendf(nil, `{"data":{"at":%q}}`, now)
+				_ = l.client.Patch(ctx, &corev1.ConfigMap{ObjectMeta: about}, client.RawPatch("application/merge-patch+json", patch))
+			}
+		}
+	}()
+	return []client.Object{config, claim}
+}
+
+// untouched holds that these are there, and the controller has never written them.
+func (l *drainLab) untouched(objects []client.Object) {
+	l.Helper()
+	for _, was := range objects {
+		is := was.DeepCopyObject().(client.Object)
+		l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(was), is)).To(gomega.Succeed())
+		touched := slices.ContainsFunc(is.GetManagedFields(), func(by metav1.ManagedFieldsEntry) bool {
+			return strings.HasPrefix(by.Manager, garagecontroller.Owner)
+		})
+		if is.GetUID() != was.GetUID() || is.GetDeletionTimestamp() != nil || touched {
+			l.Errorf("%T %s is not as it was: %+v", is, is.GetName(), is.GetManagedFields())
+		}
+	}
+}

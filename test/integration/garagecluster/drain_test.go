@@ -1,0 +1,260 @@
+package garagecluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+)
+
+// A drainLab is one of four nodes in which drains do not take long, with objects on it.
+type drainLab struct {
+	*lab
+	cluster *v1beta2.GarageCluster
+	clock   fastclock.Clock
+	bucket  realgarage.Bucket
+	objects map[string][]byte
+}
+
+// startDrains makes a lab with a controller, which runs until stop is called.
+func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainLab, stop func()) {
+	t.Helper()
+	l = &drainLab{lab: startServers(t, kubelet.ShortDelayGarageFromEnv(t)), clock: fastclock.Clock{}}
+	stop = l.startController(controllerOptions{clock: l.clock})
+	l.cluster, l.objects, l.bucket = l.filled(append(changes, func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"} // a block is checked twice that long after it was written
+		cluster.Spec.Blocks = v1beta2.BlocksSpec{Size: new(resource.MustParse("64Ki"))}
+	})...)
+	return l, stop
+}
+
+// filled is a GarageCluster of four nodes with objects on them. The claims of a node that is taken away go with it.
+func (l *lab) filled(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
+	l.Helper()
+	cluster := l.cluster(append(changes, l.withToken(), func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Storage.Replicas = new(int32(4))
+		cluster.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenScaled: v1beta2.RetentionDelete}
+	})...)
+	l.isReady(cluster)
+	bucket, err := realgarage.NewBucket(l.Context(), l.server(0), "bucket")
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	objects := map[string][]byte{}
+	for i := range 40 { // of one small block up to nine
+		name := fmt.Sprintf("object-%d", i)
+		objects[name] = []byte(strings.Repeat(name+" has blocks of its own ", 1+i*500))
+		l.Eventually(func() error { return bucket.Put(l.Context(), l.server(i%4), name, objects[name]) }).Should(gomega.Succeed())
+	}
+	l.inTrees(l.server(0), l.server(1), l.server(2), l.server(3))
+	return cluster, objects, bucket
+}
+
+// inTrees waits until these servers have all their rows in the trees by which tables are compared. A row that comes to a tree late is left
+// behind on a node that loses its role.
+func (l *lab) inTrees(servers ...*realgarage.Server) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		for _, server := range servers {
+			api, err := adminapi.New(server.Admin, realgarage.Token, nil)
+			g.Expect(err).NotTo(gomega.HaveOccurred())
+			said, err := api.GetNodeStatistics(l.Context())
+			g.Expect(err).NotTo(gomega.HaveOccurred())
+			tables, known := said.Value.Tables.Get()
+			g.Expect(known).To(gomega.BeTrue())
+			for name, table := range tables {
+				g.Expect(table.Queued()).To(gomega.BeZero(), name)
+			}
+		}
+	}).Should(gomega.Succeed())
+}
+
+// leftBehind is how long a drain may take: rows that a node was left with, since another one did not answer in time, it compares again after
+// ten minutes.
+const leftBehind = 15 * time.Minute
+
+// keeps holds that every object can be read through each of these nodes.
+func (l *drainLab) keeps(ordinals ...int) {
+	l.Helper()
+	for name, content := range l.objects {
+		for _, i := range ordinals {
+			if got, err := l.bucket.Get(l.Context(), l.server(i), name); err != nil || string(got) != string(content) {
+				l.Errorf("node %d does not have %s: %v", i, name, err)
+			}
+		}
+	}
+}
+
+// scale changes the number of nodes in the spec.
+func (l *lab) scale(cluster *v1beta2.GarageCluster, replicas int32) {
+	l.Helper()
+	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	scaled := cluster.DeepCopy()
+	scaled.Spec.Storage.Replicas = &replicas
+	l.Expect(l.client.Patch(l.Context(), scaled, client.MergeFrom(cluster))).To(gomega.Succeed())
+}
+
+// says waits until a condition of the GarageCluster has the reason.
+func (l *lab) says(cluster *v1beta2.GarageCluster, kind, reason string) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
+		g.Expect(found).NotTo(gomega.BeNil())
+		g.Expect(found.Reason).To(gomega.Equal(reason), found.Message)
+	}, leftBehind).Should(gomega.Succeed())
+}
+
+// A node that is not asked for any more is drained to the end, and every object is still there. Asked for again it takes up its disk: it is
+// who it was, has a role again, and serves. Fewer nodes than copies are refused. (The killed drains have the claims go with the node.)
+func TestScaleDownAndUpAgain(t *testing.T) {
+	t.Parallel()
+	l, _ := startDrains(t)
+	cluster := l.cluster
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.PVCRetentionPolicy = nil })
+	claims, identities := l.claims(), l.identities()
+	l.usePolicy("garage-storage-0")
+	l.scale(cluster, 2)
+	l.says(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
+	l.scale(cluster, 3)
+	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
+	l.order(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "garage-storage-3 is being taken away, which counts the repairs that are its own")
+	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	if _, exists := l.nodes()["garage-storage-3"]; exists {
+		t.Error("garage-storage-3 is still there")
+	}
+	l.isReady(cluster)
+	l.keeps(0, 1, 2)
+
+	l.scale(cluster, 4)
+	l.isReady(cluster)
+	l.hasClaims(claims)
+	if diff := cmp.Diff(identities, l.identities()); diff != "" {
+		t.Errorf("identities (-before +after):\n%s", diff)
+	}
+	if node := l.nodes()["garage-storage-3"]; !*node.Status.InLayout {
+		t.Errorf("garage-storage-3 has no role: %+v", node.Status)
+	}
+	l.keeps(0, 1, 2, 3)
+}
+
+// A store that is deleted in the middle of a drain keeps every disk, whatever becomes of those that are drained. Made again with as few nodes
+// as were asked for last it says which disk is missing.
+func TestStoreIsDeletedInADrain(t *testing.T) {
+	t.Parallel()
+	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
+	claims := l.claims()
+	l.scale(l.cluster, 3)
+	l.Eventually(func() bool { return *l.nodes()["garage-storage-3"].Status.InLayout }).Should(gomega.BeFalse())
+	l.Expect(l.client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
+	l.isGone("token")
+	l.hasClaims(claims)
+
+	l.cluster = l.cluster.DeepCopy()
+	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.namespace, Name: clusterName}
+	l.cluster.Spec.Storage.Replicas = new(int32(3))
+	l.Expect(l.client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) {
+		ready := meta.FindStatusCondition(l.seen(g).Status.Conditions, v1beta2.ConditionReady)
+		g.Expect(ready).NotTo(gomega.BeNil())
+		g.Expect(ready.Message).To(gomega.ContainSubstring("no node runs data-garage-storage-3-0, metadata-garage-storage-3-0"))
+	}).Should(gomega.Succeed())
+	l.hasClaims(claims)
+}
+
+// hasClaims holds that the claims are those that there were.
+func (l *lab) hasClaims(before map[string]corev1.PersistentVolumeClaim) {
+	l.Helper()
+	after := l.claims()
+	for name, was := range before {
+		if is := after[name]; is.UID != was.UID || is.DeletionTimestamp != nil {
+			l.Errorf("claim %s is not what it was", name)
+		}
+	}
+}
+
+// A drain that is called off after the role has gone gives the role back, and takes the proof back if there was one.
+func TestDrainIsCalledOff(t *testing.T) {
+	t.Parallel()
+	l, _ := startDrains(t)
+	cluster := l.cluster
+	l.mark("garage-storage-1", "true")
+	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
+	l.Eventually(func() bool { return *l.nodes()["garage-storage-1"].Status.InLayout }).Should(gomega.BeFalse())
+	l.mark("garage-storage-1", "")
+	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	l.isReady(cluster)
+	node := l.nodes()["garage-storage-1"]
+	if !*node.Status.InLayout || node.Status.DrainProof.NodeID != "" || meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionDrainPrepared) != nil {
+		t.Errorf("garage-storage-1 is not what it was: %+v", node.Status)
+	}
+	l.keeps(1)
+}
+
+// A role that somebody takes away by hand comes back once the others have copied what they were to have: with one copy of each block,
+// everything is still there.
+func TestRoleIsTakenByHand(t *testing.T) {
+	t.Parallel()
+	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
+	version := l.settledAt(4)
+	l.takeRole(1)
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.seen(g).Status.StorageDrain.GarageNodeName).To(gomega.Equal("garage-storage-1"))
+		g.Expect(l.cluster.Status.StorageDrain.Cancelled).To(gomega.HaveValue(gomega.BeTrue()))
+	}).Should(gomega.Succeed())
+	l.Eventually(l.drainedNothing, leftBehind).Should(gomega.Succeed())
+	l.hasVersion(version+2, 4)
+	for _, i := range []int{0, 2, 3} {
+		l.repaired(i)
+	}
+	l.keeps(0, 1, 2, 3)
+}
+
+// takeRole takes a role away as a person would.
+func (l *drainLab) takeRole(ordinal int) {
+	l.Helper()
+	api, err := adminapi.New(l.server(0).Admin, realgarage.Token, nil)
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	source := adminapi.NodeID(l.nodes()[render.NodeName(clusterName, ordinal)].Status.NodeID)
+	at, err := api.UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(source)}})
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	_, err = api.ApplyClusterLayout(l.Context(), at.Version+1)
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+}
+
+// repaired holds that a node has looked for blocks that it lacks, to the end.
+func (l *drainLab) repaired(ordinal int) {
+	l.Helper()
+	api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	answer, err := api.ListWorkers(l.Context())
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	name, _ := adminapi.RepairBlocks.Worker()
+	if !slices.ContainsFunc(answer.Value, func(w adminapi.Worker) bool { return w.Name == name && w.State == adminapi.WorkerDone }) {
+		l.Errorf("node %d has not looked for blocks that it lacks: %+v", ordinal, answer.Value)
+	}
+}
+
+// mark has a node be taken away, or not any more.
+func (l *lab) mark(name, value string) {
+	l.Helper()
+	node := l.nodes()[name]
+	marked := node.DeepCopy()
+	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, v1beta2.AnnotationDrain, value)
+	l.Expect(l.client.Patch(l.Context(), marked, client.MergeFrom(&node))).To(gomega.Succeed())
+}

@@ -1,0 +1,197 @@
+package garagecluster
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/specfuzz"
+)
+
+// seed is what the specs are made from: the same every time.
+const seed = 20261221
+
+// TestRandomSpecs hands specs to the API server that a person, or a program, might get wrong. One that is refused has its field
+// named. One that is accepted either brings what runs its nodes into being, or the GarageCluster says which field, or which Secret, is in
+// the way. In the end one good GarageCluster is looked after like any other: nobody's spec is in another's way.
+func TestRandomSpecs(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.startController(controllerOptions{})
+	accepted := specfuzz.Create(t, l.client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.namespace,
+		specDice{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
+	good := l.cluster()
+	l.Eventually(func() string { return l.runs(good) }).Should(gomega.BeEmpty(), "another's spec is in the way")
+	held, refused := 0, 0
+	for name, sent := range accepted {
+		var why string
+		l.Eventually(func(g gomega.Gomega) {
+			var cluster v1beta2.GarageCluster
+			g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &cluster)).To(gomega.Succeed())
+			ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
+			g.Expect(ready).NotTo(gomega.BeNil())
+			why = ""
+			if ready.Reason == v1beta2.ReasonReconcileFailed {
+				why = ready.Message
+				return
+			}
+			g.Expect(l.runs(&cluster)).To(gomega.BeEmpty(), ready.Message)
+		}).Should(gomega.Succeed(), specfuzz.Text(sent))
+		switch {
+		case why == "": // carried out
+		case !strings.Contains(why, "spec.") && !strings.Contains(why, "Secret "):
+			t.Errorf("no field and no Secret in %q\n%s", why, specfuzz.Text(sent))
+		case strings.Contains(why, "is invalid"):
+			refused++
+		default:
+			held++
+		}
+	}
+	specfuzz.Fair(t, len(accepted), held, refused)
+}
+
+// runs says which of a GarageCluster's StatefulSets is not there; empty for none.
+func (l *lab) runs(cluster *v1beta2.GarageCluster) (missing string) {
+	for ordinal := range int(*cluster.Spec.Storage.Replicas) {
+		name := render.NodeName(cluster.Name, ordinal)
+		err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &appsv1.StatefulSet{})
+		switch {
+		case apierrors.IsNotFound(err):
+			return name
+		case err != nil:
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+// specDice make specs.
+type specDice struct{ specfuzz.Dice }
+
+// A field is one that a spec may have, with values: good, refused by the schema, refused by the controller, and refused by the API server
+// in an object that is made of it.
+type field struct {
+	name   string
+	values []any
+}
+
+// some puts each field in, one time out of n.
+func (d specDice) some(into map[string]any, n int, fields ...field) map[string]any {
+	for _, f := range fields {
+		d.Maybe(into, n, f.name, func() any { return d.One(f.values...) })
+	}
+	return into
+}
+
+func (d specDice) spec() any {
+	spec := d.some(map[string]any{"storage": d.storage()}, 24, storeFields...)
+	for _, listener := range []string{"s3Api", "k2vApi", "webApi"} {
+		d.Maybe(spec, 16, listener, func() any { return d.some(map[string]any{}, 3, listenerFields...) })
+	}
+	d.Maybe(spec, 10, "replication", func() any {
+		return d.some(map[string]any{"factor": d.One(int64(1), int64(2), int64(3), int64(0), int64(8))}, 4, replicationFields...)
+	})
+	d.Maybe(spec, 8, "admin", func() any { return d.some(map[string]any{}, 3, adminFields...) })
+	d.Maybe(spec, 6, "network", func() any { return d.some(map[string]any{}, 5, networkFields...) })
+	return spec
+}
+
+func (d specDice) storage() any {
+	storage := map[string]any{"replicas": d.One(int64(1), int64(2), int64(3)), "metadata": d.volume(), "data": d.volume()}
+	d.Maybe(storage, 5, "data", func() any {
+		return map[string]any{"paths": []any{
+			map[string]any{"path": d.One("/data/hdd1", "/data/hdd1", "/data/../x", "/data"), "volume": d.volume()},
+			map[string]any{"path": d.One("/data/hdd2", "/data/hdd2", "/data/hdd1/in", "hdd"), "volume": d.volume(), "readOnly": d.One(true, false)},
+		}}
+	})
+	d.Maybe(storage, 8, "resources", d.Resources)
+	d.Maybe(storage, 10, "podLabels", func() any { return d.Labels(v1beta2.LabelCluster) })
+	d.Maybe(storage, 12, "nodeSelector", func() any { return d.Labels("disk") })
+	return d.some(storage, 20, storageFields...)
+}
+
+func (d specDice) volume() any {
+	volume := map[string]any{"size": d.One("1Gi", "1Gi", "1Gi", "1Gi", "1Gi", "10G", "5.5Ti")}
+	d.Maybe(volume, 60, "size", d.Quantity)
+	d.Maybe(volume, 40, "labels", func() any { return d.Labels(v1beta2.LabelNode) })
+	return d.some(volume, 60, volumeFields...)
+}
+
+var (
+	storeFields = []field{
+		{"zone", []any{"a", "a", "rack 1", "", "-"}},
+		{"defaultNodeTags", []any{[]any{"ssd"}, []any{"tier:x"}, []any{"a", "a"}, []any{""}, []any{"\u00df"}}},
+		{"image", []any{"dxflrs/garage:v2.4.1", "dxflrs/garage", "a b", "x@sha256:0a"}},
+		{"imageRepository", []any{"registry.example.com:5000/a/b", "Upper", "a//b"}},
+		{"imagePullSecrets", []any{[]any{map[string]any{"name": "there"}}, []any{map[string]any{"name": "Not A Name"}}, []any{map[string]any{}}}},
+		{"serviceAccountName", []any{"garage", "Not A Name", ""}},
+		{"database", []any{map[string]any{"engine": "sqlite"}, map[string]any{"engine": "fjall", "lmdbMapSize": "1Gi"}, map[string]any{"lmdbMapSize": "1e30"}, map[string]any{"lmdbMapSize": "9000000P"}}},
+		{"blocks", []any{map[string]any{"size": "10M"}, map[string]any{"size": "1"}, map[string]any{"compressionLevel": "99"}, map[string]any{"ramBufferMax": "9000000G"}}},
+		{"logging", []any{map[string]any{"level": "garage=debug"}, map[string]any{"level": "\u0000"}, map[string]any{"level": "a\nb"}, map[string]any{}}},
+		{"workers", []any{map[string]any{"resyncWorkerCount": int64(8)}, map[string]any{"resyncWorkerCount": int64(9)}}},
+		{"layoutPolicy", []any{"Auto", "auto"}},
+	}
+	listenerFields = []field{
+		{"bindPort", []any{int64(80), int64(8080), int64(3901), int64(0), int64(65536)}},
+		{"bindAddress", []any{"0.0.0.0:8082", "[::]:8081", "[::]:99999", "localhost:80"}},
+		{"rootDomain", []any{".s3.example.com", "a..b", "-", "a b"}},
+	}
+	replicationFields = []field{
+		{"consistencyMode", []any{"degraded", "dangerous", "eventual"}},
+		{"zoneRedundancyMode", []any{"Maximum", "AtLeast"}},
+		{"zoneRedundancyMinZones", []any{int64(1), int64(3)}},
+	}
+	adminFields = []field{
+		{"bindPort", []any{int64(8083), int64(3900)}},
+		{"adminTokenSecretRef", []any{map[string]any{"name": "nowhere"}, map[string]any{"name": "Not A Name"}, map[string]any{}}},
+		{"metricsTokenSecretRef", []any{map[string]any{"name": "nowhere"}, map[string]any{"name": "nowhere", "key": "a/b"}}},
+		{"traceSink", []any{"http://otel:4317", "otel", "http://"}},
+	}
+	networkFields = []field{
+		{"rpcPublicAddr", []any{"garage.example.com:3901", "garage:99999", "garage"}},
+		{"rpcPublicAddrSubnet", []any{"10.0.0.0/8", "10.0.0.0/99", "::/0"}},
+		{"rpcPingTimeout", []any{"10s", "0s", "1e9s"}},
+		{"rpcSecretRef", []any{map[string]any{"name": "nowhere"}, map[string]any{"name": "Not A Name"}}},
+		{"bootstrapPeers", []any{[]any{strings.Repeat("0a", 32) + "@peer:3901"}, []any{strings.Repeat("0a", 32) + "@peer:0"}, []any{"peer"}}},
+		{"service", []any{
+			map[string]any{"type": "LoadBalancer", "loadBalancerIP": "10.0.0.1"}, map[string]any{"type": "ClusterIP", "externalTrafficPolicy": "Local"},
+			map[string]any{"labels": map[string]any{"a": "not a label!"}}, map[string]any{"type": "LoadBalancer", "loadBalancerSourceRanges": []any{"300.0.0.0/8"}},
+			map[string]any{"loadBalancerSourceRanges": []any{"10.0.0.0/8"}}, map[string]any{"loadBalancerIP": "1.2"}, map[string]any{"type": "ExternalName"},
+		}},
+	}
+	storageFields = []field{
+		{"replicas", []any{int64(51), int64(-1), "3"}},
+		{"capacityReservePercent", []any{int64(10), int64(51)}},
+		{"metadataAutoSnapshotInterval", []any{"6h", "1d 12h", "1s", "soon"}},
+		{"metadataSnapshotsDir", []any{"/data/metadata/s", "/tmp/s", "/data/metadata/../x"}},
+		{"podDisruptionBudget", []any{map[string]any{"minAvailable": "50%"}, map[string]any{"minAvailable": int64(1), "maxUnavailable": int64(1)}, map[string]any{"maxUnavailable": "x"}}},
+		{"rpcPublicAddr", []any{"garage-{ordinal}.example.com:3901", "garage:{ordinal}", "{ordinal}"}},
+		{"podAnnotations", []any{map[string]any{"a": "b"}, map[string]any{"garage.rajsingh.info/drain": "true"}, map[string]any{"a b": "c"}}},
+		{"tolerations", []any{[]any{map[string]any{"operator": "Exists"}}, []any{map[string]any{"key": "a", "operator": "Perhaps"}}, []any{map[string]any{"key": "a b"}}}},
+		{"priorityClassName", []any{"high", "Not A Name"}},
+		{"securityContext", []any{map[string]any{"runAsUser": int64(1000)}, map[string]any{"runAsUser": int64(-5)}}},
+		{"containerSecurityContext", []any{map[string]any{"privileged": true, "allowPrivilegeEscalation": false}, map[string]any{"readOnlyRootFilesystem": true}}},
+		{"topologySpreadConstraints", []any{[]any{map[string]any{"maxSkew": int64(0), "topologyKey": "a", "whenUnsatisfiable": "DoNotSchedule"}}, []any{map[string]any{}}}},
+		{"affinity", []any{map[string]any{"nodeAffinity": map[string]any{"requiredDuringSchedulingIgnoredDuringExecution": map[string]any{"nodeSelectorTerms": []any{}}}}}},
+		{"env", []any{
+			[]any{map[string]any{"name": "A", "value": "b"}}, []any{map[string]any{"name": "=", "value": "b"}}, []any{map[string]any{"name": "GARAGE_RPC_SECRET", "value": "b"}},
+			[]any{map[string]any{"name": "A", "value": "b", "valueFrom": map[string]any{"fieldRef": map[string]any{"fieldPath": "metadata.name"}}}},
+		}},
+		{"envFrom", []any{[]any{map[string]any{"prefix": "A_"}}, []any{map[string]any{"configMapRef": map[string]any{"name": "a"}}},
+			[]any{map[string]any{"prefix": "A_", "configMapRef": map[string]any{"name": "a"}}}}},
+	}
+	volumeFields = []field{
+		{"type", []any{"PersistentVolumeClaim", "EmptyDir", "Tape"}},
+		{"accessModes", []any{[]any{"ReadWriteMany"}, []any{"Sometimes"}, []any{"ReadWriteOncePod", "ReadWriteOnce"}}},
+		{"storageClassName", []any{"standard", "Not A Class"}},
+		{"selector", []any{map[string]any{"matchExpressions": []any{map[string]any{"key": "a", "operator": "Perhaps"}}}, map[string]any{"matchLabels": map[string]any{"a b": "c"}}}},
+	}
+)

@@ -1,0 +1,196 @@
+package garagecluster
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// A node whose metadata disk comes back empty starts as somebody else, without a complaint. It gets no role, no requests, and
+// the identity that is on record stays.
+func TestADiskThatComesBackEmpty(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster()
+	l.isReady(cluster)
+	before := l.nodes()["garage-storage-1"]
+	l.kubelet.EmptyClaim("metadata-garage-storage-1-0")
+	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "garage-storage-1-0"}})).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) {
+		node := l.nodes()["garage-storage-1"]
+		ready := meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionReady)
+		g.Expect(ready).NotTo(gomega.BeNil())
+		g.Expect(ready.Reason).To(gomega.Equal(v1beta1.ReasonReconcileFailed))
+		g.Expect(ready.Message).To(gomega.HavePrefix("its disk is another one"))
+		g.Expect(node.Status.NodeID).To(gomega.Equal(before.Status.NodeID))
+	}).Should(gomega.Succeed())
+	var pod corev1.Pod
+	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}, &pod)).To(gomega.Succeed())
+	if pod.Labels[v1beta2.LabelS3Member] != "" {
+		t.Error("a process without a role is in the S3 Service")
+	}
+	layout, err := l.admin("garage-storage-0-0").GetClusterLayout(t.Context())
+	if err != nil || layout.Version != 1 || len(layout.Roles) != 3 || len(layout.Staged) != 0 {
+		t.Errorf("the layout is %+v, %v", layout, err)
+	}
+}
+
+// What somebody else has staged is neither applied nor dropped: it is named, and a change waits until it is gone.
+func TestSomebodyElseStages(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster()
+	l.isReady(cluster)
+	api := l.admin("garage-storage-2-0")
+	theirs := adminapi.Assign(adminapi.NodeID("ee00000000000000000000000000000000000000000000000000000000000000"),
+		adminapi.Role{Zone: "theirs", Capacity: adminapi.Bytes(1 << 30)})
+	if _, err := api.UpdateClusterLayout(t.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{theirs}}); err != nil {
+		t.Fatal(err)
+	}
+	moved := cluster.DeepCopy()
+	moved.Spec.Zone = "elsewhere"
+	l.Expect(l.client.Patch(t.Context(), moved, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(cluster.Status.LayoutDiagnosis).To(gomega.ContainSubstring("node ee00000000000000 with 1073741824 bytes in zone theirs"))
+	}).Should(gomega.Succeed())
+	l.Consistently(func(g gomega.Gomega) {
+		layout, err := api.GetClusterLayout(t.Context())
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		g.Expect(layout.Version).To(gomega.Equal(uint64(1)))
+		g.Expect(layout.Staged).To(gomega.HaveLen(1))
+	}, 10*time.Second, time.Second).Should(gomega.Succeed())
+	if _, err := api.RevertClusterLayout(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	l.Eventually(func(g gomega.Gomega) {
+		for _, node := range l.nodes() {
+			g.Expect(node.Status.Zone).To(gomega.Equal("elsewhere"))
+		}
+	}).Should(gomega.Succeed())
+	layout, err := api.GetClusterLayout(t.Context())
+	if err != nil || layout.Version != 2 || len(layout.Roles) != 3 {
+		t.Errorf("the layout is %+v, %v", layout, err)
+	}
+}
+
+// A store at rest is looked at, and nothing is written but that the machine's disk has filled up by a percent.
+func TestAtRest(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Workers = v1beta2.WorkersSpec{ResyncWorkerCount: 3, ResyncTranquility: new(int32(0)), ScrubTranquility: new(int32(9))}
+	})
+	l.isReady(cluster)
+	for i := range 3 {
+		api := l.admin(fmt.Sprintf("garage-storage-%d-0", i))
+		for variable, want := range map[string]string{"resync-worker-count": "3", "resync-tranquility": "0", "scrub-tranquility": "9"} {
+			l.Eventually(func(g gomega.Gomega) {
+				answer, err := api.GetWorkerVariable(t.Context(), variable)
+				g.Expect(err).NotTo(gomega.HaveOccurred())
+				g.Expect(answer.Value).To(gomega.Equal(want))
+			}).Should(gomega.Succeed())
+		}
+	}
+	l.Eventually(func(g gomega.Gomega) {
+		var serving corev1.PodList
+		g.Expect(l.client.List(t.Context(), &serving, client.InNamespace(l.namespace), client.HasLabels{v1beta2.LabelS3Member})).To(gomega.Succeed())
+		g.Expect(serving.Items).To(gomega.HaveLen(3))
+	}).Should(gomega.Succeed())
+	// What a member comes to know of others by gossip is told once, at a look that may be a minute later.
+	l.Eventually(func(g gomega.Gomega) {
+		for _, node := range l.nodes() {
+			g.Expect(node.Status.Hostname).NotTo(gomega.BeEmpty())
+			g.Expect(node.Status.Address).NotTo(gomega.BeEmpty())
+		}
+	}).Should(gomega.Succeed())
+	l.Eventually(func() int {
+		l.requests.Take()
+		<-time.After(15 * time.Second)
+		return l.writes()
+	}).Should(gomega.BeZero())
+	before := l.nodes()
+	l.requests.Take()
+	<-time.After(75 * time.Second) // a look each minute
+	disks, after := 0, l.nodes()
+	for name, was := range before {
+		is := after[name]
+		if !reflect.DeepEqual(was.Status.DataPartition, is.Status.DataPartition) || !reflect.DeepEqual(was.Status.MetadataPartition, is.Status.MetadataPartition) {
+			disks++
+		}
+	}
+	if n := l.writes(); n != disks {
+		t.Errorf("%d writes at rest, and %d for the disk:\n%s", n, disks, cmp.Diff(before, after))
+	}
+
+	// A budget that is not wanted any more would go on refusing evictions.
+	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.BudgetName(clusterName)}}
+	l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget)).To(gomega.Succeed())
+	without := cluster.DeepCopy()
+	without.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
+	l.Expect(l.client.Patch(t.Context(), without, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Eventually(func() bool {
+		return apierrors.IsNotFound(l.client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget))
+	}).Should(gomega.BeTrue())
+}
+
+// writes are those of the controller since the last look, but for its events.
+func (l *lab) writes() int {
+	n := 0
+	for request, times := range l.requests.Take() {
+		if request.Writes() && request.Resource != "events" {
+			n += times
+			l.Logf("%d times %v", times, request)
+		}
+	}
+	return n
+}
+
+// Something stands in the way of a new node, and stays there. The store serves on: a Pod that is replaced meanwhile finds its configuration, though
+// somebody has deleted that, and gets requests again.
+func TestAnObjectInTheWayOfANewNode(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster()
+	l.isReady(cluster)
+	theirs := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "data-garage-storage-3-0"}, Spec: corev1.PersistentVolumeClaimSpec{
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+	}}
+	l.Expect(l.client.Create(t.Context(), theirs)).To(gomega.Succeed())
+	more := cluster.DeepCopy()
+	more.Spec.Storage.Replicas = new(int32(4))
+	l.Expect(l.client.Patch(t.Context(), more, client.MergeFrom(cluster))).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).To(gomega.HavePrefix("PersistentVolumeClaim data-garage-storage-3-0: of a name"))
+		g.Expect(cluster.Status.Phase).To(gomega.Equal(v1beta2.PhaseFailed))
+	}).Should(gomega.Succeed())
+
+	l.Expect(l.client.DeleteAllOf(t.Context(), &corev1.ConfigMap{}, client.InNamespace(l.namespace), client.HasLabels{v1beta2.LabelCluster})).To(gomega.Succeed())
+	replaced := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}
+	var before, after corev1.Pod
+	l.Expect(l.client.Get(t.Context(), replaced, &before)).To(gomega.Succeed())
+	l.Expect(l.client.Delete(t.Context(), before.DeepCopy())).To(gomega.Succeed())
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(t.Context(), replaced, &after)).To(gomega.Succeed())
+		g.Expect(after.UID).NotTo(gomega.Equal(before.UID))
+		g.Expect(after.Labels[v1beta2.LabelS3Member]).To(gomega.Equal("true"))
+	}).Should(gomega.Succeed())
+}

@@ -1,0 +1,231 @@
+package garagecluster
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+)
+
+func TestMain(m *testing.M) { env.Parallel(m, 6) }
+
+const (
+	// wait bounds whatever has to happen, on a machine that has much else to do.
+	wait = 5 * time.Minute
+	// image is the Garage that runs where a test is not about versions.
+	image = "dxflrs/garage:v2.4.1"
+)
+
+// A lab is a namespace of the test's own with everything that looks after it.
+type lab struct {
+	testing.TB
+	*gomega.WithT
+	env       *env.Env
+	client    client.Client // as administrator, uncached
+	namespace string
+	kubelet   *kubelet.Kubelet
+	// user is who the controller is to the API server, and requests are what it asks of it.
+	user     *rest.Config
+	requests env.Requests
+}
+
+// start makes a lab with real servers and the controller, which sees the lab's namespace alone.
+func start(tb testing.TB) *lab {
+	tb.Helper()
+	l := startServers(tb, kubelet.ShortDelayGarageFromEnv(tb))
+	l.startController(controllerOptions{})
+	return l
+}
+
+// startServers makes a lab without a controller.
+func startServers(tb testing.TB, servers map[string]string) *lab {
+	tb.Helper()
+	l := newLab(tb)
+	l.kubelet = kubelet.Start(tb, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: servers, Job: look})
+	l.Cleanup(func() {
+		if l.Failed() {
+			l.tell()
+		}
+	})
+	return l
+}
+
+// newLab makes a lab in which nothing runs.
+func newLab(tb testing.TB) *lab {
+	tb.Helper()
+	l := &lab{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
+	l.client, l.namespace = l.env.Client, l.env.Namespace(tb)
+	// The controller has the rights of the chart's ServiceAccount and no other.
+	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
+	l.user = l.env.UserWithRole(tb, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace}, Rules: there}, &rbacv1.ClusterRole{Rules: everywhere})
+	l.user.Wrap(l.requests.Through)
+	return l
+}
+
+// look is what the controller's own image does in a drain.
+func look(args []string, folder func(string) (string, error)) (message string, code int32) {
+	var directories []string
+	for _, path := range args[1:] {
+		directory, err := folder(path)
+		if err != nil {
+			return err.Error(), 1
+		}
+		directories = append(directories, directory)
+	}
+	found, err := drain.Look(directories)
+	if err != nil {
+		return err.Error(), 1
+	}
+	return found.Say(), 0
+}
+
+// controllerOptions are what a test may change about the controller.
+type controllerOptions struct {
+	// api wraps what reads from the cache and writes, and what reads from the API server.
+	api func(client.Client, client.Reader) (client.Client, client.Reader)
+	// transport wraps the connections to the API server, and admin carries the requests to the Admin APIs.
+	transport func(http.RoundTripper) http.RoundTripper
+	admin     http.RoundTripper
+	// clock is another one than the machine's.
+	clock clock.PassiveClock
+}
+
+// startController runs the controller until stop is called, or the test ends.
+func (l *lab) startController(o controllerOptions) (stop func()) {
+	l.Helper()
+	config := rest.CopyConfig(l.user)
+	if o.transport != nil {
+		config.Wrap(o.transport)
+	}
+	options := manager.Options{FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(), WatchNamespaces: []string{l.namespace}}
+	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
+		reconciler := &garagecontroller.Reconciler{
+			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
+			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
+			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+			DefaultImage: image, LookerImage: "holdfast-dev/garage-operator",
+		}
+		if o.api != nil {
+			reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)
+		}
+		return reconciler.Setup(mgr, options)
+	})
+}
+
+// clusterName is the name of the one GarageCluster in a lab.
+const clusterName = "garage"
+
+// clusterOf is one with an image of its own.
+func (l *lab) clusterOf(image string) *v1beta2.GarageCluster {
+	l.Helper()
+	return l.cluster(func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = image })
+}
+
+// cluster is a GarageCluster of three nodes, as small as they can be, unless a change says otherwise.
+func (l *lab) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.GarageCluster {
+	l.Helper()
+	size := resource.MustParse("1Gi")
+	cluster := &v1beta2.GarageCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: clusterName},
+		Spec: v1beta2.GarageClusterSpec{Storage: v1beta2.StorageSpec{
+			Replicas: new(int32(3)),
+			Metadata: &v1beta2.VolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: &size}},
+			Data:     &v1beta2.DataVolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: &size}},
+		}},
+	}
+	for _, change := range changes {
+		change(cluster)
+	}
+	l.Expect(l.client.Create(l.Context(), cluster)).To(gomega.Succeed())
+	return cluster
+}
+
+// withToken makes the Secret token with the token that tests ask with, and is the change that has a GarageCluster use it.
+func (l *lab) withToken() func(*v1beta2.GarageCluster) {
+	l.Helper()
+	l.Expect(l.client.Create(l.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "token"}, StringData: map[string]string{"admin-token": realgarage.Token},
+	})).To(gomega.Succeed())
+	return func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}}
+	}
+}
+
+// isReady waits until the GarageCluster is Ready at its present generation.
+func (l *lab) isReady(cluster *v1beta2.GarageCluster) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		found := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
+		g.Expect(found).NotTo(gomega.BeNil())
+		g.Expect(found.Status).To(gomega.Equal(metav1.ConditionTrue), found.Message)
+		g.Expect(found.ObservedGeneration).To(gomega.Equal(cluster.Generation))
+	}).Should(gomega.Succeed())
+}
+
+// nodes are the GarageNodes by name.
+func (l *lab) nodes() map[string]v1beta1.GarageNode {
+	l.Helper()
+	var list v1beta1.GarageNodeList
+	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	found := map[string]v1beta1.GarageNode{}
+	for _, node := range list.Items {
+		found[node.Name] = node
+	}
+	return found
+}
+
+// admin is the Admin API of a Pod, for a test that does something behind the controller's back.
+func (l *lab) admin(pod string) *adminapi.Client {
+	l.Helper()
+	var secret corev1.Secret
+	l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: credentials.AdminName(clusterName)}, &secret)).To(gomega.Succeed())
+	api, err := adminapi.New("http://"+l.kubelet.Addr(pod)+":3903", string(secret.Data[render.KeyAdminToken]), nil)
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	return api
+}
+
+// tell writes what there is into the log of a test that failed.
+func (l *lab) tell() {
+	var clusters v1beta2.GarageClusterList
+	var nodes v1beta1.GarageNodeList
+	for _, list := range []client.ObjectList{&clusters, &nodes} {
+		if err := l.client.List(context.Background(), list, client.InNamespace(l.namespace)); err != nil {
+			l.Log(err)
+		}
+	}
+	for _, cluster := range clusters.Items {
+		l.Logf("%s: %+v", cluster.Name, cluster.Status)
+	}
+	for _, node := range nodes.Items {
+		l.Logf("%s: %+v", node.Name, node.Status)
+	}
+}

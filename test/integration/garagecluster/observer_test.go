@@ -1,0 +1,210 @@
+package garagecluster
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// A glance is what there is at a moment, and what every member then says of itself and of the others, asked at its own address. The
+// controller has no part in it.
+type glance struct {
+	at time.Time
+	// sets is how many StatefulSets there are.
+	sets int
+	// serving are the Pods that the S3 Service sends requests to, and answering those whose process answers.
+	serving, answering []string
+	// meshed says that every member answers and is connected to every other.
+	meshed bool
+	// not says of each member that is not whole what it lacks.
+	not []string
+}
+
+// whole says that every member is connected to every other, has the layout, has taken it over and calls the store healthy.
+func (g glance) whole() bool { return len(g.not) == 0 }
+
+// glances is how often the observer looks.
+const glances = 100 * time.Millisecond
+
+// An observer looks at Pods.
+type observer struct {
+	mu   sync.Mutex
+	seen []glance
+	end  func()
+}
+
+// observe has an observer look at these Pods until its end.
+func (l *lab) observe(names ...string) *observer {
+	ctx, cancel := context.WithCancel(l.Context())
+	o := &observer{}
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		tick := time.NewTicker(glances)
+		defer tick.Stop()
+		for ctx.Err() == nil {
+			now := l.glance(ctx, names)
+			o.mu.Lock()
+			o.seen = append(o.seen, now)
+			o.mu.Unlock()
+			select {
+			case <-ctx.Done():
+			case <-tick.C:
+			}
+		}
+	})
+	o.end = func() {
+		cancel()
+		looking.Wait()
+	}
+	return o
+}
+
+// untilWhole waits until the observer sees all of them whole and in the S3 Service, and returns what it has seen until then.
+func (l *lab) untilWhole(o *observer) []glance {
+	l.Helper()
+	defer o.end()
+	var seen []glance
+	l.Eventually(func() bool {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		seen = o.seen
+		last := len(seen) - 1
+		return last >= 0 && seen[last].whole() && len(seen[last].serving) == len(seen[last].answering)
+	}).Should(gomega.BeTrue())
+	return seen
+}
+
+// glance looks once. What cannot be read is not there: the observer only ever waits for what it sees.
+func (l *lab) glance(ctx context.Context, names []string) glance {
+	var (
+		there   corev1.PodList
+		sets    appsv1.StatefulSetList
+		asking  sync.WaitGroup
+		members = make([]member, len(names))
+	)
+	for i, name := range names {
+		asking.Go(func() { members[i] = ask(ctx, l.kubelet.Addr(name), len(names)) })
+	}
+	asking.Wait()
+	now := glance{at: time.Now(), meshed: true}
+	_ = l.client.List(ctx, &sets, client.InNamespace(l.namespace))
+	_ = l.client.List(ctx, &there, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})
+	now.sets = len(sets.Items)
+	for i := range there.Items {
+		if pods.Ready(&there.Items[i]) {
+			now.serving = append(now.serving, there.Items[i].Name)
+		}
+	}
+	for i, said := range members {
+		if said.answers {
+			now.answering = append(now.answering, names[i])
+		}
+		now.meshed = now.meshed && said.sees
+		if said.not != "" {
+			now.not = append(now.not, names[i]+" "+said.not)
+		}
+	}
+	return now
+}
+
+// member is what one member says.
+type member struct {
+	answers, sees bool
+	// not is what it lacks to be whole; empty when it is.
+	not string
+}
+
+func ask(ctx context.Context, address string, nodes int) member {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	api, err := adminapi.New("http://"+address+":3903", realgarage.Token, nil)
+	if err != nil {
+		return member{not: "has no address yet"}
+	}
+	if _, err := api.GetNodeInfo(ctx); err != nil {
+		return member{not: "does not answer: " + err.Error()}
+	}
+	status, err := api.GetClusterStatus(ctx)
+	up := slices.DeleteFunc(status.Nodes, func(n adminapi.NodeStatus) bool { return !n.Up })
+	if err != nil || len(up) != nodes {
+		return member{answers: true, not: fmt.Sprintf("sees %d of %d, %v", len(up), nodes, err)}
+	}
+	health, err := api.GetClusterHealth(ctx)
+	if err != nil || health.Status != adminapi.Healthy || health.StorageNodesUp != uint64(nodes) || health.PartitionsAllOK != health.Partitions {
+		return member{answers: true, sees: true, not: fmt.Sprintf("says %+v, %v", health, err)}
+	}
+	history, err := api.GetClusterLayoutHistory(ctx)
+	if err != nil || history.CurrentVersion == 0 || !history.Settled() {
+		return member{answers: true, sees: true, not: fmt.Sprintf("has not taken the layout over: %+v, %v", history, err)}
+	}
+	return member{answers: true, sees: true}
+}
+
+// first is when the observer first saw that, after a time; zero for never.
+func first(seen []glance, after time.Time, holds func(glance) bool) time.Time {
+	for _, now := range seen {
+		if now.at.After(after) && holds(now) {
+			return now.at
+		}
+	}
+	return time.Time{}
+}
+
+// since is when that began which held at the last glance before end, and for how long it went on without a break, though not from before
+// begin; zero if it did not hold.
+func since(seen []glance, begin, end time.Time, holds func(glance) bool) (began time.Time) {
+	for _, now := range seen {
+		switch {
+		case now.at.Before(begin) || now.at.After(end):
+		case !holds(now):
+			began = time.Time{}
+		case began.IsZero():
+			began = now.at
+		}
+	}
+	return began
+}
+
+// calls keeps when the controller has asked the Admin APIs for what.
+type calls struct {
+	mu sync.Mutex
+	at map[string][]time.Time
+}
+
+// RoundTrip implements http.RoundTripper.
+func (c *calls) RoundTrip(request *http.Request) (*http.Response, error) {
+	c.mu.Lock()
+	if c.at == nil {
+		c.at = map[string][]time.Time{}
+	}
+	endpoint := path.Base(request.URL.Path)
+	c.at[endpoint] = append(c.at[endpoint], time.Now())
+	c.mu.Unlock()
+	return http.DefaultTransport.RoundTrip(request)
+}
+
+// last is when something was last asked for before a time; zero for never.
+func (c *calls) last(endpoint string, before time.Time) (found time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, at := range c.at[endpoint] {
+		if at.Before(before) {
+			found = at
+		}
+	}
+	return found
+}

@@ -1,0 +1,217 @@
+package garagecluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+)
+
+// edit changes the GarageCluster's spec.
+func (l *lab) edit(cluster *v1beta2.GarageCluster, change func(*v1beta2.GarageClusterSpec)) {
+	l.Helper()
+	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	edited := cluster.DeepCopy()
+	change(&edited.Spec)
+	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(cluster))).To(gomega.Succeed())
+	edited.DeepCopyInto(cluster)
+}
+
+// rolled is what StorageRolloutReady says.
+func (l *lab) rolled(cluster *v1beta2.GarageCluster) string {
+	l.Helper()
+	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+	found := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageRolloutReady)
+	if found == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s %s: %s", found.Status, found.Reason, found.Message)
+}
+
+// uids are those of the nodes' Pods.
+func (l *lab) uids() map[string]types.UID {
+	l.Helper()
+	found := map[string]types.UID{}
+	for name := range l.nodes() {
+		var pod corev1.Pod
+		if err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)}, &pod); client.IgnoreNotFound(err) != nil {
+			l.Fatal(err)
+		}
+		found[name] = pod.UID
+	}
+	return found
+}
+
+// Another minor version, then another configuration: one node after the other, each with the identity that it had, and never
+// two away at a time.
+func TestAnImageAndAConfigurationRollOut(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.clusterOf("dxflrs/garage:v2.3.0")
+	l.isReady(cluster)
+	before := l.nodes()
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.4.1" })
+	l.isReady(cluster)
+	for name, node := range l.nodes() {
+		if node.Status.NodeID != before[name].Status.NodeID || node.Status.ObservedPodUID == before[name].Status.ObservedPodUID {
+			t.Errorf("%s: it is %s in Pod %s, and was %s in Pod %s", name, node.Status.NodeID, node.Status.ObservedPodUID,
+				before[name].Status.NodeID, before[name].Status.ObservedPodUID)
+		}
+		if !strings.Contains(node.Status.Version, "2.4.1") {
+			t.Errorf("%s runs %s", name, node.Status.Version)
+		}
+	}
+	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "metrics"}, StringData: map[string]string{"metrics-token": "a-token-for-metrics"},
+	})).To(gomega.Succeed())
+	tokens := cluster.Status.CredentialSnapshots
+	l.Expect(tokens).To(gomega.HaveLen(1))
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) {
+		spec.Logging.Level = "debug"
+		if spec.Admin == nil {
+			spec.Admin = &v1beta2.AdminSpec{}
+		}
+		spec.Admin.MetricsTokenSecretRef = &v1beta2.SecretKeyRef{Name: "metrics"}
+	})
+	l.isReady(cluster)
+	l.neverTwoAway()
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		g.Expect(cluster.Status.CredentialSnapshots).To(gomega.HaveLen(1))
+		g.Expect(cluster.Status.CredentialSnapshots).NotTo(gomega.Equal(tokens))
+		g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: tokens[0]}, &corev1.Secret{})).To(gomega.MatchError(apierrors.IsNotFound, "is gone"))
+	}).Should(gomega.Succeed())
+	var claims corev1.PersistentVolumeClaimList
+	l.Expect(l.client.List(t.Context(), &claims, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	for _, claim := range claims.Items {
+		if slices.Contains(claim.Finalizers, v1beta2.FinalizerStorageRollout) {
+			t.Errorf("claim %s is still held", claim.Name)
+		}
+	}
+	var configs corev1.ConfigMapList
+	l.Expect(l.client.List(t.Context(), &configs, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelCluster: cluster.Name})).To(gomega.Succeed())
+	if len(configs.Items) != 1 {
+		t.Errorf("%d configurations are left, and one is run", len(configs.Items))
+	}
+	if cluster.Status.StorageRollout.GarageNodeName != "" {
+		t.Errorf("a step is under way: %+v", cluster.Status.StorageRollout)
+	}
+}
+
+// An image that is nowhere stops at one node, and a corrected spec goes on with that node, which is back when it has been sent what it
+// missed: what was deleted meanwhile is not in the list of any. Nobody else is started again in between, who would send by itself.
+func TestAnImageThatIsNowhere(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster(l.withToken())
+	l.isReady(cluster)
+	bucket, err := realgarage.NewBucket(t.Context(), l.server(0), "bucket")
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+	for i := range 20 {
+		l.Eventually(func() error {
+			return bucket.Put(t.Context(), l.server(i%3), fmt.Sprintf("object-%d", i), []byte("here"))
+		}).Should(gomega.Succeed())
+	}
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.99.0" })
+	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
+		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each done 3s after it has caught up at the earliest), from " + image + " to dxflrs/garage:v2.99.0; waiting: its new Pod is not ready: container garage, ImagePullBackOff"))
+	l.Consistently(func(g gomega.Gomega) {
+		for _, name := range []string{"garage-storage-1-0", "garage-storage-2-0"} {
+			var pod corev1.Pod
+			g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &pod)).To(gomega.Succeed())
+			g.Expect(pod.Spec.Containers[0].Image).To(gomega.Equal(image))
+		}
+	}, 10*time.Second, time.Second).Should(gomega.Succeed())
+	for i := range 19 {
+		l.Eventually(func() error { return bucket.Delete(t.Context(), l.server(1+i%2), fmt.Sprintf("object-%d", i)) }).Should(gomega.Succeed())
+	}
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
+	l.isReady(cluster)
+	for i := range 3 {
+		if listed, err := bucket.List(t.Context(), l.server(i)); err != nil || !slices.Equal(listed, []string{"object-19"}) {
+			t.Errorf("node %d lists %v, %v", i, listed, err)
+		}
+	}
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
+	l.isReady(cluster)
+	l.neverTwoAway()
+}
+
+// An image whose tag does not tell the version rolls out if it is a newer one. An older one stops at one node, whatever was seen of that
+// node since, and the newer one goes on with it.
+func TestAnOlderImageByItsDigest(t *testing.T) {
+	t.Parallel()
+	servers := kubelet.ShortDelayGarageFromEnv(t)
+	servers["garage"], servers["garage:edge"] = servers["garage:v2.3.0"], servers["garage:v2.4.1"]
+	l := startServers(t, servers)
+	l.startController(controllerOptions{})
+	const older, newer = "dxflrs/garage@sha256:" + "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "dxflrs/garage:edge"
+	cluster := l.clusterOf(older)
+	l.isReady(cluster)
+	before := l.uids()
+	replaced := func() (names []string) {
+		for name, uid := range l.uids() {
+			if uid != before[name] {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
+	l.Eventually(replaced).Should(gomega.HaveLen(3))
+	l.isReady(cluster)
+	before = l.uids()
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = older })
+	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
+		"waiting: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): a store cannot go back to an earlier minor version"))
+	l.Consistently(replaced, 15*time.Second, time.Second).Should(gomega.Equal([]string{"garage-storage-0"}))
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
+	l.isReady(cluster)
+	l.Eventually(func(g gomega.Gomega) {
+		for name, node := range l.nodes() {
+			g.Expect(node.Status.Version).To(gomega.ContainSubstring("2.4.1"), name)
+		}
+	}).Should(gomega.Succeed())
+	l.Expect(replaced()).To(gomega.Equal([]string{"garage-storage-0"}))
+	l.neverTwoAway()
+}
+
+// neverTwoAway holds that no Pod was told to stop before every one that was told earlier is back.
+func (l *lab) neverTwoAway() {
+	l.Helper()
+	for _, violation := range l.awayTogether() {
+		l.Error(violation)
+	}
+}
+
+// awayTogether says which Pods were told to stop while others were away or stood still.
+func (l *lab) awayTogether() (violations []string) {
+	away := map[string]bool{}
+	for _, event := range l.kubelet.History() {
+		if event.Kind == kubelet.Ready || event.Kind == kubelet.Resumed {
+			delete(away, event.Pod)
+		}
+		if event.Kind == kubelet.Stopping || event.Kind == kubelet.Halted {
+			away[event.Pod] = true
+		}
+		if event.Kind == kubelet.Stopping && len(away) > 1 {
+			violations = append(violations, fmt.Sprintf("%s was told to stop while others were away: %v", event.Pod, slices.Sorted(maps.Keys(away))))
+		}
+	}
+	return violations
+}

@@ -1,0 +1,98 @@
+package garagecluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// suspend has a person suspend a node, or not any more.
+func (l *lab) suspend(name string, suspended bool) {
+	l.Helper()
+	node := l.nodes()[name]
+	edited := node.DeepCopy()
+	edited.Spec.Maintenance.Suspended = &suspended
+	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
+}
+
+// A suspended node keeps its Pod through a change of the image, which the others follow; a suspended GarageCluster keeps all of them, and
+// goes on saying how they are. What was left is done when that is over.
+func TestSuspended(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
+	l.isReady(cluster)
+	const one = "garage-storage-1"
+	before := l.uids()
+	l.suspend(one, true)
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
+	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.Equal(
+		"False Waiting: still to be replaced: 1 of 3 nodes, " + one + " first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
+	for name, uid := range l.uids() {
+		if (uid == before[name]) != (name == one) {
+			t.Errorf("%s has Pod %s, and had %s", name, uid, before[name])
+		}
+	}
+	if !meta.IsStatusConditionTrue(l.nodes()[one].Status.Conditions, v1beta1.ConditionSuspended) {
+		t.Errorf("%s does not say that it is suspended", one)
+	}
+	l.suspend(one, false)
+	l.Eventually(func() types.UID { return l.uids()[one] }).ShouldNot(gomega.Equal(before[one]))
+	l.isReady(cluster)
+
+	before = l.uids()
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) {
+		spec.Maintenance.Suspended, spec.Logging.Level = new(true), "debug"
+	})
+	says := func(kind string) string {
+		l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
+		if found == nil {
+			return "none"
+		}
+		return fmt.Sprintf("%s %s", found.Status, found.Reason)
+	}
+	l.Eventually(func() string { return says(v1beta2.ConditionSuspended) }).Should(gomega.Equal("True " + v1beta2.ReasonMaintenanceSuspended))
+	observer := l.observe(trio...)
+	l.Consistently(func(g gomega.Gomega) {
+		g.Expect(maps.Equal(l.uids(), before)).To(gomega.BeTrue())
+		g.Expect(says(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
+	}, 15*time.Second, time.Second).Should(gomega.Succeed())
+	observer.end()
+	// A dead connection to the one that was restarted last would show by now, though there is nothing to send over it. The last look was cut off.
+	looks := observer.seen[:len(observer.seen)-1]
+	if at := slices.IndexFunc(looks, func(now glance) bool { return !now.whole() }); at >= 0 {
+		t.Errorf("the store is not whole any more after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli), looks[at].not)
+	}
+	// A Pod that goes is told of, as without the order.
+	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(one)}})).To(gomega.Succeed())
+	l.Eventually(func() string { return says(v1beta2.ConditionReady) }).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
+	l.Eventually(func(g gomega.Gomega) { // and is served by when it is back
+		var pods corev1.PodList
+		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
+		g.Expect(pods.Items).To(gomega.HaveLen(3))
+		g.Expect(says(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
+	}).Should(gomega.Succeed())
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Maintenance = v1beta2.Maintenance{} })
+	l.Eventually(func(g gomega.Gomega) {
+		for name, uid := range l.uids() {
+			g.Expect(uid).NotTo(gomega.Equal(before[name]))
+		}
+		g.Expect(says(v1beta2.ConditionSuspended)).To(gomega.Equal("none"))
+	}).Should(gomega.Succeed())
+	l.isReady(cluster)
+	l.neverTwoAway()
+}

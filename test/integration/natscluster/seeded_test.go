@@ -1,0 +1,157 @@
+package natscluster
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/sim/seeded"
+)
+
+// A fault is what a controller is given in place of the real thing; none where all is nil.
+type fault struct {
+	api    func(client.Client, client.Reader) (client.Client, client.Reader)
+	memory *seeded.Memory
+}
+
+// accounts are system accounts with the fault in them.
+func (f fault) accounts(whole clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+	if f.memory == nil {
+		return whole
+	}
+	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
+		system, err := whole(ctx, key, options, trust)
+		return remembered{f.memory.Of(system), system}, err
+	}
+}
+
+type remembered struct {
+	settled.MonitorAPI
+	system clustercontroller.System
+}
+
+func (r remembered) Reload(ctx context.Context, id string) error { return r.system.Reload(ctx, id) }
+func (r remembered) Denied() string                              { return r.system.Denied() }
+func (r remembered) Doubt()                                      { r.system.Doubt() }
+
+// TestCrashRunFindsSeededBugs ends one controller at one call, and something happens before the next one goes on. As it is,
+// nothing is broken by that; with a fault in both controllers it is found that a second server is stopped.
+func TestCrashRunFindsSeededBugs(t *testing.T) {
+	t.Parallel()
+	for name, bug := range map[string]struct {
+		run   func(*lab, fault) []string
+		fault fault
+	}{
+		"none, a late write":            {lateWrite, fault{}},
+		"none, a server that is silent": {silentServer, fault{}},
+		"nothing is fenced":             {lateWrite, fault{api: seeded.Unfenced[*v1beta1.NatsCluster]}},
+		"the gate answers from a cache": {silentServer, fault{memory: seeded.GateFromCache()}},
+		"what does not answer is well":  {silentServer, fault{memory: seeded.UnknownIsOpen()}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, _ := startTrusting(t)
+			l.stopControllers()
+			found := bug.run(l, bug.fault)
+			seeded.Tell(t, name, bug.fault.api != nil || bug.fault.memory != nil, found)
+		})
+	}
+}
+
+// lateWrite ends a controller whose write of the first server's template is on its way. It arrives when the next controller,
+// with another change to bring about, has a second server down.
+func lateWrite(l *lab, with fault) []string {
+	l.Helper()
+	from := l.mark()
+	r := newReaper(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
+		if server != "" && c.Verb == http.MethodPatch && c.Object == "statefulsets/"+server {
+			return []crashinject.Ending{crashinject.Sending}
+		}
+		return nil
+	})
+	endOne(l, r, with)
+	l.change("demo", withMemory("16Gi"))
+	l.startController(controllerOptions{monitor: closed{}, api: with.api})
+	l.Eventually(func() bool {
+		return slices.ContainsFunc(l.stops(from), func(server string) bool { return server != r.Part() })
+	}).Should(gomega.BeTrue(), "another server than %s is stopped", r.Part())
+	close(r.LetGo)
+	if code := <-r.Arrived; code == http.StatusConflict {
+		return l.downTogether(from)
+	}
+	l.Eventually(func() []string { return l.downTogether(from) }).ShouldNot(gomega.BeEmpty())
+	return l.downTogether(from)
+}
+
+// deafTo is a system account in which one server gives no answer.
+type deafTo struct {
+	clustercontroller.System
+	silent string
+}
+
+func (d deafTo) Varz(ctx context.Context, id string) (monitorapi.Varz, error) {
+	if id == d.silent {
+		return monitorapi.Varz{}, context.DeadlineExceeded
+	}
+	return d.System.Varz(ctx, id)
+}
+
+func (d deafTo) Jsz(ctx context.Context, id string, offset, limit int) (monitorapi.Jsz, error) {
+	if id == d.silent {
+		return monitorapi.Jsz{}, context.DeadlineExceeded
+	}
+	return d.System.Jsz(ctx, id, offset, limit)
+}
+
+// silentServer ends a controller that has journalled a step, and has another server give the next controller no answer. The others
+// find nothing wrong with that one: had it ended, they would speak of it within seconds, and so hold the step themselves.
+func silentServer(l *lab, with fault) []string {
+	l.Helper()
+	from := l.mark()
+	r := newReaper(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
+		if server != "" && c.Verb == http.MethodPut {
+			return []crashinject.Ending{crashinject.After}
+		}
+		return nil
+	})
+	endOne(l, r, with)
+	cluster := l.cluster("demo")
+	silent := slices.DeleteFunc(servers(cluster), func(server string) bool {
+		return server == r.Part() || server == cluster.Status.JetStream.MetaLeader
+	})[0]
+	l.startController(controllerOptions{monitor: closed{}, system: func(whole clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+		return with.accounts(func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
+			system, err := whole(ctx, key, options, trust)
+			return deafTo{system, silent}, err
+		})
+	}})
+	var found []string
+	l.Eventually(func() bool {
+		for _, server := range l.stops(from) {
+			found = append(found, server+" is stopped while "+silent+" does not answer")
+		}
+		said := condition(l.cluster("demo"), v1beta1.ConditionProgressing).Message
+		return len(found) > 0 || strings.Contains(said, "waiting for Settled: "+silent+" does not answer")
+	}).Should(gomega.BeTrue(), "the step is taken, or %s holds it", silent)
+	return found
+}
+
+// endOne has a controller begin a rolling restart, and waits until it has ended.
+func endOne(l *lab, r *crashinject.Reaper, with fault) {
+	l.Helper()
+	r.One(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, with) }, func(dead <-chan struct{}) {
+		l.change("demo", withMemory("8Gi"))
+		l.Eventually(dead).Should(gomega.BeClosed())
+	})
+}

@@ -1,0 +1,68 @@
+package steadystate
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+)
+
+// HoldsGarage says that a GarageCluster is at rest: there is nothing to do and nothing is wrong.
+func HoldsGarage(cluster *v1beta2.GarageCluster) bool {
+	for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady} {
+		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
+		if found == nil || found.Status != metav1.ConditionTrue || found.ObservedGeneration != cluster.Generation {
+			return false
+		}
+	}
+	return true
+}
+
+// PretendGarage makes the claims and Pods of a GarageCluster, one node at each address, and says that they are bound and ready. What
+// answers there is the caller's. An error that is NotFound says that a StatefulSet is not there yet, and nothing was made.
+func PretendGarage(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, addresses ...string) error {
+	sets := make([]appsv1.StatefulSet, len(addresses))
+	for i := range sets {
+		name := fmt.Sprintf("%s-storage-%d", cluster.Name, i)
+		if err := c.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, &sets[i]); err != nil {
+			return err
+		}
+	}
+	for i, address := range addresses {
+		volumes, err := bind(ctx, c, &sets[i])
+		if err == nil {
+			err = run(ctx, c, &sets[i], "garage", address, volumes...)
+		}
+		if err != nil {
+			return fmt.Errorf("pretending that %s runs: %w", sets[i].Name, err)
+		}
+	}
+	return nil
+}
+
+// bind makes the claims of a StatefulSet's Pod, with what they ask for.
+func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volumes []corev1.Volume, err error) {
+	for _, template := range set.Spec.VolumeClaimTemplates {
+		claim := &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{Namespace: set.Namespace, Name: template.Name + "-" + set.Name + "-0", Labels: template.Labels, Annotations: template.Annotations},
+			Spec:       *template.Spec.DeepCopy(),
+		}
+		if err := c.Create(ctx, claim); err != nil {
+			return nil, err
+		}
+		claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, AccessModes: claim.Spec.AccessModes, Capacity: claim.Spec.Resources.Requests}
+		if err := write(ctx, c, claim); err != nil {
+			return nil, err
+		}
+		volumes = append(volumes, corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},
+		}})
+	}
+	return volumes, nil
+}
