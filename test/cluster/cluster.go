@@ -18,8 +18,8 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// KubernetesVersion is the version of every component.
-const KubernetesVersion = toolbox.KubernetesVersion
+// KubernetesVersion returns the version of the cluster's components, such as "1.34.3".
+func (c *Cluster) KubernetesVersion() string { return c.made.Version }
 
 // DefaultName is the cluster's name where none is given.
 const DefaultName = "holdfast"

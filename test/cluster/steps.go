@@ -38,6 +38,7 @@ func (u *upRun) tools(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	u.made.Version = box.KubernetesVersion()
 	u.made.Tools = map[string]string{}
 	for _, tool := range []string{toolbox.Kubernetes, "etcd", "containerd", "runc", "cni", "coredns"} {
 		if u.made.Tools[tool], err = box.Bin(ctx, tool); err != nil {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e_test tells every story, in lanes side by side: each lane has a local Kubernetes of its own and tells its
 // stories in order. The first that fails ends it.
 package e2e_test

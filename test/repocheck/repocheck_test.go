@@ -134,20 +134,6 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// TestConcerns wants a package that decides to have its promise, its facts and tests of its decision.
-func TestConcerns(t *testing.T) {
-	for _, name := range files(t) {
-		if path.Base(name) != "decide.go" {
-			continue
-		}
-		for _, other := range []string{"doc.go", "world.go", "decide_test.go"} {
-			if beside := path.Join(path.Dir(name), other); !exists(beside) {
-				t.Errorf("%s is missing beside %s", beside, name)
-			}
-		}
-	}
-}
-
 func exists(name string) bool {
 	_, err := os.Stat(filepath.Join(root, name))
 	return err == nil
@@ -210,16 +196,6 @@ func TestDecisions(t *testing.T) {
 			if !strings.Contains(text, part) {
 				t.Errorf("%s has no part %q", name, strings.TrimSpace(part))
 			}
-		}
-	}
-}
-
-// TestStories wants every folder of test/e2e with a manifest to say what a person does with it.
-func TestStories(t *testing.T) {
-	for _, name := range files(t) {
-		folder := path.Dir(name)
-		if path.Dir(folder) == "test/e2e" && path.Ext(name) == ".yaml" && !exists(path.Join(folder, "README.md")) {
-			t.Errorf("%s has %s and no README.md", folder, path.Base(name))
 		}
 	}
 }

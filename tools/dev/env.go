@@ -45,7 +45,7 @@ func (r *repo) garageEnv(ctx context.Context) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		all, short = append(all, version+"="+filepath.Join(dir, "garage")), filepath.Join(dir, toolbox.GarageShortDelay)
+		all, short = append(all, version+"="+filepath.Join(dir, "garage")), ""
 	}
 	return []string{"HOLDFAST_GARAGE_SERVERS=" + strings.Join(all, ","), "HOLDFAST_GARAGE_SHORT_DELAY=" + short}, nil
 }

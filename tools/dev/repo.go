@@ -49,7 +49,7 @@ func (r *repo) modules() ([]string, error) {
 
 // isPin says whether the module of that folder pins a tool that the toolbox builds.
 func isPin(dir string) bool {
-	return slices.ContainsFunc(toolbox.Tools(), func(t toolbox.Tool) bool { return filepath.Join("tools", t.Name) == dir })
+	return slices.ContainsFunc(toolbox.Tools(), func(t toolbox.Tool) bool { return t.SourceDir() == dir })
 }
 
 // goFiles calls visit with every Go file of the repository that a person wrote or generated here, by its path

@@ -10,32 +10,25 @@ import (
 	"path/filepath"
 )
 
-// A Crate is a program that comes as a Rust crate. The tool's folder holds a package that depends on it: its Cargo.toml
-// chooses the features, and its Cargo.lock pins the crate and everything that it needs, so that cargo checks what it fetches.
+// A Crate is a Rust program. The tool's source directory holds a package that depends on the crate: Cargo.toml selects
+// the features and Cargo.lock pins every dependency.
 type Crate struct {
-	// Name and Version are those under which the crate is published.
+	// Name and Version identify the published crate.
 	Name, Version string
-	// Hot are those of the crates that it is made from whose code the program's time goes into: these are optimised in full.
-	Hot []string
-	// Variant is a second program with a few lines of the source changed; nil for none.
-	Variant *Variant
+	// Optimized lists the dependencies that are compiled with full optimization.
+	Optimized []string
+	// Patches are applied before the build, at most one per dependency.
+	Patches []Patch
 }
 
-// A Variant is a program that differs from the crate's own in a few lines.
-type Variant struct {
-	// Program is the file's name: it must not be taken for the program itself.
-	Program string
-	Changes []Change
-}
-
-// A Change is one line of one of the crates that a program is made from, each of which is changed once and has the program's version.
-type Change struct {
-	// Crate and File say where the line is; Old is there exactly once and becomes New.
+// A Patch replaces text in a dependency that has the same version as the program.
+type Patch struct {
+	// Old must occur exactly once in File of Crate, and is replaced by New.
 	Crate, File, Old, New string
 }
 
-// buildCrate makes the crate's program and its variant in tmp. All versions are built in one folder, so that each costs what differs
-// from the others; it is removed with the last of them, for it is far larger than the programs.
+// buildCrate builds the crate's binary into tmp. All builds of a crate share one target directory, so common
+// dependencies are compiled once. That directory is large and is removed after the last build.
 func (b *Box) buildCrate(ctx context.Context, tool Tool, tmp string) error {
 	crate := *tool.Crate
 	work := filepath.Join(b.Cache, "tools", crate.Name, "build")
@@ -47,21 +40,20 @@ func (b *Box) buildCrate(ctx context.Context, tool Tool, tmp string) error {
 	pinned := filepath.Join(work, "pinned")
 	err = errors.Join(
 		os.RemoveAll(pinned),
-		os.CopyFS(pinned, os.DirFS(filepath.Join(b.Root, "tools", tool.Name))),
+		os.CopyFS(pinned, os.DirFS(filepath.Join(b.Root, tool.SourceDir()))),
 		b.cargo(ctx, pinned, "fetch", "--locked"),
-		b.buildProgram(ctx, crate, work, filepath.Join(tmp, crate.Name), "--locked"),
 	)
-	if err == nil && crate.Variant != nil {
-		err = b.buildVariant(ctx, crate, work, filepath.Join(tmp, crate.Variant.Program))
+	if err == nil {
+		err = b.buildPatched(ctx, crate, work, filepath.Join(tmp, crate.Name))
 	}
-	if left, unknown := b.left(ctx, tool); err != nil || unknown != nil || left {
+	if left, unknown := b.otherBuildsPending(ctx, tool); err != nil || unknown != nil || left {
 		return errors.Join(err, unknown)
 	}
 	return os.RemoveAll(work)
 }
 
-// left says whether another version of the crate is still to be built.
-func (b *Box) left(ctx context.Context, built Tool) (bool, error) {
+// otherBuildsPending reports whether another build of the same crate is not cached yet.
+func (b *Box) otherBuildsPending(ctx context.Context, built Tool) (bool, error) {
 	for _, tool := range Tools() {
 		if tool.Crate == nil || tool.Crate.Name != built.Crate.Name || tool.Name == built.Name {
 			continue
@@ -73,10 +65,10 @@ func (b *Box) left(ctx context.Context, built Tool) (bool, error) {
 	return false, nil
 }
 
-func (b *Box) buildVariant(ctx context.Context, crate Crate, work, program string) error {
-	// The lock names the published crates, and cargo has to write the changed ones in their place: nothing else, since it may not look for anything.
+func (b *Box) buildPatched(ctx context.Context, crate Crate, work, program string) error {
+	// Patches change the lock file, so --locked cannot be used. Offline mode keeps every other pin.
 	args := []string{"--offline"}
-	for _, change := range crate.Variant.Changes {
+	for _, change := range crate.Patches {
 		changed := filepath.Join(work, change.Crate)
 		if err := errors.Join(os.RemoveAll(changed), change.apply(crate, changed)); err != nil {
 			return err
@@ -86,7 +78,7 @@ func (b *Box) buildVariant(ctx context.Context, crate Crate, work, program strin
 	return b.buildProgram(ctx, crate, work, program, args...)
 }
 
-// buildProgram builds what the package in work pins, and puts the program where it is wanted.
+// buildProgram runs cargo and moves the binary to program.
 func (b *Box) buildProgram(ctx context.Context, crate Crate, work, program string, more ...string) error {
 	target := filepath.Join(work, "target")
 	args := append(buildCargo(crate), "--target-dir", target)
@@ -96,16 +88,16 @@ func (b *Box) buildProgram(ctx context.Context, crate Crate, work, program strin
 	return os.Rename(filepath.Join(target, "release", crate.Name), program)
 }
 
-// buildCargo are cargo's arguments wherever it builds.
+// buildCargo returns the cargo arguments that do not depend on the build directory.
 func buildCargo(crate Crate) []string {
 	args := []string{"build", "--release", "--package", crate.Name, "--bin", crate.Name}
-	for _, hot := range crate.Hot {
+	for _, hot := range crate.Optimized {
 		args = append(args, "--config", "profile.release.package."+hot+".opt-level=3")
 	}
 	return args
 }
 
-// profile is how cargo builds. Most of a server has little to do in tests: light optimisation builds in two thirds of the time.
+// profile selects light optimization, which builds in two thirds of the time.
 var profile = []string{"CARGO_PROFILE_RELEASE_OPT_LEVEL=1", "CARGO_PROFILE_RELEASE_LTO=off", "CARGO_PROFILE_RELEASE_STRIP=true"}
 
 // cargo runs cargo in dir.
@@ -123,7 +115,7 @@ func (b *Box) cargo(ctx context.Context, dir string, args ...string) error {
 	return nil
 }
 
-// cargoHome is where cargo and what it fetches lie; empty if the user has no home.
+// cargoHome returns cargo's home directory, or "" if the user has none.
 func cargoHome() string {
 	if home := os.Getenv("CARGO_HOME"); home != "" {
 		return home
@@ -135,7 +127,7 @@ func cargoHome() string {
 	return filepath.Join(user, ".cargo")
 }
 
-// copyCrate copies what cargo has fetched.
+// copyCrate copies a fetched crate's source to target.
 func copyCrate(name, version, target string) error {
 	pattern := filepath.Join(cargoHome(), "registry", "src", "*", name+"-"+version)
 	found, err := filepath.Glob(pattern)
@@ -148,8 +140,8 @@ func copyCrate(name, version, target string) error {
 	return os.CopyFS(target, os.DirFS(found[0]))
 }
 
-// apply changes the line in a copy of its crate.
-func (c Change) apply(crate Crate, target string) error {
+// apply copies the dependency to target and patches the copy.
+func (c Patch) apply(crate Crate, target string) error {
 	if err := copyCrate(c.Crate, crate.Version, target); err != nil {
 		return err
 	}
@@ -159,7 +151,7 @@ func (c Change) apply(crate Crate, target string) error {
 		return err
 	}
 	if n := bytes.Count(content, []byte(c.Old)); n != 1 {
-		return fmt.Errorf("%s %s has %q %d times in %s, not once: the variant is for another version", c.Crate, crate.Version, c.Old, n, c.File)
+		return fmt.Errorf("%s %s has %q %d times in %s, not once: the patch is for another version", c.Crate, crate.Version, c.Old, n, c.File)
 	}
 	return os.WriteFile(file, bytes.Replace(content, []byte(c.Old), []byte(c.New), 1), 0o644)
 }

@@ -11,12 +11,12 @@ import (
 	"strings"
 )
 
-// A Need is something that the host must have: a command on the PATH or a C library that pkg-config knows.
+// A Need is a host prerequisite: a command on PATH or a C library known to pkg-config.
 type Need struct {
 	Command, Library string
-	// Package is the Debian package that brings it, or several by spaces.
+	// Package lists the Debian packages that provide it, separated by spaces.
 	Package string
-	// Hint says what to install where no package of Debian will do; then it is not installed for the user.
+	// Hint gives the install command for a prerequisite that is never installed automatically.
 	Hint string
 }
 
@@ -27,7 +27,7 @@ func (n Need) met() bool {
 	if _, err := exec.LookPath(n.Command); err == nil {
 		return true
 	}
-	// A user's PATH often leaves out the folders of the administrator's commands, and a shell that reads no profile that of cargo.
+	// PATH often omits the sbin directories and cargo's.
 	for _, dir := range []string{"/usr/sbin", "/sbin", filepath.Join(cargoHome(), "bin")} {
 		if info, err := os.Stat(filepath.Join(dir, n.Command)); err == nil && info.Mode()&0o111 != 0 {
 			return true
@@ -36,12 +36,12 @@ func (n Need) met() bool {
 	return false
 }
 
-// EnsureNeeds installs what is missing from Debian's packages where the user is root and apt-get is there;
-// otherwise its error says what to install.
+// EnsureNeeds installs missing Debian packages when running as root with apt-get available.
+// Otherwise it returns an error with the install command.
 func EnsureNeeds(ctx context.Context, progress io.Writer, needs ...Need) error {
 	for _, need := range needs {
 		if need.Hint != "" && !need.met() {
-			return fmt.Errorf("this machine has no %s: install %s", need.Command, need.Hint)
+			return fmt.Errorf("%s was not found: %s", need.Command, need.Hint)
 		}
 	}
 	missing := missingPackages(needs)
@@ -50,7 +50,7 @@ func EnsureNeeds(ctx context.Context, progress io.Writer, needs ...Need) error {
 	}
 	command := "apt-get install -y --no-install-recommends " + strings.Join(missing, " ")
 	if _, err := exec.LookPath("apt-get"); err != nil || os.Geteuid() != 0 {
-		return fmt.Errorf("this machine lacks %s: install it, on Debian as root with: %s", strings.Join(missing, ", "), command)
+		return fmt.Errorf("missing prerequisites: %s; on Debian or Ubuntu, run: sudo %s", strings.Join(missing, ", "), command)
 	}
 	fmt.Fprintf(progress, "installing Debian packages: %s\n", strings.Join(missing, " "))
 	if err := install(ctx, needs, command); err != nil {
@@ -62,7 +62,7 @@ func EnsureNeeds(ctx context.Context, progress io.Writer, needs ...Need) error {
 	return nil
 }
 
-// install lets one of our processes install at a time, and waits for others': apt-get gives up at once where another one runs.
+// install runs apt-get under a lock, because apt-get update fails if another instance is running.
 func install(ctx context.Context, needs []Need, command string) error {
 	unlock, err := lock(filepath.Join(os.TempDir(), "holdfast-apt-get.lock"))
 	if err != nil {
@@ -70,7 +70,7 @@ func install(ctx context.Context, needs []Need, command string) error {
 	}
 	defer unlock()
 	if len(missingPackages(needs)) == 0 {
-		return nil // the one before has installed it
+		return nil // another process installed it
 	}
 	for _, line := range []string{"apt-get update -q", command} {
 		words := append(strings.Fields(line), "-o", "DPkg::Lock::Timeout=300")

@@ -1,110 +1,83 @@
 package toolbox
 
-// A Tool is one pinned module under tools/ and the programs that are built from it. The module's own go.mod
-// holds the version, so an update is an edit of that file and nothing else. A Crate names its version here too.
+import (
+	"cmp"
+	"strings"
+)
+
+// A Tool is a pinned third-party program. It has a conda-forge build, a source build, or both.
 type Tool struct {
-	// Name is also the module's folder under tools/.
+	// Name identifies the tool. Tools with several versions are named "tool/version".
 	Name string
-	// Programs are the files that the build makes, by name, with the import path of each.
+	// Conda is the prebuilt form, which is preferred when a conda client is on PATH.
+	Conda *Conda
+
+	// Source is the directory under tools/ with the go.mod or Cargo.lock that pins the source. It defaults to Name.
+	Source string
+	// Programs maps each binary of a Go build to its import path.
 	Programs map[string]string
-	// Links are further names under which a program must be found, by name, with the program's name.
+	// Links maps the name of each symbolic link to the binary it points to.
 	Links map[string]string
-	// CGO says that the build needs a C compiler; everything else is built static.
+	// CGO enables cgo. Other Go builds are static.
 	CGO bool
-	// Tags and Vars are build tags and the string variables that the linker sets.
+	// Tags are Go build tags.
 	Tags []string
+	// Vars are string variables set by the Go linker.
 	Vars map[string]string
-	// Crate is set for a program that is not Go's: then there are no Programs, and cargo builds it.
+	// Crate is set instead of Programs for a Rust program.
 	Crate *Crate
-	// Needs are the host's commands and libraries that the build wants.
+	// Needs are the host prerequisites of the source build.
 	Needs []Need
 }
 
+// SourceDir returns the directory that pins the tool's source, relative to the repository root.
+func (t Tool) SourceDir() string { return "tools/" + cmp.Or(t.Source, t.Name) }
+
+func (t Tool) hasSource() bool { return t.Programs != nil || t.Crate != nil }
+
 const (
-	// Kubernetes is the program with every component of Kubernetes, and kubectl, in it.
+	// Kubernetes names the Kubernetes components and kubectl, in the version that Box.KubernetesVersion returns.
 	Kubernetes = "kubernetes"
-	// KubernetesVersion is the version that its components report.
-	KubernetesVersion = "v1.37.2"
+	// SourceKubernetes is the Kubernetes version that is built from source.
+	SourceKubernetes = "1.37.2"
 )
 
-// NATSServers are the versions of nats-server that tests run, oldest first.
+// PrebuiltKubernetes lists the Kubernetes versions installed from conda-forge, oldest first. The last is the default.
+var PrebuiltKubernetes = []string{"1.25.3", "1.29.4", "1.31.4", "1.33.4", "1.34.3"}
+
+// KubernetesAt returns the tool name of one Kubernetes version, such as "1.29.4".
+func KubernetesAt(version string) string { return Kubernetes + "/" + version }
+
+// NATSServers lists the nats-server versions under test, oldest first.
 var NATSServers = []string{"2.15.2", "2.15.3"}
 
-// NATSServer is the tool's name of one version of nats-server.
+// NATSServer returns the tool name of one nats-server version.
 func NATSServer(version string) string { return "nats-server/" + version }
 
-// GarageServers are the versions of Garage that tests run, oldest first.
+// GarageServers lists the Garage versions that are built from source, oldest first.
 var GarageServers = []string{"2.3.0", "2.4.1"}
 
-// GarageShortDelay is a variant of the newest of them in which a block without references is deleted after 20 seconds
-// and not after ten minutes. Two things cost it less: the token of the Admin API is hashed cheaply, since each request hashes it again; and of a
-// layout the size of its partitions is believed, which every node would compute anew whenever anything is said of the layout. It is for tests alone.
-const GarageShortDelay = "garage-short-block-delay"
+const (
+	// PrebuiltGarage is the Garage version installed from conda-forge.
+	PrebuiltGarage = "2.2.0"
+	// GarageShortDelay names a test build of the newest Garage. It deletes unreferenced blocks after 20 seconds
+	// instead of 10 minutes, hashes admin tokens cheaply, and does not recompute the partition size of each layout
+	// it receives. Its binary is called "garage".
+	GarageShortDelay = "garage/short-delay"
+)
 
-// GarageServer is the tool's name of one version of Garage.
+// GarageServer returns the tool name of one unmodified Garage version.
 func GarageServer(version string) string { return "garage/" + version }
 
-// garage is one version of the server, with the variant if it is the newest.
-func garage(version string) Tool {
-	crate := &Crate{
-		Name: "garage", Version: version,
-		// Each request to the Admin API costs a password hash, each block and part several sums, and each message between nodes is encrypted.
-		// And each node computes a layout anew to see whether it is right, whenever it hears of it.
-		Hot: []string{"argon2", "blake2", "garage_rpc", "md-5", "sha2", "libsodium-sys", "libsqlite3-sys", "lmdb-master-sys", "zstd-sys"},
-	}
-	if version == GarageServers[len(GarageServers)-1] {
-		const delay = "const BLOCK_GC_DELAY: Duration = Duration::from_secs("
-		const hash = "let argon2 = Argon2::"
-		const optimum = "match cl2.compute_optimal_partition_size(&zone_to_id, zone_redundancy) {"
-		crate.Variant = &Variant{Program: GarageShortDelay, Changes: []Change{
-			{Crate: "garage_block", File: "manager.rs", Old: delay + "600);", New: delay + "20);"},
-			{Crate: "garage_api_admin", File: "api_server.rs", Old: hash + "default();", New: hash + "new(Default::default(), Default::default(), argon2::Params::new(8, 1, 1, None).unwrap());"},
-			{Crate: "garage_rpc", File: "layout/version.rs", Old: optimum, New: "match Ok::<u64, String>(self.partition_size) {"},
-		}}
-	}
-	return Tool{Name: GarageServer(version), Crate: crate, Needs: []Need{
-		{Command: "cargo", Hint: "Rust 1.91 or newer, with cargo"}, {Command: "gcc", Package: "gcc libc6-dev"}, {Command: "make", Package: "make"},
-	}}
-}
+// Newest returns the last entry of a version list.
+func Newest(versions []string) string { return versions[len(versions)-1] }
 
-// Tools lists every tool of the repository.
+// Tools returns every pinned tool.
 func Tools() []Tool {
-	const versionVar = "k8s.io/component-base/version."
-	tools := []Tool{
-		{
-			Name:     Kubernetes,
-			Programs: map[string]string{"kubernetes": "."},
-			Links: map[string]string{
-				"kube-apiserver": "kubernetes", "kube-controller-manager": "kubernetes", "kube-scheduler": "kubernetes",
-				"kubelet": "kubernetes", "kube-proxy": "kubernetes", "kubectl": "kubernetes",
-			},
-			// Unset, the components call themselves v0.0.0 and refuse each other.
-			Vars: map[string]string{versionVar + "gitVersion": KubernetesVersion, versionVar + "gitMajor": "1", versionVar + "gitMinor": "37"},
-		},
-		{Name: "etcd", Programs: map[string]string{"etcd": "go.etcd.io/etcd/server/v3"}},
-		{Name: "containerd", Programs: map[string]string{
-			"containerd":              "github.com/containerd/containerd/v2/cmd/containerd",
-			"containerd-shim-runc-v2": "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2",
-			"ctr":                     "github.com/containerd/containerd/v2/cmd/ctr",
-		}},
-		{
-			Name: "runc", Programs: map[string]string{"runc": "github.com/opencontainers/runc"},
-			CGO: true, Tags: []string{"seccomp"},
-			Needs: []Need{
-				{Command: "gcc", Package: "gcc"}, {Command: "pkg-config", Package: "pkg-config"},
-				{Library: "libseccomp", Package: "libseccomp-dev"},
-			},
-		},
-		{Name: "cni", Programs: map[string]string{
-			"bridge":     "github.com/containernetworking/plugins/plugins/main/bridge",
-			"loopback":   "github.com/containernetworking/plugins/plugins/main/loopback",
-			"host-local": "github.com/containernetworking/plugins/plugins/ipam/host-local",
-		}},
-		{Name: "coredns", Programs: map[string]string{"coredns": "."}},
-		{Name: "controller-gen", Programs: map[string]string{"controller-gen": "sigs.k8s.io/controller-tools/cmd/controller-gen"}},
-		{Name: "golangci-lint", Programs: map[string]string{"golangci-lint": "."}},
-		{Name: "helm", Programs: map[string]string{"helm": "helm.sh/helm/v4/cmd/helm"}},
-		{Name: "gremlins", Programs: map[string]string{"gremlins": "github.com/go-gremlins/gremlins/cmd/gremlins"}},
+	tools := append(clusterTools(), developerTools()...)
+	for _, version := range PrebuiltKubernetes {
+		prebuilt := conda("kubernetes-server="+version, "kubernetes-client="+version)
+		tools = append(tools, Tool{Name: KubernetesAt(version), Conda: prebuilt})
 	}
 	for _, version := range NATSServers {
 		tools = append(tools, Tool{
@@ -115,5 +88,109 @@ func Tools() []Tool {
 	for _, version := range GarageServers {
 		tools = append(tools, garage(version))
 	}
-	return tools
+	prebuiltGarage := Tool{Name: GarageServer(PrebuiltGarage), Conda: conda("garage=" + PrebuiltGarage)}
+	return append(tools, prebuiltGarage, shortDelayGarage(), sourceKubernetes())
+}
+
+func conda(packages ...string) *Conda { return &Conda{Packages: packages, Dir: "bin"} }
+
+func clusterTools() []Tool {
+	const containerd = "github.com/containerd/containerd/v2/cmd/"
+	const cni = "github.com/containernetworking/plugins/plugins/"
+	return []Tool{
+		{Name: "etcd", Conda: conda("etcd=3.4.16"), Programs: map[string]string{"etcd": "go.etcd.io/etcd/server/v3"}},
+		{Name: "containerd", Programs: map[string]string{
+			"containerd":              containerd + "containerd",
+			"containerd-shim-runc-v2": containerd + "containerd-shim-runc-v2",
+			"ctr":                     containerd + "ctr",
+		}},
+		{
+			Name: "runc", Conda: conda("runc=1.4.1"),
+			Programs: map[string]string{"runc": "github.com/opencontainers/runc"},
+			CGO:      true, Tags: []string{"seccomp"},
+			Needs: []Need{
+				{Command: "gcc", Package: "gcc"}, {Command: "pkg-config", Package: "pkg-config"},
+				{Library: "libseccomp", Package: "libseccomp-dev"},
+			},
+		},
+		{
+			Name: "cni", Conda: &Conda{Packages: []string{"cni-plugins=1.3.0"}, Dir: "lib/cni"},
+			Programs: map[string]string{
+				"bridge": cni + "main/bridge", "loopback": cni + "main/loopback", "host-local": cni + "ipam/host-local",
+			},
+		},
+		{Name: "coredns", Conda: conda("coredns=1.8.4"), Programs: map[string]string{"coredns": "."}},
+	}
+}
+
+func developerTools() []Tool {
+	goTool := func(name, importPath string, prebuilt *Conda) Tool {
+		return Tool{Name: name, Conda: prebuilt, Programs: map[string]string{name: importPath}}
+	}
+	return []Tool{
+		goTool("controller-gen", "sigs.k8s.io/controller-tools/cmd/controller-gen", nil),
+		// The conda-forge build lacks the Kubernetes API linter plugin.
+		goTool("golangci-lint", ".", nil),
+		goTool("gremlins", "github.com/go-gremlins/gremlins/cmd/gremlins", nil),
+		goTool("helm", "helm.sh/helm/v4/cmd/helm", conda("kubernetes-helm=4.2.0")),
+	}
+}
+
+func sourceKubernetes() Tool {
+	const prefix = "k8s.io/component-base/version."
+	version := strings.Split(SourceKubernetes, ".")
+	return Tool{
+		Name: KubernetesAt(SourceKubernetes), Source: Kubernetes,
+		Programs: map[string]string{"kubernetes": "."},
+		Links: map[string]string{
+			"kube-apiserver": "kubernetes", "kube-controller-manager": "kubernetes", "kube-scheduler": "kubernetes",
+			"kubelet": "kubernetes", "kube-proxy": "kubernetes", "kubectl": "kubernetes",
+		},
+		// Without these the components report v0.0.0 and reject each other.
+		Vars: map[string]string{
+			prefix + "gitVersion": "v" + SourceKubernetes,
+			prefix + "gitMajor":   version[0],
+			prefix + "gitMinor":   version[1],
+		},
+	}
+}
+
+func garage(version string) Tool {
+	return Tool{
+		Name: GarageServer(version),
+		Crate: &Crate{
+			Name: "garage", Version: version,
+			// Garage spends its time on hashing, encryption, the database and layout computation.
+			Optimized: []string{
+				"argon2", "blake2", "garage_rpc", "md-5", "sha2",
+				"libsodium-sys", "libsqlite3-sys", "lmdb-master-sys", "zstd-sys",
+			},
+		},
+		Needs: []Need{
+			{Command: "cargo", Hint: "install Rust 1.91 or newer with: curl -sSf https://sh.rustup.rs | sh"},
+			{Command: "gcc", Package: "gcc libc6-dev"},
+			{Command: "make", Package: "make"},
+		},
+	}
+}
+
+func shortDelayGarage() Tool {
+	const delay = "const BLOCK_GC_DELAY: Duration = Duration::from_secs("
+	const hash = "let argon2 = Argon2::"
+	tool := garage(Newest(GarageServers))
+	tool.Name, tool.Source = GarageShortDelay, tool.Name
+	tool.Crate.Patches = []Patch{
+		{Crate: "garage_block", File: "manager.rs", Old: delay + "600);", New: delay + "20);"},
+		{
+			Crate: "garage_api_admin", File: "api_server.rs",
+			Old: hash + "default();",
+			New: hash + "new(Default::default(), Default::default(), argon2::Params::new(8, 1, 1, None).unwrap());",
+		},
+		{
+			Crate: "garage_rpc", File: "layout/version.rs",
+			Old: "match cl2.compute_optimal_partition_size(&zone_to_id, zone_redundancy) {",
+			New: "match Ok::<u64, String>(self.partition_size) {",
+		},
+	}
+	return tool
 }

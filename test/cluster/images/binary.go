@@ -23,7 +23,7 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 		return "", fmt.Errorf("it is no program of this repository, and is built for %s alone", runtime.GOARCH)
 	}
 	if s.tool != "" {
-		return box.Program(ctx, s.tool, cmp.Or(s.file, s.program))
+		return box.Program(ctx, s.tool, s.program)
 	}
 	module := filepath.Join(box.Root, s.module)
 	if _, err := os.Stat(filepath.Join(module, s.pkg)); err != nil {

@@ -40,8 +40,8 @@ type source struct {
 	// module is the folder of the Go module below the repository, pkg the folder of the main package below
 	// the module.
 	module, pkg string
-	// program is the file's name in the image's root, and its entrypoint. file is the tool's name of it where that is another.
-	program, file string
+	// program is the file's name in the image's root, and its entrypoint.
+	program string
 	// command is started in its place where the real image has a command and no entrypoint.
 	command []string
 	user    string
@@ -78,7 +78,7 @@ func sources() []source {
 			program: "garage-operator", user: unprivileged, system: GarageSooner,
 		},
 		{
-			ref: "docker.io/dxflrs/garage:v" + newest + "-short-block-delay", tool: toolbox.GarageServer(newest), file: toolbox.GarageShortDelay,
+			ref: "docker.io/dxflrs/garage:v" + newest + "-short-block-delay", tool: toolbox.GarageShortDelay,
 			program: "garage", command: []string{"/garage", "server"}, system: GarageSooner,
 		},
 		{ref: "holdfast.dev/ledger:dev", module: "test/ledger", pkg: "cmd/ledger", program: "ledger", user: unprivileged},

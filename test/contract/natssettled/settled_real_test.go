@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package natssettled has the tests of package settled on real nats-servers. They are not beside the code, because they
 // take as many seconds as its other tests take milliseconds.
 package natssettled
@@ -16,8 +18,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 const (

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package natssys has the tests of package sysapi on real nats-servers under a NATS operator.
 package natssys
 
@@ -20,9 +22,9 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 

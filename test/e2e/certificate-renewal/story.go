@@ -12,8 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/support/testca"
 )
 
 //go:embed *.yaml

@@ -14,8 +14,8 @@ import (
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
-	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 // A Trust is what people bring who guard the NatsCluster demo: a NATS operator with an account for the ledger, and the

@@ -1,3 +1,5 @@
+//go:build integration
+
 package chart
 
 import (
@@ -18,8 +20,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
-	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 )
 
 // BenchmarkGarageAtRest counts what 1 and 5 GarageClusters of three real servers cost while nothing changes, and what 100 more do

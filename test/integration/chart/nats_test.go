@@ -1,3 +1,5 @@
+//go:build integration
+
 package chart
 
 import (
@@ -8,8 +10,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 func natsChart() chart {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -14,9 +16,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
-	"github.com/holdfast-dev/holdfast/test/support/benchutil"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/benchutil"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // trio are the Pods of three nodes.

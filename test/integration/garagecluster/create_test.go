@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -13,8 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // One manifest becomes a store: three identities, one version of the layout, and every Pod in the S3 Service.

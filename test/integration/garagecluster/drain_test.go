@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -18,10 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // A drainLab is one of four nodes in which drains do not take long, with objects on it.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -23,16 +25,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 func TestMain(m *testing.M) { env.Parallel(m, 6) }

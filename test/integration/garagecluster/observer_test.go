@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -16,8 +18,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // A glance is what there is at a moment, and what every member then says of itself and of the others, asked at its own address. The

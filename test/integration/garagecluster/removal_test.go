@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -21,8 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // usePolicy puts the policy on DELETE in force in the lab's namespace alone, and waits until it refuses that of node.

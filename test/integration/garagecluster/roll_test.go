@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -17,9 +19,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // edit changes the GarageCluster's spec.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -13,8 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
-	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 )
 
 // A fault is what a controller is given in place of the real thing; none where all is nil.

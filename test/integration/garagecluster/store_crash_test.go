@@ -1,3 +1,5 @@
+//go:build integration
+
 package garagecluster
 
 import (
@@ -13,10 +15,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // What is brought about of a whole store.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package natscluster
 
 import (
@@ -19,8 +21,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 // closed is a MonitorAPI that nobody answers: with credentials it is not to be asked.

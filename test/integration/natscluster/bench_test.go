@@ -1,3 +1,5 @@
+//go:build integration
+
 package natscluster
 
 import (
@@ -14,8 +16,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
-	"github.com/holdfast-dev/holdfast/test/support/benchutil"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/benchutil"
 )
 
 // frozen is how long a server stands still: longer than publishers may have to wait for another to take over.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package natscluster
 
 import (
@@ -23,8 +25,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 // selfSigned is a Secret with a certificate for the host, and what a client trusts it by.

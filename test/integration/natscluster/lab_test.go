@@ -1,3 +1,5 @@
+//go:build integration
+
 package natscluster
 
 import (
@@ -28,12 +30,12 @@ import (
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
-	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
-	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 func TestMain(m *testing.M) { env.Parallel(m, 7) }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package natscluster
 
 import (
@@ -15,8 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
-	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 )
 
 // A fault is what a controller is given in place of the real thing; none where all is nil.

@@ -18,8 +18,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 )
 
 // enough is how many histories a run has unless the command line says otherwise; they are the same each time.

@@ -32,7 +32,7 @@ func command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast-cluster",
 		Short: "A real Kubernetes with several nodes on this Linux machine",
-		Long: "A real Kubernetes " + cluster.KubernetesVersion + ` with several nodes on this Linux machine, without a container
+		Long: `A real Kubernetes with several nodes on this Linux machine, without a container
 engine or a registry. It needs root. Nothing of the host's links, routes, firewall or sysctls is changed.
 
 Environment:
@@ -63,7 +63,7 @@ func up(name *string) *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s is up. Next:\n  export KUBECONFIG=%s\n  %s get nodes\n",
-				cluster.KubernetesVersion, made.Kubeconfig(), made.Kubectl())
+				made.KubernetesVersion(), made.Kubeconfig(), made.Kubectl())
 			return nil
 		},
 	}
@@ -91,7 +91,7 @@ func status(name *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s, kubeconfig %s, logs %s\n", cluster.KubernetesVersion, opened.Kubeconfig(), opened.Logs())
+			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s, kubeconfig %s, logs %s\n", opened.KubernetesVersion(), opened.Kubeconfig(), opened.Logs())
 			out := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(out, "NODE\tPOWER\tNETWORK\tREADY\tPID")
 			for _, n := range nodes {

@@ -36,6 +36,8 @@ type Cluster struct {
 	Nodes int
 	// Tools is the folder of programs of each tool.
 	Tools map[string]string
+	// Version is the Kubernetes version.
+	Version string
 	// APIPort is the port on the host's loopback that leads to the API server.
 	APIPort int
 	// NodeMonitorGrace is how long a node may be silent before it counts as not ready; 0 is Kubernetes' default.

@@ -15,8 +15,8 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
 func TestStepsLastUntilTheNextBegins(t *testing.T) {

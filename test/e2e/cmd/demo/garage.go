@@ -16,9 +16,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/e2e/lab"
 	"github.com/holdfast-dev/holdfast/test/e2e/lab/garagelab"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
 const (

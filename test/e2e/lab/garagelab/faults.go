@@ -16,8 +16,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
 // Pods are those of the GarageCluster by GarageNode. A Pod that looks at disks is none of them.

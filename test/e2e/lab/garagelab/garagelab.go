@@ -18,8 +18,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
 // Name is that of the GarageCluster in the manifests of stories, and in the sample.

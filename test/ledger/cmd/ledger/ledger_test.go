@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -17,8 +19,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/ledger"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
 var program string

@@ -1,8 +1,8 @@
-// Command toolbox builds pinned tools and prints where they lie, one folder a line, in the order asked for:
+// Command toolbox prepares the named tools and prints the directory of each on its own line:
 //
 //	toolbox helm controller-gen
 //
-// Without a name it builds all of them. Progress goes to standard error.
+// Without a name it lists the tools. Progress goes to standard error.
 package main
 
 import (
@@ -31,7 +31,7 @@ func run(ctx context.Context, names []string) error {
 	}
 	if len(names) == 0 {
 		for _, tool := range toolbox.Tools() {
-			names = append(names, tool.Name)
+			fmt.Println(tool.Name)
 		}
 	}
 	for _, name := range names {

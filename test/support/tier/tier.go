@@ -1,0 +1,29 @@
+// Package tier separates the slow tests of "make test-full" from those that run on every change.
+//
+// Build tags select what a test needs: no tag for unit tests, "integration" for server processes, and "e2e" for the
+// local Kubernetes cluster. This package selects how long a test may take.
+package tier
+
+import (
+	"os"
+	"testing"
+)
+
+// Full reports whether the slow tests are enabled, by HOLDFAST_FULL=1.
+func Full() bool { return os.Getenv("HOLDFAST_FULL") == "1" }
+
+// FullOnly skips the test unless slow tests are enabled. The test runner treats any other skip as a failure.
+func FullOnly(tb testing.TB) {
+	tb.Helper()
+	if !Full() {
+		tb.Skip("runs only in make test-full")
+	}
+}
+
+// Scale returns full if slow tests are enabled, and quick otherwise.
+func Scale[T any](quick, full T) T {
+	if Full() {
+		return full
+	}
+	return quick
+}

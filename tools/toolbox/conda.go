@@ -1,0 +1,62 @@
+package toolbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// Conda describes a tool's conda-forge build.
+type Conda struct {
+	// Packages are "name=version" pins.
+	Packages []string
+	// Dir is the directory of the binaries, relative to the installation prefix.
+	Dir string
+}
+
+// InstallMicromamba is the shell command that installs micromamba.
+const InstallMicromamba = `"${SHELL}" <(curl -L https://micro.mamba.pm/install.sh)`
+
+// findConda returns the path of a conda client, or "" if there is none or prebuilt tools are disabled.
+func findConda() string {
+	if os.Getenv("HOLDFAST_PREBUILT") == "0" {
+		return ""
+	}
+	for _, name := range []string{"micromamba", "mamba", "conda"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+func (b *Box) condaPrefix(c *Conda) string {
+	return filepath.Join(b.Cache, "conda", strings.ReplaceAll(strings.Join(c.Packages, "+"), "=", "-"))
+}
+
+// installConda installs the packages and then creates dir as a link to their binaries. A conda prefix cannot be
+// renamed, so the link is what marks the installation as complete.
+func (b *Box) installConda(ctx context.Context, c *Conda, dir string) error {
+	prefix := b.condaPrefix(c)
+	if err := errors.Join(os.RemoveAll(prefix), os.RemoveAll(dir), os.MkdirAll(filepath.Dir(dir), 0o755)); err != nil {
+		return err
+	}
+	// Installations share the package cache.
+	unlock, err := lock(filepath.Join(b.Cache, "conda", ".lock"))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	args := []string{"create", "--yes", "--prefix", prefix, "--override-channels", "--channel", "conda-forge"}
+	cmd := exec.CommandContext(ctx, b.Conda, append(args, c.Packages...)...)
+	cmd.Env = append(os.Environ(), "CONDA_PKGS_DIRS="+filepath.Join(b.Cache, "conda", "pkgs"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("installing %s from conda-forge: %w\n%s\nSet HOLDFAST_PREBUILT=0 to build from source instead",
+			strings.Join(c.Packages, " "), err, tail(out))
+	}
+	return os.Symlink(filepath.Join(prefix, c.Dir), dir)
+}
