@@ -1,16 +1,82 @@
+// Package identity finds out which Garage identity each GarageNode has, and keeps an identity that is not the recorded one
+// away from the layout ("Additive node-local pools", Upstream Garage invariants; Node loss and identity replacement).
+//
+// # What it promises
+//
+// An identity is recorded once for each GarageNode, before its first role, from what the very Pod of that GarageNode said
+// at its own address, and is never replaced by another: a node with an empty or another one's disk starts as
+// somebody else without a complaint, and would get a role beside the one that its predecessor still has. Such a node is
+// held, and so is one whose identity another GarageNode has: two processes with one key are one node to Garage. And so is one whose disk is
+// of another store: Garage has no name for a store, and members that connect take whichever layout is newer, the other store's too.
+//
+// # Why that holds
+//
+// The record is the GarageNode's own status, written with the resourceVersion that was decided on, so that of two
+// controllers one fails. Before it is written the Pod is read again from the API server, asked, and read once more: the
+// answer counts if both times it is the same Pod with the same address and the same number of restarts. A Pod that came
+// later than the cache knows, or an address that went to another Pod meanwhile, therefore records nothing.
+//
+// A crash before the write leaves nothing behind, and one after it finds the record. A recorded identity
+// that does not answer stays recorded: whether it comes back is not for this package to say.
 package identity
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
+
+// World is what the decision rests on.
+type World struct {
+	// ClusterTag is the tag by which the GarageCluster knows its own roles.
+	ClusterTag string
+	// ClusterTagPrefix is how the tag of whatever GarageCluster begins.
+	ClusterTagPrefix string
+	// Exists says whether there is a GarageCluster that has that tag. It is asked only where a node has its role from another one in this namespace.
+	Exists func(tag string) fact.Fact[bool]
+	// Namespace is how a tag ends that says that a role was given from this namespace.
+	Namespace string
+	// Nodes are the GarageCluster's, by name.
+	Nodes []Node
+}
+
+// A Node is one GarageNode.
+type Node struct {
+	Name string
+	// Recorded is the identity in its status, empty for none; of an external node, that in its spec.
+	Recorded adminapi.NodeID
+	// RecordedPod is the Pod that last gave it.
+	RecordedPod types.UID
+	// Pinned is the identity that the spec asks for, empty for any.
+	Pinned adminapi.NodeID
+	// Said is who the process of its Pod says it is.
+	Said fact.Fact[Said]
+	// Former are tags by which GarageClusters of the name that were before knew their roles, by its record and its claims.
+	Former []string
+	// External nodes are not asked.
+	External bool
+}
+
+// Said is one process's answer.
+type Said struct {
+	ID  adminapi.NodeID
+	Pod types.UID
+	// Roles are those of the layout that it knows; none before the first.
+	Roles []adminapi.NodeRole
+}
 
 // A Record is what to write into a GarageNode's status.
 type Record struct {
@@ -232,3 +298,68 @@ func (w World) inherited(tag string, roles []adminapi.NodeRole) (here, all int) 
 	}
 	return here, len(had)
 }
+
+// An Actor writes identities down.
+type Actor struct {
+	// Client writes, and Live reads from the API server.
+	Client client.Client
+	Live   client.Reader
+	// Ask makes the API of a Pod's process.
+	Ask observe.Ask
+}
+
+// errMoved says that the Pod is not the one that was decided on.
+var errMoved = errors.New("the Pod is another one by now")
+
+// Act records the identity, if the very Pod still says it. The GarageNode is the one that was decided on, and gets the
+// status that was written.
+func (a *Actor) Act(ctx context.Context, node observe.Node, record Record) error {
+	if err := a.confirm(ctx, node, record); err != nil {
+		return fmt.Errorf("recording who %s is: %w", record.Node, err)
+	}
+	written := node.GarageNode.DeepCopy()
+	written.Status.NodeID, written.Status.ObservedPodUID = string(record.ID), record.Pod
+	if err := a.Client.Status().Update(ctx, written); err != nil {
+		return fmt.Errorf("recording who %s is: %w", record.Node, err)
+	}
+	written.DeepCopyInto(node.GarageNode)
+	return nil
+}
+
+// confirm asks the Pod once more, between two looks at it: an address may have gone to another Pod.
+func (a *Actor) confirm(ctx context.Context, node observe.Node, record Record) error {
+	before, err := a.pod(ctx, node, record)
+	if err != nil {
+		return err
+	}
+	api, err := a.Ask(ctx, observe.Node{GarageNode: node.GarageNode, Pod: before})
+	if err != nil {
+		return err
+	}
+	said, err := api.GetNodeInfo(ctx)
+	if err != nil {
+		return err
+	}
+	after, err := a.pod(ctx, node, record)
+	if err != nil {
+		return err
+	}
+	if said.Node != record.ID || before.Status.PodIP != after.Status.PodIP || restarts(before) != restarts(after) {
+		return errMoved
+	}
+	return nil
+}
+
+func (a *Actor) pod(ctx context.Context, node observe.Node, record Record) (*corev1.Pod, error) {
+	var pod corev1.Pod
+	key := client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: render.PodName(record.Node)}
+	if err := a.Live.Get(ctx, key, &pod); err != nil {
+		return nil, err
+	}
+	if pod.UID != record.Pod || pod.DeletionTimestamp != nil || pod.Status.PodIP == "" {
+		return nil, errMoved
+	}
+	return &pod, nil
+}
+
+func restarts(pod *corev1.Pod) int32 { return observe.Node{Pod: pod}.Restarts() }

@@ -1,6 +1,28 @@
+// Package credentials keeps what the nodes of a GarageCluster know each other and their controller by: the RPC secret, the
+// token of the Admin API, and the one for metrics ("Additive node-local pools", API contract; garage-operator behaviour, 2
+// Bootstrap of a new Auto cluster).
+//
+// # What it promises
+//
+// The RPC secret is one for the life of the GarageCluster: generated once, or taken once from the Secret that the spec
+// names, and kept in an immutable Secret of our own. It is never made anew where nodes may run with another, and a change
+// of the named Secret is reported and not followed: nodes with two RPC secrets do not find each other.
+//
+// Tokens may change. What a process is started with never does: each pair of them lies in an immutable Secret that is named
+// after its content, and a new one is a new revision of the nodes, which the rollout brings. Old ones go when no Pod
+// and no StatefulSet names them any more (package revisions).
+//
+// # Why that holds
+//
+// Decide looks at the Secrets as the API server has them, never a cache. Each step is one creation, which fails if
+// somebody was faster, and then the next pass looks again. A crash between two steps leaves Secrets that the next pass
+// finds and takes. A Secret of our name that is not ours is never written. A Secret that could not be read is unknown, and
+// then nothing is created.
 package credentials
 
 import (
+	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -9,10 +31,37 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
+
+// World is what the decision rests on.
+type World struct {
+	// Cluster is the GarageCluster's name, and UID its identity: it decides whose a Secret is.
+	Cluster string
+	UID     types.UID
+	// NodesMayRun says that there is a StatefulSet, a Pod or a recorded identity, or that it is not known.
+	NodesMayRun bool
+	// RPC, Admin and Metrics are the Secrets that the spec names; nil where it names none.
+	RPC, Admin, Metrics *Reference
+	// OwnRPC is the Secret that holds the RPC secret for the nodes, OwnAdmin the one with a token that was made for lack of a
+	// named one.
+	OwnRPC, OwnAdmin fact.Fact[*corev1.Secret]
+	// Static is the Secret that the tokens of now would lie in. Its name comes from them, so that it is asked for last.
+	Static func(name string) fact.Fact[*corev1.Secret]
+}
+
+// Reference is one key of a Secret that the spec names.
+type Reference struct {
+	Name, Key string
+	// Secret is nil when it does not exist.
+	Secret fact.Fact[*corev1.Secret]
+}
 
 // An ActionKind is one Secret that is created.
 type ActionKind string
@@ -212,4 +261,80 @@ func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string
 		return "", fmt.Sprintf("key %s of Secret %s is not as Garage takes it: want %s", r.Key, r.Name, as)
 	}
 	return value, ""
+}
+
+// maxSteps bounds the writes of one pass: there are three Secrets at most.
+const maxSteps = 4
+
+// Keep brings the Secrets of a GarageCluster into being and returns the plan that has nothing left to do, or what it waits
+// for. A Secret of a name that is needed and that somebody else controls gives an *apply.ForeignError. Any other error
+// is the API server's.
+func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
+	for range maxSteps {
+		plan := Decide(observe(ctx, applier.Reader, cluster, nodesMayRun))
+		if len(plan.Foreign) > 0 {
+			return plan, apply.Taken("Secret", cluster.Namespace, plan.Foreign)
+		}
+		if plan.Action == nil {
+			return plan, nil
+		}
+		if err := create(ctx, applier, cluster, *plan.Action); err != nil {
+			return plan, err
+		}
+	}
+	return Plan{}, fmt.Errorf("the Secrets of %s are not at rest after %d writes: is somebody else deleting them?", cluster.Name, maxSteps)
+}
+
+// observe reads the Secrets from the API server: they are not cached.
+func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, nodesMayRun bool) World {
+	read := func(name string) fact.Fact[*corev1.Secret] {
+		return fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})
+	}
+	named := func(ref *v1beta2.SecretKeyRef, key string) *Reference {
+		if ref == nil {
+			return nil
+		}
+		if ref.Key != "" {
+			key = ref.Key
+		}
+		return &Reference{Name: ref.Name, Key: key, Secret: read(ref.Name)}
+	}
+	w := World{Cluster: cluster.Name, UID: cluster.UID, NodesMayRun: nodesMayRun, Static: read}
+	if network := cluster.Spec.Network; network != nil {
+		w.RPC = named(network.RPCSecretRef, render.KeyRPCSecret)
+	}
+	if admin := cluster.Spec.Admin; admin != nil {
+		w.Admin, w.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken), named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
+	}
+	w.OwnRPC = read(RPCName(cluster.Name, w.RPC != nil))
+	if w.Admin == nil {
+		w.OwnAdmin = read(AdminName(cluster.Name))
+	}
+	return w
+}
+
+// create makes the Secret, which must not exist. What is in it stays: a process that is started again reads it again.
+func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, action Action) error {
+	data := action.Data
+	switch action.Kind {
+	case GenerateRPC:
+		data = map[string][]byte{render.KeyRPCSecret: []byte(random())}
+	case GenerateAdmin:
+		data = map[string][]byte{render.KeyAdminToken: []byte(random())}
+	case TakeRPC, Publish:
+	}
+	return applier.ApplyAt(ctx, cluster, &corev1.Secret{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
+		ObjectMeta: metav1.ObjectMeta{Name: action.Name, Namespace: cluster.Namespace, Labels: render.Labels(cluster.Name)},
+		Type:       corev1.SecretTypeOpaque,
+		Immutable:  new(true),
+		Data:       data,
+	}, apply.Precondition{})
+}
+
+// random is 32 random bytes as 64 hexadecimal digits: what Garage wants of an RPC secret, and more than enough of a token.
+func random() string {
+	var bytes [32]byte
+	_, _ = rand.Read(bytes[:]) // never fails
+	return hex.EncodeToString(bytes[:])
 }

@@ -1,14 +1,49 @@
+// Package health is the verdict that a Garage store has everything: every node of the layout is up, and every one of them says
+// so itself (holdfast decisions, Garage: health is asked of every member; the drain proof, "Whole").
+//
+// One member's "healthy" is stale for about a second after a neighbour died, which is long enough to take the next one away and
+// lose the quorum. So every member is asked at its own address, each has to see every other one, all have to agree on the
+// layout, and whoever acts on the verdict asks for it twice, some seconds apart. A member that does not answer is unknown, and
+// then the store is not whole. The verdict is pure; Unknown is a value.
 package health
 
 import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
+
+// Apart is how far apart the two readings of somebody who acts have to be: longer than a member may go on calling a dead
+// neighbour up (Garage lab, Health right after a restart lies).
+const Apart = 3 * time.Second
+
+// A Member is a node that can be asked, or that has to be seen.
+type Member struct {
+	// Name is the GarageNode's.
+	Name string
+	ID   adminapi.NodeID
+	// External says that it cannot be asked: the others have to see it.
+	External bool
+	// Says is what it says of the store. Unknown also when what answered is not ID.
+	Says fact.Fact[Says]
+}
+
+// Says is how one member sees the store.
+type Says struct {
+	Health  adminapi.ClusterHealth
+	Status  adminapi.ClusterStatus
+	Layout  adminapi.Layout
+	History adminapi.LayoutHistory
+}
 
 // Why says what the store lacks to be whole and at rest; empty when it is both. without is the name of a member whose own
 // state does not count, since it is already away by our hand; empty for none. While one is looked away from, the others still
@@ -103,4 +138,36 @@ func unseen(members []Member, says Says, without string) []string {
 		}
 	}
 	return slices.Sorted(maps.Values(wanted))
+}
+
+// Memory is since when each look at a store has found it whole. It outlives no controller: after a restart a store has to be
+// looked at twice again. The zero Memory is ready for use.
+type Memory struct {
+	mu    sync.Mutex
+	found map[types.UID]run
+}
+
+// run is an unbroken run of looks at the same processes that found the store whole.
+type run struct {
+	lives string
+	since time.Time
+}
+
+// Look notes a look at the store of that GarageCluster and returns when the run began that it belongs to; zero while the store
+// is not whole. lives are the processes that were asked: with another one the run begins anew.
+func (m *Memory) Look(cluster types.UID, lives string, isWhole bool, now time.Time) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !isWhole {
+		delete(m.found, cluster)
+		return time.Time{}
+	}
+	if was, found := m.found[cluster]; found && was.lives == lives {
+		return was.since
+	}
+	if m.found == nil {
+		m.found = map[types.UID]run{}
+	}
+	m.found[cluster] = run{lives: lives, since: now}
+	return now
 }
