@@ -135,11 +135,10 @@ func mixed(nodes observe.Nodes, processes observe.Processes) string {
 		if !known {
 			continue // whoever says nothing blocks by that
 		}
-		version, known := process.Info.Version.Get()
+		its, known := process.Info.Series()
 		if !known {
 			return node.Name() + ": " + process.Info.Version.Why()
 		}
-		its := fmt.Sprintf("%d.%d", version.Major, version.Minor)
 		if first == "" {
 			first, minor = node.Name(), its
 		}
