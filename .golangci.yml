@@ -81,22 +81,6 @@ linters:
             - github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1
             # The version that a group's kinds are stored in, whose value types its other versions borrow.
             - github.com/holdfast-dev/holdfast/api/garage/v1beta2
-        decide:
-          list-mode: lax
-          files: ["**/decide.go"]
-          deny:
-            - { pkg: context, desc: "a decision is a pure function: pass it facts" }
-            - { pkg: log, desc: "a decision is a pure function: what it has to say is in its plan" }
-            - { pkg: math/rand, desc: "a decision is a pure function: the same facts, the same plan" }
-            - { pkg: crypto/rand, desc: "a decision is a pure function: the same facts, the same plan" }
-            - { pkg: net$, desc: "a decision is a pure function: world.go reads" }
-            - { pkg: net/http, desc: "a decision is a pure function: world.go reads" }
-            - { pkg: os$, desc: "a decision is a pure function: world.go reads" }
-            - { pkg: sigs.k8s.io/controller-runtime, desc: "a decision is a pure function: act.go writes" }
-            - { pkg: k8s.io/client-go, desc: "a decision is a pure function: act.go writes" }
-            - { pkg: k8s.io/klog, desc: "a decision is a pure function: what it has to say is in its plan" }
-            - { pkg: github.com/go-logr, desc: "a decision is a pure function: what it has to say is in its plan" }
-            - { pkg: k8s.io/utils/clock, desc: "a decision is a pure function: the time is an argument" }
         kit:
           list-mode: lax
           files: ["**/internal/kit/**/*.go"]
@@ -121,9 +105,6 @@ linters:
     forbidigo:
       analyze-types: true
       forbid:
-        - pattern: ^time\.(Now|Since|Until|After|AfterFunc|Tick|NewTimer|NewTicker|Sleep)$
-          pkg: ^time$
-          msg: "a decision has no clock: the time is an argument"
         - pattern: ^time\.Sleep$
           pkg: ^time$
           msg: "a sleep is not a wait: wait for the fact, or for the context's end"
@@ -231,9 +212,6 @@ linters:
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: "nophase: naming convention .* field Garage(Cluster|Node)Status\\.Phase"
-      - path-except: (^|/)decide\.go$
-        linters: [forbidigo]
-        text: a decision has no clock
       # A test's chance has to be the same every time.
       - path: _test\.go$
         linters: [gosec]

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// goals are the most that a figure may be, by benchmark and unit. docs/figures.md says what each is about.
+// goals are the most that a figure may be, by benchmark and unit. docs/benchmarks.md says what each is about.
 var goals = map[string]float64{
 	"Verdict verdict/decoding":               1.5,
 	"UnderLoad/restart whole/servers":        1.2,
@@ -54,17 +54,13 @@ func benchVerb(ctx context.Context, r *repo, args []string) error {
 	if err != nil {
 		return err
 	}
-	env, err := r.serversEnv(ctx)
-	if err != nil {
-		return err
-	}
-	kube, err := r.kubeEnv(ctx)
+	env, err := r.integrationEnv(ctx, selectServers(true, ""))
 	if err != nil {
 		return err
 	}
 	begin, left := time.Now(), maps.Clone(goals)
 	for _, at := range packages {
-		if err := r.bench(ctx, at, *pattern, append(env, kube...), left); err != nil {
+		if err := r.bench(ctx, at, *pattern, env, left); err != nil {
 			return fmt.Errorf("%s: %w", at, err)
 		}
 	}
@@ -96,7 +92,7 @@ func (r *repo) benchPackages() ([]string, error) {
 // bench runs the benchmarks of one folder, each once: each repeats by itself what it measures. It takes the figures that it
 // found off the goals that are left.
 func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, left map[string]float64) error {
-	cmd := goCommand(ctx, r.path(folder), env, "test", "-run=^$", "-bench="+pattern, "-benchtime=1x", "-vet=off", "-timeout=30m", ".")
+	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags=integration", "-run=^$", "-bench="+pattern, "-benchtime=1x", "-vet=off", "-timeout=30m", ".")
 	stream, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

@@ -3,80 +3,123 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// serversEnv is natsEnv and garageEnv.
-func (r *repo) serversEnv(ctx context.Context) ([]string, error) {
-	nats, err := r.natsEnv(ctx)
-	if err != nil {
-		return nil, err
-	}
-	garage, err := r.garageEnv(ctx)
-	return append(nats, garage...), err
-}
+// A server is a version of nats-server or Garage, and the tool that provides it.
+type server struct{ version, tool string }
 
-// natsEnv builds the NATS servers that tests start and names them: HOLDFAST_NATS_SERVERS has all of them as
-// version=path, separated by commas and oldest first, and HOLDFAST_NATS_SERVER is the newest one's path.
-func (r *repo) natsEnv(ctx context.Context) ([]string, error) {
-	var all []string
-	newest := ""
+// servers are the server builds that integration tests run, oldest first.
+type servers struct{ nats, garage []server }
+
+// selectServers returns every version of the system's servers for a full run. Otherwise it returns only the newest,
+// and for Garage its test build, so that Garage is compiled once.
+func selectServers(full bool, system string) servers {
+	var s servers
 	for _, version := range toolbox.NATSServers {
-		path, err := r.box.Program(ctx, toolbox.NATSServer(version), "nats-server")
-		if err != nil {
-			return nil, err
-		}
-		all, newest = append(all, version+"="+path), path
+		s.nats = append(s.nats, server{version, toolbox.NATSServer(version)})
 	}
-	return []string{"HOLDFAST_NATS_SERVERS=" + strings.Join(all, ","), "HOLDFAST_NATS_SERVER=" + newest}, nil
-}
-
-// garageEnv builds the Garage servers that tests start and names them: HOLDFAST_GARAGE_SERVERS is like
-// HOLDFAST_NATS_SERVERS, and HOLDFAST_GARAGE_SHORT_DELAY is the path of the variant that deletes blocks early.
-func (r *repo) garageEnv(ctx context.Context) ([]string, error) {
-	var all []string
-	short := ""
 	for _, version := range toolbox.GarageServers {
-		dir, err := r.box.Bin(ctx, toolbox.GarageServer(version))
-		if err != nil {
-			return nil, err
-		}
-		all, short = append(all, version+"="+filepath.Join(dir, "garage")), ""
+		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
 	}
-	return []string{"HOLDFAST_GARAGE_SERVERS=" + strings.Join(all, ","), "HOLDFAST_GARAGE_SHORT_DELAY=" + short}, nil
+	if !full {
+		s.nats = s.nats[len(s.nats)-1:]
+	}
+	if !full || !inSystem("garage", system) {
+		s.garage = []server{{toolbox.Newest(toolbox.GarageServers), toolbox.GarageShortDelay}}
+	}
+	return s
 }
 
-// kubeEnv builds what envtest starts and names its folder in KUBEBUILDER_ASSETS; HOLDFAST_HELM is what renders the charts.
-func (r *repo) kubeEnv(ctx context.Context) ([]string, error) {
-	etcd, err := r.box.Program(ctx, "etcd", "etcd")
+// checkIntegration returns an error, with the remedy, if this host cannot run the integration tests.
+func (r *repo) checkIntegration(ctx context.Context, s servers) error {
+	if runtime.GOOS != "linux" {
+		return errors.New("integration tests need Linux; run `make test-unit` on this system")
+	}
+	tools := []string{toolbox.Kubernetes, toolbox.GarageShortDelay}
+	for _, garage := range s.garage {
+		tools = append(tools, garage.tool)
+	}
+	return errors.Join(r.box.Check(ctx, tools...), checkUserNamespaces(ctx))
+}
+
+// checkUserNamespaces verifies that the stand-in kubelet can chroot its servers without root.
+func checkUserNamespaces(ctx context.Context) error {
+	if os.Geteuid() == 0 {
+		return nil
+	}
+	out, err := exec.CommandContext(ctx, "unshare", "--map-root-user", "true").CombinedOutput()
+	if err == nil || errors.Is(err, exec.ErrNotFound) {
+		return nil
+	}
+	return fmt.Errorf("integration tests need unprivileged user namespaces (%s); enable them with\n"+
+		"  sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0   # Ubuntu\n"+
+		"  sudo sysctl user.max_user_namespaces=15000                   # others", strings.TrimSpace(string(out)))
+}
+
+// integrationEnv prepares the programs that integration tests start, and returns the variables that locate them.
+func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) {
+	var err error
+	program := func(tool, name string) (path string) {
+		if err == nil {
+			path, err = r.box.Program(ctx, tool, name)
+		}
+		return path
+	}
+	list := func(all []server, name string) string {
+		var entries []string
+		for _, one := range all {
+			entries = append(entries, one.version+"="+program(one.tool, name))
+		}
+		return strings.Join(entries, ",")
+	}
+	env := []string{
+		"HOLDFAST_NATS_SERVERS=" + list(s.nats, "nats-server"),
+		"HOLDFAST_NATS_SERVER=" + program(s.nats[len(s.nats)-1].tool, "nats-server"),
+		"HOLDFAST_GARAGE_SERVERS=" + list(s.garage, "garage"),
+		"HOLDFAST_GARAGE_SHORT_DELAY=" + program(toolbox.GarageShortDelay, "garage"),
+	}
 	if err != nil {
 		return nil, err
 	}
-	kubernetes, err := r.box.Bin(ctx, toolbox.Kubernetes)
-	if err != nil {
-		return nil, err
-	}
-	dir := filepath.Join(r.box.Cache, "assets", filepath.Base(filepath.Dir(etcd))+"-"+filepath.Base(kubernetes))
+	kube, err := r.kubeEnv(ctx, r.box.KubernetesVersion())
+	return append(env, kube...), err
+}
+
+// kubeEnv prepares etcd, Helm and one version of Kubernetes, and returns the variables that locate them.
+func (r *repo) kubeEnv(ctx context.Context, version string) ([]string, error) {
+	dir := r.path("out", "assets", version)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	for name, target := range map[string]string{
-		"etcd":           etcd,
-		"kube-apiserver": filepath.Join(kubernetes, "kube-apiserver"),
-		"kubectl":        filepath.Join(kubernetes, "kubectl"),
+	kubernetes := toolbox.KubernetesAt(version)
+	for name, tool := range map[string]string{
+		"etcd": "etcd", "helm": "helm", "kube-apiserver": kubernetes, "kubectl": kubernetes,
 	} {
-		// The folder's name holds both builds, so a link that is there leads to the right place.
-		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrExist) {
+		target, err := r.box.Program(ctx, tool, name)
+		if err != nil {
+			return nil, err
+		}
+		link := filepath.Join(dir, name)
+		if err := errors.Join(os.RemoveAll(link), os.Symlink(target, link)); err != nil {
 			return nil, err
 		}
 	}
-	helm, err := r.box.Program(ctx, "helm", "helm")
-	if err != nil {
-		return nil, err
+	return []string{"KUBEBUILDER_ASSETS=" + dir, "HOLDFAST_HELM=" + filepath.Join(dir, "helm")}, nil
+}
+
+// printEnv prints the shell commands after which integration tests can be run with plain go test.
+func printEnv(ctx context.Context, r *repo, _ []string) error {
+	env, err := r.integrationEnv(ctx, selectServers(os.Getenv("HOLDFAST_FULL") == "1", ""))
+	for _, variable := range env {
+		r.say("export %q", variable)
 	}
-	return []string{"KUBEBUILDER_ASSETS=" + dir, "HOLDFAST_HELM=" + helm}, nil
+	return err
 }

@@ -7,9 +7,13 @@ import (
 	"io"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
+
+// fullOnlyMessage is the skip message of FullOnly in test/support/tier.
+const fullOnlyMessage = "runs only in make test-full"
 
 // event is a line of `go test -json` (cmd/test2json); build events carry ImportPath instead of Package.
 type event struct {
@@ -37,6 +41,8 @@ func (id testID) String() string {
 // as one failure.
 type tally struct {
 	passed, failed, skipped []testID
+	// fullOnly are the tests that were skipped because they run only in make test-full.
+	fullOnly []testID
 	// said are the first lines of what each test said that failed, without what they go on with.
 	said map[testID][]string
 }
@@ -59,7 +65,14 @@ func (t *tally) say(id testID, output string) {
 	}
 }
 
+// subtract removes the passed and full-only tests that other has counted already.
+func (t *tally) subtract(other tally) {
+	t.passed = slices.DeleteFunc(t.passed, func(id testID) bool { return slices.Contains(other.passed, id) })
+	t.fullOnly = slices.DeleteFunc(t.fullOnly, func(id testID) bool { return slices.Contains(other.fullOnly, id) })
+}
+
 func (t *tally) add(other tally) {
+	t.fullOnly = append(t.fullOnly, other.fullOnly...)
 	t.passed = append(t.passed, other.passed...)
 	t.failed = append(t.failed, other.failed...)
 	t.skipped = append(t.skipped, other.skipped...)
@@ -143,13 +156,15 @@ func (r *reader) end(id testID, e event) {
 	switch {
 	case e.Action == "fail":
 		r.fail(id)
+	case e.Action == "skip" && strings.Contains(r.text(id), fullOnlyMessage):
+		r.tally.fullOnly = append(r.tally.fullOnly, id)
 	case e.Action == "skip":
 		r.tally.skipped = append(r.tally.skipped, id)
 	case leaf:
 		r.tally.passed = append(r.tally.passed, id)
 		r.inPkg[id.pkg]++
 	}
-	if r.each && e.Action != "fail" {
+	if r.each && e.Action == "pass" {
 		fmt.Fprintf(r.out, "%-4s %s %s\n", e.Action, id.test, seconds(e.Elapsed))
 	}
 }

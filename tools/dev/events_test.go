@@ -56,6 +56,9 @@ func TestTally(t *testing.T) {
 			stream:  line("run", "T", "") + line("skip", "T", "") + line("pass", "", ""),
 			skipped: []string{"p T"},
 		},
+		"a full-only test is not an unexpected skip": {
+			stream: line("output", "T", `,"Output":"`+fullOnlyMessage+`"`) + line("skip", "T", ""),
+		},
 		"a package without tests is not a skipped test": {stream: line("skip", "", "")},
 	}
 	for name, c := range cases {

@@ -4,15 +4,7 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"strings"
 )
-
-// maxNolint is how many exceptions from the linters the repository affords.
-const maxNolint = 5
 
 // lintVerb runs the linters in every module and lists the exceptions.
 func lintVerb(ctx context.Context, r *repo, args []string) error {
@@ -34,7 +26,7 @@ func (r *repo) lint(ctx context.Context, fix bool, only string) error {
 	if err != nil {
 		return err
 	}
-	args := []string{"run", "--config", r.path(".golangci.yml"), "--allow-parallel-runners"}
+	args := []string{"run", "--config", r.path(".golangci.yml"), "--build-tags", allTags, "--allow-parallel-runners"}
 	if fix {
 		args = append(args, "--fix")
 	}
@@ -45,7 +37,7 @@ func (r *repo) lint(ctx context.Context, fix bool, only string) error {
 			problems = append(problems, r.run(ctx, module, linter, append(args, "./...")...))
 		}
 	}
-	return errors.Join(append(problems, r.countNolint())...)
+	return errors.Join(append(problems, r.checkPurity())...)
 }
 
 // format writes every module's files in the one form.
@@ -55,39 +47,4 @@ func (r *repo) format(ctx context.Context) error {
 		return err
 	}
 	return r.run(ctx, ".", linter, "fmt", "--config", r.path(".golangci.yml"))
-}
-
-// countNolint lists every exception with its reason, and fails when there are too many.
-func (r *repo) countNolint() error {
-	count := 0
-	err := r.goFiles(func(path string) error {
-		set := token.NewFileSet()
-		file, err := parser.ParseFile(set, r.path(path), nil, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		for _, comment := range comments(file) {
-			if strings.HasPrefix(comment.Text, "//nolint") {
-				count++
-				r.say("%s:%d: %s", path, set.Position(comment.Pos()).Line, comment.Text)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	r.say("nolint: %d of at most %d", count, maxNolint)
-	if count > maxNolint {
-		return fmt.Errorf("%d nolint comments, at most %d are allowed: mend the code instead", count, maxNolint)
-	}
-	return nil
-}
-
-func comments(file *ast.File) []*ast.Comment {
-	var all []*ast.Comment
-	for _, group := range file.Comments {
-		all = append(all, group.List...)
-	}
-	return all
 }

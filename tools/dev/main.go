@@ -18,6 +18,7 @@ import (
 type verb func(ctx context.Context, r *repo, args []string) error
 
 var verbs = map[string]verb{
+	"env":      printEnv,
 	"test":     testVerb,
 	"generate": generateVerb,
 	"lint":     lintVerb,

@@ -41,44 +41,24 @@ func mutateVerb(ctx context.Context, r *repo, args []string) error {
 	if err != nil {
 		return err
 	}
-	folders, err := r.deciders(filepath.Clean(*only))
+	dir := filepath.Clean(*only)
+	files, err := r.decisionFiles(dir)
 	if err != nil {
 		return err
 	}
-	env, err := r.serversEnv(ctx)
+	if len(files) == 0 {
+		return errors.New("set PACKAGE to a directory with decision code, such as internal/nats/cluster/rollout")
+	}
+	// A property test that fails on a mutant must not save its input for replay.
+	mutants, err := r.mutatePackage(ctx, dir, files, []string{"RAPID_NOFAILFILE=true"})
 	if err != nil {
 		return err
 	}
-	env = append(env, "RAPID_NOFAILFILE=true") // what a mutant breaks is no history to try again
-	var all []mutant
-	for _, folder := range folders {
-		found, err := r.mutatePackage(ctx, folder, env)
-		if err != nil {
-			return fmt.Errorf("%s: %w", folder, err)
-		}
-		all = append(all, found...)
-	}
-	return r.reportMutants(all, reasons, *only == "")
+	return r.reportMutants(mutants, reasons, dir)
 }
 
-// deciders are the folders with a decide.go; "." stands for all.
-func (r *repo) deciders(only string) ([]string, error) {
-	var folders []string
-	err := r.goFiles(func(path string) error {
-		dir := filepath.Dir(path)
-		if filepath.Base(path) == "decide.go" && (only == "." || only == dir) {
-			folders = append(folders, dir)
-		}
-		return nil
-	})
-	if err == nil && len(folders) == 0 {
-		err = errors.New("no decide.go there")
-	}
-	return folders, err
-}
-
-// mutatePackage has gremlins change the folder's decide.go only.
-func (r *repo) mutatePackage(ctx context.Context, folder string, env []string) ([]mutant, error) {
+// mutatePackage runs gremlins on the given files of a package.
+func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisionFile, env []string) ([]mutant, error) {
 	gremlins, err := r.box.Program(ctx, "gremlins", "gremlins")
 	if err != nil {
 		return nil, err
@@ -101,8 +81,8 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, env []string) (
 		return nil, err
 	}
 	for _, other := range others {
-		if name := filepath.Base(other); name != "decide.go" {
-			args = append(args, "--exclude-files", "^"+regexp.QuoteMeta(name)+"$")
+		if !slices.ContainsFunc(files, func(f decisionFile) bool { return r.path(f.path) == other }) {
+			args = append(args, "--exclude-files", "^"+regexp.QuoteMeta(filepath.Base(other))+"$")
 		}
 	}
 	r.say("== %s", folder)
@@ -119,6 +99,9 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, env []string) (
 	if err != nil {
 		return nil, err
 	}
+	mutants = slices.DeleteFunc(mutants, func(m mutant) bool {
+		return !slices.ContainsFunc(files, func(f decisionFile) bool { return f.path == m.file && f.containsLine(m.line) })
+	})
 	return mutants, r.recheck(ctx, mutants, env)
 }
 
@@ -132,6 +115,7 @@ func (r *repo) readMutants(report, folder string) ([]mutant, error) {
 	}
 	var parsed struct {
 		Files []struct {
+			Name      string `json:"file_name"`
 			Mutations []struct {
 				Type, Status string
 				Line, Column int
@@ -143,14 +127,14 @@ func (r *repo) readMutants(report, folder string) ([]mutant, error) {
 			return nil, fmt.Errorf("reading the report of gremlins: %w", err)
 		}
 	}
-	file := filepath.Join(folder, "decide.go")
-	source, err := os.ReadFile(r.path(file))
-	if err != nil {
-		return nil, err
-	}
-	lines := strings.Split(string(source), "\n")
 	var found []mutant
 	for _, f := range parsed.Files {
+		file := filepath.Join(folder, f.Name)
+		source, err := os.ReadFile(r.path(file))
+		if err != nil {
+			return nil, err
+		}
+		lines := strings.Split(string(source), "\n")
 		for _, m := range f.Mutations {
 			found = append(found, mutant{
 				file: file, mutator: m.Type, fate: m.Status, line: m.Line, column: m.Column,
@@ -159,13 +143,13 @@ func (r *repo) readMutants(report, folder string) ([]mutant, error) {
 		}
 	}
 	slices.SortFunc(found, func(a, b mutant) int {
-		return cmp.Or(a.line-b.line, a.column-b.column, cmp.Compare(a.mutator, b.mutator))
+		return cmp.Or(cmp.Compare(a.file, b.file), a.line-b.line, a.column-b.column, cmp.Compare(a.mutator, b.mutator))
 	})
 	return found, nil
 }
 
 // reportMutants prints the survivors and the total. A reason whose mutant is gone is an error too.
-func (r *repo) reportMutants(all []mutant, reasons map[string]string, whole bool) error {
+func (r *repo) reportMutants(all []mutant, reasons map[string]string, dir string) error {
 	used := map[string]bool{}
 	alive, unexplained := 0, 0
 	for _, m := range all {
@@ -187,7 +171,7 @@ func (r *repo) reportMutants(all []mutant, reasons map[string]string, whole bool
 		problems = append(problems, fmt.Errorf("%d mutants live without a reason", unexplained))
 	}
 	for key := range reasons {
-		if whole && !used[key] {
+		if file, _, _ := strings.Cut(key, " | "); filepath.Dir(file) == dir && !used[key] {
 			problems = append(problems, fmt.Errorf("mutants.txt explains a mutant that does not live: %s", key))
 		}
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ func TestMutantReasons(t *testing.T) {
 	cases := map[string]struct {
 		mutants []mutant
 		reasons string
-		partial bool
+		dir     string
 		want    string // in the error; empty for none
 	}{
 		"all killed":                      {mutants: []mutant{killed}},
@@ -25,7 +26,7 @@ func TestMutantReasons(t *testing.T) {
 		"one is not covered":              {mutants: []mutant{missed}, want: "1 mutants live"},
 		"one lives, and is explained":     {mutants: []mutant{lived}, reasons: explained},
 		"explained, and killed":           {mutants: []mutant{killed}, reasons: explained, want: "explains a mutant that does not live: a/decide.go"},
-		"explained, in another package":   {mutants: []mutant{killed}, reasons: explained, partial: true},
+		"explained, in another package":   {mutants: []mutant{killed}, reasons: explained, dir: "b"},
 		"an explanation without a reason": {reasons: "a/decide.go | INVERT_LOGICAL | x\n", want: "want `file | mutator"},
 	}
 	for name, c := range cases {
@@ -34,7 +35,7 @@ func TestMutantReasons(t *testing.T) {
 			write(t, r.path("mutants.txt"), c.reasons)
 			reasons, err := readReasons(r.path("mutants.txt"))
 			if err == nil {
-				err = r.reportMutants(c.mutants, reasons, !c.partial)
+				err = r.reportMutants(c.mutants, reasons, cmp.Or(c.dir, "a"))
 			}
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("error %v, want %q", err, c.want)

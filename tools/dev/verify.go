@@ -22,7 +22,6 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 		{"generate", func(ctx context.Context) error { return generateVerb(ctx, r, nil) }},
 		{"format", r.format},
 		{"lint", func(ctx context.Context) error { return r.lint(ctx, false, "") }},
-		{"vet", r.vet},
 		{"tidy", r.tidy},
 		{"tree", r.cleanTree},
 	}
@@ -42,8 +41,6 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 	r.say("verified")
 	return nil
 }
-
-func (r *repo) vet(ctx context.Context) error { return r.inModules(ctx, "vet", "./...") }
 
 // tidy wants every go.mod and go.sum to be what the code asks for.
 func (r *repo) tidy(ctx context.Context) error { return r.inModules(ctx, "mod", "tidy", "-diff") }

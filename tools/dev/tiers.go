@@ -1,0 +1,114 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+const (
+	rootModule = "github.com/holdfast-dev/holdfast"
+	// allTags enables the test files of every tier.
+	allTags = "integration,e2e"
+)
+
+// A tier is a group of tests with the same requirements. CONTRIBUTING.md describes them.
+type tier struct {
+	name string
+	// tag is the build tag of the tier's test files. Unit tests have none.
+	tag string
+	// flags are passed to go test.
+	flags []string
+}
+
+// tiers returns the tiers in the order they run. Tests on real servers mostly wait, so more of their packages run at
+// once than there may be CPUs.
+func tiers() []tier {
+	return []tier{
+		{name: "unit"},
+		{name: "integration", tag: "integration", flags: []string{"-count=1", "-p=3"}},
+		{name: "e2e", tag: "e2e", flags: []string{"-count=1", "-p=2"}},
+	}
+}
+
+// parseTiers returns the tiers in a comma-separated list of names.
+func parseTiers(names string) ([]tier, error) {
+	var selected []tier
+	for name := range strings.SplitSeq(names, ",") {
+		i := slices.IndexFunc(tiers(), func(t tier) bool { return t.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("unknown tier %q: choose unit, integration or e2e", name)
+		}
+		selected = append(selected, tiers()[i])
+	}
+	return selected, nil
+}
+
+// systemKeywords maps each system to the words that mark an import path as belonging to it.
+var systemKeywords = map[string][]string{"nats": {"nats"}, "garage": {"garage", "storemodel", "s3load"}}
+
+// inSystem reports whether a package is tested for the system. Shared packages are tested for every system, and the
+// empty system selects every package.
+func inSystem(importPath, system string) bool {
+	shared := true
+	for name, keywords := range systemKeywords {
+		if slices.ContainsFunc(keywords, func(k string) bool { return strings.Contains(importPath, k) }) {
+			if name == system {
+				return true
+			}
+			shared = false
+		}
+	}
+	return shared || system == ""
+}
+
+// slowestPackages start first, so that the run does not end with one of them running alone.
+var slowestPackages = []string{
+	"test/sim/natsmodel", "test/sim/garagemodel", "test/sim/storemodel",
+	"test/integration/garagecluster", "test/integration/natscluster", "test/contract/garage",
+	"test/e2e/garage", "test/e2e/nats",
+}
+
+func startOrder(importPath string) int {
+	if i := slices.Index(slowestPackages, strings.TrimPrefix(importPath, rootModule+"/")); i >= 0 {
+		return i
+	}
+	return len(slowestPackages)
+}
+
+// testPackages returns the import paths of the module's packages that have test files in the tier, in start order.
+func (r *repo) testPackages(ctx context.Context, module string, t tier, system string) ([]string, error) {
+	listed, err := r.listTestFiles(ctx, module, t.tag)
+	if err != nil {
+		return nil, err
+	}
+	var untagged []string
+	if t.tag != "" {
+		if untagged, err = r.listTestFiles(ctx, module, ""); err != nil {
+			return nil, err
+		}
+	}
+	var packages []string
+	for _, line := range listed {
+		if path, _, ok := strings.Cut(line, " "); ok && !slices.Contains(untagged, line) && inSystem(path, system) {
+			packages = append(packages, path)
+		}
+	}
+	slices.SortStableFunc(packages, func(a, b string) int { return startOrder(a) - startOrder(b) })
+	return packages, nil
+}
+
+// listTestFiles returns one line per package with tests: its import path, a space, and its test files.
+func (r *repo) listTestFiles(ctx context.Context, module, tag string) ([]string, error) {
+	const format = `{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.TestGoFiles}} {{.XTestGoFiles}}{{end}}`
+	cmd := exec.CommandContext(ctx, "go", "list", "-e", "-find", "-tags="+tag, "-f", format, "./...")
+	cmd.Dir, cmd.Stderr = r.path(module), os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("listing the packages of %s: %w", module, err)
+	}
+	return strings.Split(string(out), "\n"), nil
+}
