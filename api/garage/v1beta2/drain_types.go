@@ -92,10 +92,13 @@ type StorageDrain struct {
 	// completedAt is when all was seen.
 	// +optional
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
-	// step is where it stands: E1 to E9 in the order of the proof, Cancel on the way back, or Gone where the node is no more.
+	// step is the current phase. In order, the phases are RemovingRole, SettlingLayout, MovingMetadata, CopyingBlocks,
+	// WaitingForBlockGC, FlushingSource, VerifyingSourceEmpty, VerifyingDestinations and FinalCheck. Cancelling means
+	// that the drain is being undone, and SourceGone that the GarageNode disappeared before the drain completed.
+	// The field is informational: the operator derives the phase from the other fields on every reconcile.
 	// +required
 	// +kubebuilder:validation:MinLength=2
-	// +kubebuilder:validation:MaxLength=16
+	// +kubebuilder:validation:MaxLength=32
 	Step string `json:"step,omitempty"`
 	// rows is how many are in the node's tables, as a power of ten that they are not above.
 	// +optional

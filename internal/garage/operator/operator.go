@@ -33,7 +33,7 @@ const parallel = 8
 // Run is what the program does with its arguments. clock is the time that the controller goes by.
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	if len(args) > 1 && args[0] == "blocks" {
-		return look(args[1:], terminationLog)
+		return look(ctx, args[1:], terminationLog)
 	}
 	options, images, err := parse(args)
 	if err != nil {
@@ -86,8 +86,8 @@ func parse(args []string) (options manager.Options, images images, err error) {
 const terminationLog = "/dev/termination-log"
 
 // look counts the blocks in directories, and says it in the file.
-func look(directories []string, file string) error {
-	found, err := drain.Look(directories)
+func look(ctx context.Context, directories []string, file string) error {
+	found, err := drain.Look(ctx, directories)
 	if err != nil {
 		return err
 	}

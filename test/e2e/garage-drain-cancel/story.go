@@ -35,7 +35,7 @@ func Tell(s *garagelab.Story) {
 	s.Must(book.Mark(ctx, "called off after it"))
 	seen := s.WatchDrain(book)
 	s.Must(s.Lab.Apply(ctx, s.Namespace, files, "three.yaml"))
-	s.Until(garagelab.LateRows, "copying", garagelab.Draining("garage-storage-3", "E4"))
+	s.Until(garagelab.LateRows, "copying", garagelab.Draining("garage-storage-3", "CopyingBlocks"))
 	if node := s.Nodes()["garage-storage-3"]; *node.Status.InLayout {
 		s.Error("garage-storage-3 still has its role")
 	}

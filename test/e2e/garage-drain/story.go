@@ -67,8 +67,10 @@ func tellOf(s *garagelab.Story, begun time.Time, seen garagelab.Drain) {
 	for _, phase := range seen.Phases {
 		s.Logf("step %s: %.1f s, %d writes acknowledged", phase.Step, phase.End.Sub(phase.Begin).Seconds(), phase.Acknowledged)
 	}
-	steps := slices.DeleteFunc(seen.Steps(), func(step string) bool { return step == "E2" || step == "E3" || step == "E5" })
-	if want := []string{"E1", "E4", "E6", "E7", "E8", "E9"}; !slices.Equal(steps, want) {
+	steps := slices.DeleteFunc(seen.Steps(), func(step string) bool {
+		return step == "SettlingLayout" || step == "MovingMetadata" || step == "WaitingForBlockGC"
+	})
+	if want := []string{"RemovingRole", "CopyingBlocks", "FlushingSource", "VerifyingSourceEmpty", "VerifyingDestinations", "FinalCheck"}; !slices.Equal(steps, want) {
 		s.Errorf("the steps were %v, want at least %v, in this order", seen.Steps(), want)
 	}
 	if seen.Said.CompletedAt == nil || seen.Said.QuietSince == nil {

@@ -45,7 +45,7 @@ func health(whole bool) map[string]any {
 func drains(node string) fields {
 	id := strings.Repeat("0a", 32)
 	return at(fields{"storageDrain": map[string]any{
-		"garageNodeName": node, "garageNodeId": id, "targetHash": id, "layoutVersion": int64(2), "startedAt": "2030-01-01T00:00:00Z", "step": "E3",
+		"garageNodeName": node, "garageNodeId": id, "targetHash": id, "layoutVersion": int64(2), "startedAt": "2030-01-01T00:00:00Z", "step": "MovingMetadata",
 		"role": map[string]any{"zone": "a", "capacity": "1Gi"},
 	}})
 }

@@ -101,10 +101,10 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 func sawDrain(t *testing.T, r *crashinject.Reaper, source string) {
 	t.Helper()
 	for step, calls := range map[string][]crashinject.Call{
-		"E1": {{Verb: http.MethodPost, Object: "ApplyClusterLayout of " + render.NodeName(clusterName, 0)}},
-		"E6": {{Verb: http.MethodPost, Object: "LaunchRepairOperation of " + source}},
-		"E7": {{Verb: http.MethodPost, Object: "pods"}},
-		"E9": {{Verb: http.MethodPost, Object: "pods"}},
+		"RemovingRole":         {{Verb: http.MethodPost, Object: "ApplyClusterLayout of " + render.NodeName(clusterName, 0)}},
+		"FlushingSource":       {{Verb: http.MethodPost, Object: "LaunchRepairOperation of " + source}},
+		"VerifyingSourceEmpty": {{Verb: http.MethodPost, Object: "pods"}},
+		"FinalCheck":           {{Verb: http.MethodPost, Object: "pods"}},
 		"proved": {
 			{Verb: http.MethodDelete, Object: "garagenodes/" + source}, {Verb: http.MethodDelete, Object: "statefulsets/" + source},
 			{Verb: http.MethodDelete, Object: "persistentvolumeclaims/data-" + render.PodName(source)},

@@ -102,7 +102,7 @@ func look(args []string, folder func(string) (string, error)) (message string, c
 		}
 		directories = append(directories, directory)
 	}
-	found, err := drain.Look(directories)
+	found, err := drain.Look(context.Background(), directories)
 	if err != nil {
 		return err.Error(), 1
 	}

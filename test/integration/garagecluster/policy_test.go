@@ -107,7 +107,7 @@ func TestUpdatePolicy(t *testing.T) {
 	draining := is(func(status *v1beta2.GarageClusterStatus) {
 		id := strings.Repeat("0a", 32)
 		status.StorageDrain = v1beta2.StorageDrain{
-			GarageNodeName: "garage-storage-5", GarageNodeID: id, LayoutVersion: 2, TargetHash: id, StartedAt: new(metav1.Now()), Step: "E3",
+			GarageNodeName: "garage-storage-5", GarageNodeID: id, LayoutVersion: 2, TargetHash: id, StartedAt: new(metav1.Now()), Step: "MovingMetadata",
 			Role: v1beta2.DrainedRole{Zone: "a", Capacity: resource.NewQuantity(1024, resource.BinarySI)},
 		}
 	})

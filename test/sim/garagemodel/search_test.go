@@ -36,18 +36,18 @@ func but(of []Disturbance, name string) []Disturbance {
 	return slices.DeleteFunc(slices.Clone(of), func(d Disturbance) bool { return d.Name == name })
 }
 
-func without(step drain.StepName) Decide {
+func without(step drain.Phase) Decide {
 	steps := slices.DeleteFunc(drain.Steps(), func(s drain.Step) bool { return s.Name == step })
 	return func(w drain.World, now time.Time) drain.Plan { return drain.DecideBy(steps, w, now) }
 }
 
 // lessons are what histories are about that show what a step is good for.
-var lessons = map[drain.StepName]plot{
-	drain.E0: inexact(),
-	drain.E3: about(without(drain.E3), small, "hold up the offload", "starve the tables"),
-	drain.E4: about(without(drain.E4), blocks, "lose the power", "sleep over work"),
-	drain.E8: about(without(drain.E8), blocks, "lose the power", "sleep over work"),
-	drain.E9: about(without(drain.E9), blocks, "lose the data directory"),
+var lessons = map[drain.Phase]plot{
+	drain.PhasePreflight:             inexact(),
+	drain.PhaseMovingMetadata:        about(without(drain.PhaseMovingMetadata), small, "hold up the offload", "starve the tables"),
+	drain.PhaseCopyingBlocks:         about(without(drain.PhaseCopyingBlocks), blocks, "lose the power", "sleep over work"),
+	drain.PhaseVerifyingDestinations: about(without(drain.PhaseVerifyingDestinations), blocks, "lose the power", "sleep over work"),
+	drain.PhaseFinalCheck:            about(without(drain.PhaseFinalCheck), blocks, "lose the data directory"),
 }
 
 var (
@@ -63,7 +63,7 @@ func about(decide Decide, clients []Disturbance, failures ...string) plot {
 	return plot{decide: decide, factors: []int{1}, rounds: 30, bags: []bag{{2, clients}, {4, of}}}
 }
 
-// inexact leaves out what E0 has against an engine that does not count exactly.
+// inexact leaves out what Preflight has against an engine that does not count exactly.
 func inexact() plot {
 	p := about(func(w drain.World, now time.Time) drain.Plan {
 		w.Members = slices.Clone(w.Members)

@@ -41,7 +41,7 @@ func taken() plot {
 
 func atOnce(w drain.World, now time.Time) drain.Plan {
 	plan := drain.Decide(w, now)
-	if plan.Step != drain.EC || plan.Action == nil || plan.Action.Kind != drain.Launch {
+	if plan.Step != drain.PhaseCancelling || plan.Action == nil || plan.Action.Kind != drain.Launch {
 		return plan
 	}
 	back := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(plan.Journal.ID, plan.Journal.Role)}}

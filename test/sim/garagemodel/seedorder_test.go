@@ -16,7 +16,7 @@ const quiet = 670 * time.Second
 // seedOrder is the order of the design's first proof ("Additive node-local pools", Reversible live-node drain transaction): once
 // no older version of the layout is in use, a repair of blocks on every storage node and on the source; when they have ended
 // without an error, a quiet window; and then all workers that check blocks are idle and no block has an error. The
-// removal, E1 and E2 are those of package drain, so it asks every member, which the first proof did not.
+// removal, RemovingRole and SettlingLayout are those of package drain, so it asks every member, which the first proof did not.
 func seedOrder(w drain.World, now time.Time) drain.Plan {
 	plan := drain.DecideBy(drain.Steps()[:2], w, now)
 	passed := plan.Proved || plan.Action != nil && plan.Action.Kind == drain.Complete

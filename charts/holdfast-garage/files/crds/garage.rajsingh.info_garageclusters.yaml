@@ -3022,10 +3022,12 @@ spec:
                     format: date-time
                     type: string
                   step:
-                    description: 'step is where it stands: E1 to E9 in the order of
-                      the proof, Cancel on the way back, or Gone where the node is
-                      no more.'
-                    maxLength: 16
+                    description: |-
+                      step is the current phase. In order, the phases are RemovingRole, SettlingLayout, MovingMetadata, CopyingBlocks,
+                      WaitingForBlockGC, FlushingSource, VerifyingSourceEmpty, VerifyingDestinations and FinalCheck. Cancelling means
+                      that the drain is being undone, and SourceGone that the GarageNode disappeared before the drain completed.
+                      The field is informational: the operator derives the phase from the other fields on every reconcile.
+                    maxLength: 32
                     minLength: 2
                     type: string
                   targetHash:

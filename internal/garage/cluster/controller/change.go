@@ -68,7 +68,7 @@ func (p *pass) layoutWorld(
 		Redundancy: adminapi.ZoneRedundancy{AtLeast: uint64(atLeast)},
 		Factor:     int(render.Factor(p.cluster)),
 		Mixed:      mixed(nodes, processes),
-		Journal:    status.Journal(journal),
+		Journal:    layout.JournalFromStatus(journal),
 		Drained:    p.draining(),
 	}
 	if rolling := p.rolling(); rolling != nil {

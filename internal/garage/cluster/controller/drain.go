@@ -22,7 +22,7 @@ import (
 // drain writes the journal, then takes at most one step towards the end of one node, or back.
 func (p *pass) drain(ctx context.Context) outcome.Outcome {
 	p.report.ScaleDown = p.tooFew()
-	journal := status.DrainJournal(p.cluster.Status.StorageDrain)
+	journal := drain.JournalFromStatus(p.cluster.Status.StorageDrain)
 	plan := drain.Decide(p.drainWorld(ctx, p.nodes, p.report.Processes, p.report.Identity, *p.report.Layout, journal), p.Clock.Now())
 	p.report.Drain = &status.Drain{Plan: plan, Source: p.sourceOf(plan)}
 	actor := p.drainActor()
@@ -159,7 +159,7 @@ func (p *pass) unrecorded(plan drain.Plan) bool {
 		return false
 	}
 	node, exists := p.nodes.Get(plan.Journal.Name)
-	return exists && (node.GarageNode.DeletionTimestamp != nil || isSurplus(p.cluster, node.GarageNode)) && status.Proof(p.cluster, node.GarageNode.Status) == ""
+	return exists && (node.GarageNode.DeletionTimestamp != nil || isSurplus(p.cluster, node.GarageNode)) && drain.ProvedNodeID(p.cluster, node.GarageNode.Status) == ""
 }
 
 // mayGo says that the node is proved to hold nothing that is needed, on record and now, or never had a role.
@@ -168,7 +168,7 @@ func (p *pass) mayGo(plan drain.Plan, node observe.Node) bool {
 	if status.NeverInLayout(said) {
 		return said.InLayout != nil || observe.Recorded(node.GarageNode) == "" // who has not said who it is was given none
 	}
-	proof := status.Proof(p.cluster, said)
+	proof := drain.ProvedNodeID(p.cluster, said)
 	return plan.Proved && plan.Journal.Name == node.Name() && proof != "" && proof == observe.Recorded(node.GarageNode)
 }
 
@@ -206,12 +206,12 @@ func (p *pass) tooFew() string {
 
 // sourceOf is the node that a plan is about.
 func (p *pass) sourceOf(plan drain.Plan) string {
-	switch orders := p.drainOrders(p.nodes, status.DrainJournal(p.cluster.Status.StorageDrain)); {
+	switch orders := p.drainOrders(p.nodes, drain.JournalFromStatus(p.cluster.Status.StorageDrain)); {
 	case plan.Journal != nil:
 		return plan.Journal.Name
-	case plan.Step == drain.EC:
+	case plan.Step == drain.PhaseCancelling:
 		return p.lost(p.nodes, *p.report.Layout).Name // it is about that one
-	case plan.Step == drain.E0 && len(orders) > 0:
+	case plan.Step == drain.PhasePreflight && len(orders) > 0:
 		return orders[0].Name
 	}
 	return ""
@@ -283,7 +283,7 @@ func (p *pass) rereadDrain(ctx context.Context) (drain.World, observe.Nodes) {
 	processes := observe.Observe(ctx, p.asker, nodes)
 	who := p.decideIdentity(nodes, processes)
 	at := layout.Decide(p.layoutWorld(ctx, nodes, processes, who, p.cluster.Status.LayoutChange))
-	world := p.drainWorld(ctx, nodes, processes, who, at, status.DrainJournal(p.cluster.Status.StorageDrain))
+	world := p.drainWorld(ctx, nodes, processes, who, at, drain.JournalFromStatus(p.cluster.Status.StorageDrain))
 	if !p.unchanged(ctx) {
 		return drain.World{}, nil
 	}

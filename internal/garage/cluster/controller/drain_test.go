@@ -130,7 +130,7 @@ func TestAProvedNodeDoesNotWait(t *testing.T) {
 		node.Status.NodeID, node.Status.InLayout, node.Status.EverInLayout = "id", new(false), new(true)
 		p := newPass(&Reconciler{}, cluster)
 		p.nodes = observe.Nodes{{GarageNode: node}}
-		plan := drain.Plan{Step: drain.E9, Proved: true, Wake: whenSettled, Journal: &drain.Journal{Name: source}}
+		plan := drain.Plan{Step: drain.PhaseFinalCheck, Proved: true, Wake: whenSettled, Journal: &drain.Journal{Name: source}}
 		p.report.Drain, p.report.Layout = &status.Drain{Plan: plan}, &layout.Plan{Settled: true}
 		if out := p.dismiss(t.Context(), nil, plan); out.Stops() {
 			t.Fatalf("%s: %v", name, out)
@@ -215,15 +215,15 @@ func TestASourceThatIsGone(t *testing.T) {
 func TestEventsNameNodes(t *testing.T) {
 	const id = adminapi.NodeID("0123456789abcdef0123")
 	p := newPass(&Reconciler{}, &v1beta2.GarageCluster{})
-	plan := drain.Plan{Step: drain.E4, Journal: &drain.Journal{Name: "g-3"}}
+	plan := drain.Plan{Step: drain.PhaseCopyingBlocks, Journal: &drain.Journal{Name: "g-3"}}
 	launch := drain.Action{Kind: drain.Launch, Node: id}
-	if got, want := p.toldOfDrain("g-3", launch, plan), "step E4 for g-3: node 0123456789abcdef repairs"; got != want {
+	if got, want := p.toldOfDrain("g-3", launch, plan), "step CopyingBlocks for g-3: node 0123456789abcdef repairs"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "g-0"}}
 	node.Status.NodeID = string(id)
 	p.nodes = observe.Nodes{{GarageNode: node}}
-	if got, want := p.toldOfDrain("g-3", launch, plan), "step E4 for g-3: g-0 repairs"; got != want {
+	if got, want := p.toldOfDrain("g-3", launch, plan), "step CopyingBlocks for g-3: g-0 repairs"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -218,7 +219,7 @@ func removalNode(cluster *v1beta2.GarageCluster, node observe.Node, said fact.Fa
 		Deleting: node.GarageNode.DeletionTimestamp != nil, Marked: node.GarageNode.Status.TeardownSince != nil,
 		EverInLayout: node.GarageNode.Status.EverInLayout != nil || node.GarageNode.Status.InLayout != nil && *node.GarageNode.Status.InLayout,
 		HasPod:       node.Pod != nil, HasStatefulSet: node.StatefulSet != nil,
-		Proof: status.Proof(cluster, node.GarageNode.Status), Brought: brought(node.GarageNode), Says: fact.Unknown[adminapi.Layout](said.Why()),
+		Proof: drain.ProvedNodeID(cluster, node.GarageNode.Status), Brought: brought(node.GarageNode), Says: fact.Unknown[adminapi.Layout](said.Why()),
 	}
 	if owner := metav1.GetControllerOf(node.GarageNode); owner != nil && owner.Kind == v1beta2.KindGarageCluster {
 		one.Ours = cluster != nil && owner.UID == cluster.UID

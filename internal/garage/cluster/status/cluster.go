@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
@@ -46,7 +48,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		next.DrainingNodes = new(r.draining(view.Status))
 	}
 	if r.Layout != nil {
-		next.LayoutChange = change(r.Layout.Journal)
+		next.LayoutChange = layout.JournalToStatus(r.Layout.Journal)
 		next.LayoutDiagnosis = msgfmt.UpTo(r.diagnosis(msgfmt.Within(r.Layout.Foreign, maxStaged)), 4096)
 		if r.Layout.Version > 0 {
 			next.LayoutVersion = new(int64(min(r.Layout.Version, math.MaxInt64)))
@@ -56,7 +58,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		next.StorageRollout = ptr.Deref(r.Rollout.Journal, v1beta2.StorageRollout{})
 	}
 	if r.Drain != nil {
-		next.StorageDrain = drained(&r.Drain.Plan, r.Cluster.Status.StorageDrain)
+		next.StorageDrain = drain.ToStatus(&r.Drain.Plan, r.Cluster.Status.StorageDrain)
 	}
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
 	if r.Operation != nil {
@@ -242,3 +244,5 @@ func (r Report) sortedKnown() []observe.Process {
 	}
 	return out
 }
+
+func number(n uint64) int64 { return int64(min(n, math.MaxInt64)) }

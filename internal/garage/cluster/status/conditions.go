@@ -17,21 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-func change(journal *layout.Journal) v1beta2.LayoutChange {
-	if journal == nil {
-		return v1beta2.LayoutChange{}
-	}
-	return v1beta2.LayoutChange{Version: int64(journal.Version), Hash: journal.Hash, Refused: msgfmt.UpTo(journal.Refused, 1024)}
-}
-
-// Journal is the other way round: what the status says, as the layout's concern reads it.
-func Journal(said v1beta2.LayoutChange) *layout.Journal {
-	if said.Version == 0 {
-		return nil
-	}
-	return &layout.Journal{Version: uint64(said.Version), Hash: said.Hash, Refused: said.Refused}
-}
-
 // ready is evaluated in the order of its reasons.
 func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolled metav1.Condition) metav1.Condition {
 	not := func(reason, message string) metav1.Condition {

@@ -2,12 +2,10 @@ package status
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -17,148 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
-
-// drained is the journal of a drain with what was measured. What is not known now stays as it was.
-func drained(plan *drain.Plan, was v1beta2.StorageDrain) v1beta2.StorageDrain {
-	j := plan.Journal
-	if j == nil {
-		return v1beta2.StorageDrain{}
-	}
-	bytes, _ := j.Role.Capacity.Storage()
-	next := v1beta2.StorageDrain{
-		GarageNodeName: j.Name, GarageNodeID: string(j.ID), LayoutVersion: number(j.Version), TargetHash: j.Hash,
-		Role:    v1beta2.DrainedRole{Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(number(bytes), resource.BinarySI)},
-		Refused: msgfmt.UpTo(j.Refused, 1024), StartedAt: at(j.StartedAt), SeenLayoutVersion: number(j.Seen), RoleHash: j.Roles,
-		SettledAt: at(j.SettledAt), QuietSince: at(j.EmptyAt), CompletedAt: at(j.CompletedAt),
-		Copies: repairs(j.Copies), Checks: repairs(j.Checks), SourceRepair: repair(j.Source), Recount: repair(j.Recount),
-		Listing: listing(j.Listed), LastListing: listing(j.Last),
-		Step: string(plan.Step), Rows: class(plan.Figures.Rows, was.Rows), QueueLength: class(plan.Figures.Queue, was.QueueLength),
-		Blocks: class(plan.Figures.Files, was.Blocks), DestinationsLeft: new(int32(min(plan.Figures.Destinations, math.MaxInt32))),
-		EarliestEnd: at(plan.Earliest),
-	}
-	if j.Cancelled {
-		next.Cancelled = new(true)
-	}
-	for _, paced := range j.Paced {
-		next.Paced = append(next.Paced, v1beta2.PacedNode{NodeID: string(paced.Node), ResyncTranquility: number(paced.Was)})
-	}
-	return next
-}
-
-func number(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
-
-// at is a time as the API keeps it, in whole seconds; nil for none.
-func at(t time.Time) *metav1.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return new(metav1.NewTime(t.Truncate(time.Second)))
-}
-
-// class is the power of ten that a figure is not above, so that it changes seldom.
-func class(figure fact.Fact[uint64], was *int64) *int64 {
-	n, known := figure.Get()
-	if !known {
-		return was
-	}
-	bound := int64(0)
-	if n > 0 {
-		bound = 1
-	}
-	for uint64(bound) < n && bound <= math.MaxInt64/10 {
-		bound *= 10
-	}
-	return &bound
-}
-
-func repairs(all []drain.Repair) []v1beta2.DrainRepair {
-	var out []v1beta2.DrainRepair
-	for i := range all {
-		out = append(out, repair(&all[i]))
-	}
-	return out
-}
-
-func repair(r *drain.Repair) v1beta2.DrainRepair {
-	if r == nil || r.At.IsZero() {
-		return v1beta2.DrainRepair{}
-	}
-	out := v1beta2.DrainRepair{
-		NodeID: string(r.Node), Life: r.Life, StartedAt: at(r.At), Baseline: new(number(r.Baseline)), Worker: number(r.Worker), DoneAt: at(r.DoneAt),
-	}
-	for _, id := range r.Idle {
-		out.Idle = append(out.Idle, number(id))
-	}
-	return out
-}
-
-func listing(l *drain.Listed) v1beta2.DrainListing {
-	if l == nil {
-		return v1beta2.DrainListing{}
-	}
-	out := v1beta2.DrainListing{Token: l.Token, Life: l.Life, OrderedAt: at(l.At)}
-	if l.Empty {
-		out.Empty = new(true)
-	}
-	return out
-}
-
-// DrainJournal is the other way round: what the status says, as the drain's concern reads it; nil outside of a drain.
-func DrainJournal(said v1beta2.StorageDrain) *drain.Journal {
-	if said.GarageNodeName == "" {
-		return nil
-	}
-	capacity := ptr.Deref(said.Role.Capacity, resource.Quantity{})
-	j := &drain.Journal{
-		Name: said.GarageNodeName, ID: adminapi.NodeID(said.GarageNodeID),
-		Role:    adminapi.Role{Zone: said.Role.Zone, Tags: said.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value()))},
-		Version: uint64(said.LayoutVersion), Hash: said.TargetHash, Refused: said.Refused, StartedAt: then(said.StartedAt),
-		Cancelled: ptr.Deref(said.Cancelled, false), Seen: uint64(said.SeenLayoutVersion), Roles: said.RoleHash,
-		SettledAt: then(said.SettledAt), EmptyAt: then(said.QuietSince), CompletedAt: then(said.CompletedAt),
-		Source: readRepair(said.SourceRepair), Recount: readRepair(said.Recount), Listed: readListing(said.Listing), Last: readListing(said.LastListing),
-	}
-	for i := range said.Copies {
-		j.Copies = append(j.Copies, *readRepair(said.Copies[i]))
-	}
-	for i := range said.Checks {
-		j.Checks = append(j.Checks, *readRepair(said.Checks[i]))
-	}
-	for _, paced := range said.Paced {
-		j.Paced = append(j.Paced, drain.Paced{Node: adminapi.NodeID(paced.NodeID), Was: uint64(paced.ResyncTranquility)})
-	}
-	return j
-}
-
-func then(t *metav1.Time) time.Time {
-	if t == nil {
-		return time.Time{}
-	}
-	return t.Time
-}
-
-func readRepair(said v1beta2.DrainRepair) *drain.Repair {
-	if said.NodeID == "" {
-		return nil
-	}
-	r := &drain.Repair{
-		Node: adminapi.NodeID(said.NodeID), Life: said.Life, At: then(said.StartedAt), Baseline: uint64(ptr.Deref(said.Baseline, 0)),
-		Worker: uint64(said.Worker), DoneAt: then(said.DoneAt),
-	}
-	for _, id := range said.Idle {
-		r.Idle = append(r.Idle, uint64(id))
-	}
-	return r
-}
-
-func readListing(said v1beta2.DrainListing) *drain.Listed {
-	if said.Token == "" {
-		return nil
-	}
-	return &drain.Listed{Token: said.Token, Life: said.Life, At: then(said.OrderedAt), Empty: ptr.Deref(said.Empty, false)}
-}
 
 // Drain is what a pass has found out about taking a node away.
 type Drain struct {
@@ -183,7 +41,7 @@ func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
 		return *before
 	case r.Drain == nil || r.Drain.Step == "":
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle, "no node is being taken away")
-	case r.Drain.Step == drain.E0:
+	case r.Drain.Step == drain.PhasePreflight:
 		return not(r.refusal(), r.yours()+msgfmt.Because(r.Drain.Source+" is to be taken away, which cannot begin", r.Drain.gates()))
 	case r.Drain.Journal != nil && !r.Drain.Journal.CompletedAt.IsZero():
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted, r.yours()+r.Drain.Source+" holds nothing that is needed, and may be deleted")
@@ -205,7 +63,7 @@ func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
 func (r Report) yours() string {
 	message := ""
 	if source, exists := r.nodes().Get(r.Drain.Source); exists && source.External() {
-		message = source.Name() + " runs elsewhere, so that nobody looks at its disks (E7): that no block is left there is Garage's word alone; "
+		message = source.Name() + " runs elsewhere, so that nobody looks at its disks: that no block is left there is Garage's word alone; "
 	}
 	factor := render.Factor(r.Cluster)
 	if factor >= 3 {
@@ -273,23 +131,25 @@ func (d Drain) gates() string {
 
 // what is done with the source.
 func (d Drain) what() string {
-	if d.Step == drain.EC {
+	if d.Step == drain.PhaseCancelling {
 		return d.Source + " gets its role back"
 	}
-	if d.Step == drain.EG {
+	if d.Step == drain.PhaseSourceGone {
 		return d.Source + " is gone, and nothing shows that what it held is on the other nodes"
 	}
 	return d.Source + " is being taken away"
 }
 
 // steps says that the drain is on its way to a proof.
-func (d Drain) steps() bool { return d.Step != drain.EC && d.Step != drain.EG }
+func (d Drain) steps() bool {
+	return d.Step != drain.PhaseCancelling && d.Step != drain.PhaseSourceGone
+}
 
 // progress is where a drain stands, in figures that change seldom.
 func (d Drain) progress(said v1beta2.StorageDrain) string {
 	parts := []string{d.what()}
 	if d.steps() {
-		parts = append(parts, fmt.Sprintf("step %s of E1 to E9", d.Step))
+		parts = append(parts, fmt.Sprintf("step %s", d.Step))
 	}
 	for _, figure := range []struct {
 		most *int64
@@ -337,7 +197,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 			return say(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "it has never had a role in the layout, and may be deleted")
 		}
 		return nil
-	case r.Drain.Step == drain.E0:
+	case r.Drain.Step == drain.PhasePreflight:
 		return say(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, msgfmt.Because("it cannot begin to give away what it holds", r.Drain.gates()))
 	case r.Drain.Journal == nil || r.Drain.Journal.Cancelled:
 		return nil
@@ -352,37 +212,9 @@ func NeverInLayout(said v1beta1.GarageNodeStatus) bool {
 	return said.EverInLayout == nil && !ptr.Deref(said.InLayout, false)
 }
 
-// proof is what is on record of a drained node. It is written when all can be seen, and stays as long as the journal of the drain stands
-// behind it and nothing is seen to the contrary.
 func (r Report) proof(node observe.Node, id adminapi.NodeID) v1beta1.DrainProof {
-	was := node.GarageNode.Status.DrainProof
 	if r.Drain == nil {
-		return was // the pass did not come to it
+		return drain.NodeProof(nil, node.GarageNode, id)
 	}
-	j := r.Drain.Journal
-	switch {
-	case j == nil || j.Name != node.Name() || j.ID != id || j.CompletedAt.IsZero():
-		return v1beta1.DrainProof{}
-	case was.CompletedAt.Equal(at(j.CompletedAt)):
-		return was
-	case !r.Drain.Proved:
-		return v1beta1.DrainProof{}
-	}
-	return v1beta1.DrainProof{
-		TransactionID: fmt.Sprintf("%.16s-%d", j.ID, j.Version), NodeID: string(j.ID), PodUID: node.GarageNode.Status.ObservedPodUID,
-		LayoutVersion: number(j.Seen), RoleHash: j.Roles, CompletedAt: at(j.CompletedAt),
-	}
-}
-
-// Proof is the identity of a node that is proved to hold nothing that is needed; empty for no proof. Both have to say so, the node and
-// the journal of the drain: what a leader has written that decided on an old journal is no proof.
-func Proof(cluster *v1beta2.GarageCluster, node v1beta1.GarageNodeStatus) adminapi.NodeID {
-	if cluster == nil {
-		return ""
-	}
-	said, proof := cluster.Status.StorageDrain, node.DrainProof
-	if said.CompletedAt.IsZero() || said.GarageNodeID != proof.NodeID || !said.CompletedAt.Equal(proof.CompletedAt) {
-		return ""
-	}
-	return adminapi.NodeID(proof.NodeID)
+	return drain.NodeProof(&r.Drain.Plan, node.GarageNode, id)
 }

@@ -1,66 +1,25 @@
 package status
 
 import (
-	"math"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// journal is one with everything in it.
 func journal() *drain.Journal {
-	then := func(minutes int) time.Time { return now.Add(time.Duration(minutes) * time.Minute) }
-	repair := func(i, minutes int) drain.Repair {
-		return drain.Repair{
-			Node: id(i), Life: "pod/1", At: then(minutes), Baseline: 7, Worker: 9, DoneAt: then(minutes + 1), Idle: []uint64{1, 2},
-		}
-	}
-	source, recount := repair(2, 6), repair(2, 7)
 	return &drain.Journal{
-		Name: name(2), ID: id(2), Role: adminapi.Role{Zone: "a", Tags: []string{"t"}, Capacity: adminapi.Bytes(1 << 40)},
-		Version: 4, Hash: strings.Repeat("a", 64), Refused: "no", StartedAt: then(0), Cancelled: true, Seen: 5, Roles: strings.Repeat("b", 64),
-		SettledAt: then(1), EmptyAt: then(2), Copies: []drain.Repair{repair(0, 3), repair(1, 3)}, Checks: []drain.Repair{repair(0, 20)},
-		Paced: []drain.Paced{{Node: id(1), Was: 2}}, Source: &source, Recount: &recount,
-		Listed: &drain.Listed{Token: "one", At: then(30), Life: "pod/1", Empty: true}, Last: &drain.Listed{Token: "two", At: then(31), Life: "pod/1"},
-		CompletedAt: then(40),
-	}
-}
-
-// What a drain has written is what it reads.
-func TestJournalOfADrainComesBack(t *testing.T) {
-	cancelled := journal()
-	open := journal()
-	open.Cancelled, open.CompletedAt, open.SettledAt = false, time.Time{}, time.Time{}
-	open.Copies, open.Checks, open.Paced, open.Source, open.Recount, open.Listed, open.Last = nil, nil, nil, nil, nil, nil, nil
-	for label, want := range map[string]*drain.Journal{"none": nil, "all of it": cancelled, "the beginning": open} {
-		said := drained(&drain.Plan{Step: drain.E4, Journal: want}, v1beta2.StorageDrain{})
-		if diff := cmp.Diff(want, DrainJournal(said), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
-			t.Errorf("%s (-written +read):\n%s", label, diff)
-		}
-	}
-}
-
-// Figures change with their class alone, and what is not known now stays.
-func TestClassOfAFigure(t *testing.T) {
-	for n, want := range map[uint64]int64{0: 0, 1: 1, 2: 10, 10: 10, 11: 100, 12345: 100000, math.MaxUint64: 1000000000000000000} {
-		if got := class(fact.Known(n), nil); *got != want {
-			t.Errorf("%d is in class %d, want %d", n, *got, want)
-		}
-	}
-	if got := class(fact.Unknown[uint64]("silent"), new(int64(10))); *got != 10 {
-		t.Errorf("what is not known is %d", *got)
+		Name: name(2), ID: id(2), Version: 4, StartedAt: now, Seen: 5, Roles: strings.Repeat("b", 64),
+		CompletedAt: now.Add(40 * time.Minute),
 	}
 }
 
@@ -68,12 +27,11 @@ func TestConditionsOfADrain(t *testing.T) {
 	held := []gates.Gate{{Name: drain.GateEmpty, Why: "rows"}}
 	proved := func(r *Report) {
 		j := journal()
-		j.Cancelled = false
-		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.E9, Journal: j, Proved: true}}
+		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
 	}
 	refused := func(gate string) func(*Report) {
 		return func(r *Report) {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.E0, Gates: []gates.Gate{{Name: drain.GateWhole, Why: "x"}, {Name: gate, Why: "y"}}}}
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: drain.GateWhole, Why: "x"}, {Name: gate, Why: "y"}}}}
 		}
 	}
 	topology := map[string]string{
@@ -102,17 +60,17 @@ func TestConditionsOfADrain(t *testing.T) {
 		"under way": {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.E3, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
+					Step: drain.PhaseMovingMetadata, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
 					Figures: drain.Figures{Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x")},
 				}}
 			},
-			"False Draining: " + name(2) + " is being taken away, step E3 of E1 to E9, at most 100 rows left on it; the end is not before " + now.UTC().Format(time.DateTime) +
+			"False Draining: " + name(2) + " is being taken away, step MovingMetadata, at most 100 rows left on it; the end is not before " + now.UTC().Format(time.DateTime) +
 				" UTC; waiting for TablesEmpty (rows); to call it off, put spec.storage.replicas back to 3",
-			"False Preparing: it gives away what it holds, step E3: TablesEmpty (rows)", "False ScaleDownSafe", false,
+			"False Preparing: it gives away what it holds, step MovingMetadata: TablesEmpty (rows)", "False ScaleDownSafe", false,
 		},
 		"on the way back": {
 			func(r *Report) {
-				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.EC, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true}}}
+				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseCancelling, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true}}}
 			},
 			"False Draining: " + name(2) + " gets its role back; waiting for TablesEmpty (rows)", "none", "False ScaleDownSafe", false,
 		},
@@ -121,10 +79,10 @@ func TestConditionsOfADrain(t *testing.T) {
 				marked := (*r.Nodes)[2].GarageNode
 				marked.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.E5, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Figures: drain.Figures{Rows: fact.Known(uint64(0))},
+					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Figures: drain.Figures{Rows: fact.Known(uint64(0))},
 				}}
 			},
-			"False Draining: " + name(2) + " is being taken away, step E5 of E1 to E9, no rows left on it; to call it off, kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
+			"False Draining: " + name(2) + " is being taken away, step WaitingForBlockGC, no rows left on it; to call it off, kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
 			"False Preparing: ", "False ScaleDownSafe", false,
 		},
 		"proved": {
@@ -172,15 +130,15 @@ func TestFewCopies(t *testing.T) {
 		plan   drain.Plan
 		want   string
 	}{
-		"two copies, as it is asked for":  {2, false, drain.Plan{Step: drain.E0}, "with a replication factor of 2" + bytes + power + name(2) + " is to be taken away"},
-		"one copy, as it goes on":         {1, false, drain.Plan{Step: drain.E3, Journal: journal}, "with a replication factor of 1" + bytes + power + name(2) + " is being taken away, step E3"},
-		"one copy, and it may be deleted": {1, false, drain.Plan{Step: drain.E9, Journal: &done}, "with a replication factor of 1" + bytes + power + name(2) + " holds nothing"},
-		"data is written through":         {2, true, drain.Plan{Step: drain.E3, Journal: journal}, "with a replication factor of 2" + bytes + name(2) + " is being taken away, step E3"},
-		"it gets its role back":           {2, false, drain.Plan{Step: drain.EC, Journal: journal}, name(2) + " gets its role back"},
-		"it is gone":                      {2, false, drain.Plan{Step: drain.EG, Journal: journal}, name(2) + " is gone, and nothing shows that what it held is on the other nodes"},
-		"it runs elsewhere": {3, false, drain.Plan{Step: drain.E3, Journal: journal}, name(2) + " runs elsewhere, so that nobody looks at its disks (E7): " +
-			"that no block is left there is Garage's word alone; " + name(2) + " is being taken away, step E3"},
-		"three copies": {3, false, drain.Plan{Step: drain.E3, Journal: journal}, name(2) + " is being taken away, step E3"},
+		"two copies, as it is asked for":  {2, false, drain.Plan{Step: drain.PhasePreflight}, "with a replication factor of 2" + bytes + power + name(2) + " is to be taken away"},
+		"one copy, as it goes on":         {1, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "with a replication factor of 1" + bytes + power + name(2) + " is being taken away, step MovingMetadata"},
+		"one copy, and it may be deleted": {1, false, drain.Plan{Step: drain.PhaseFinalCheck, Journal: &done}, "with a replication factor of 1" + bytes + power + name(2) + " holds nothing"},
+		"data is written through":         {2, true, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "with a replication factor of 2" + bytes + name(2) + " is being taken away, step MovingMetadata"},
+		"it gets its role back":           {2, false, drain.Plan{Step: drain.PhaseCancelling, Journal: journal}, name(2) + " gets its role back"},
+		"it is gone":                      {2, false, drain.Plan{Step: drain.PhaseSourceGone, Journal: journal}, name(2) + " is gone, and nothing shows that what it held is on the other nodes"},
+		"it runs elsewhere": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " runs elsewhere, so that nobody looks at its disks: " +
+			"that no block is left there is Garage's word alone; " + name(2) + " is being taken away, step MovingMetadata"},
+		"three copies": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is being taken away, step MovingMetadata"},
 	} {
 		r := resting()
 		r.Cluster.Spec.Replication.Factor, r.Cluster.Spec.Storage.DataFsync = c.factor, &c.fsync
@@ -213,39 +171,13 @@ func TestProofStaysAndGoes(t *testing.T) {
 		r := resting()
 		node, _ := r.Nodes.Get(name(2))
 		j := journal()
-		node.GarageNode.Status.DrainProof = v1beta1.DrainProof{TransactionID: "t", NodeID: string(id(2)), LayoutVersion: 5, RoleHash: "h", CompletedAt: at(j.CompletedAt)}
+		node.GarageNode.Status.DrainProof = v1beta1.DrainProof{TransactionID: "t", NodeID: string(id(2)), LayoutVersion: 5, RoleHash: "h", CompletedAt: new(metav1.NewTime(j.CompletedAt))}
 		if c.change != nil {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.E9, Journal: j, Proved: true}}
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
 			c.change(r.Drain, j)
 		}
 		if got := r.Node(node, now).DrainProof; got.TransactionID != c.want {
 			t.Errorf("%s: the proof is %+v", label, got)
-		}
-	}
-}
-
-// A proof is one when the node and the journal say the same.
-func TestProof(t *testing.T) {
-	then, later := metav1.NewTime(now), metav1.NewTime(now.Add(time.Hour))
-	said := func(id string, at *metav1.Time) *v1beta2.GarageCluster {
-		return &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeID: id, CompletedAt: at}}}
-	}
-	node := v1beta1.GarageNodeStatus{DrainProof: v1beta1.DrainProof{NodeID: "a", CompletedAt: &then}}
-	for label, c := range map[string]struct {
-		cluster *v1beta2.GarageCluster
-		node    v1beta1.GarageNodeStatus
-		want    adminapi.NodeID
-	}{
-		"both":                 {said("a", &then), node, "a"},
-		"no GarageCluster":     {nil, node, ""},
-		"no journal":           {said("", nil), node, ""},
-		"of another node":      {said("b", &then), node, ""},
-		"that is not complete": {said("a", nil), node, ""},
-		"of another time":      {said("a", &later), node, ""},
-		"no proof":             {said("a", &then), v1beta1.GarageNodeStatus{}, ""},
-	} {
-		if got := Proof(c.cluster, c.node); got != c.want {
-			t.Errorf("%s: %q", label, got)
 		}
 	}
 }
@@ -278,7 +210,7 @@ func TestALostSource(t *testing.T) {
 			})
 			says(r, 1, func(p *observe.Process) { p.Status.Nodes = nil })
 		}
-		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.E3, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}}}
+		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}}}
 		cluster, _ := r.all()
 		if got := told(cluster.Conditions, v1beta2.ConditionStorageDrainReady); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: %s", label, got)

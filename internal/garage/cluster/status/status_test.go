@@ -398,7 +398,7 @@ func TestConditions(t *testing.T) {
 				for i := range 3 {
 					says(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
-				r.Drain = &Drain{Source: name(0), Plan: drain.Plan{Step: drain.E3, Journal: &drain.Journal{Name: name(0), ID: id(0)}}}
+				r.Drain = &Drain{Source: name(0), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)}}}
 			},
 			want: map[string]string{first: "False NotInLayout: it has no role in the layout any more: it is being taken away, as StorageDrainReady of the GarageCluster says"},
 		},
@@ -587,10 +587,10 @@ func TestFigures(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(r.Layout.Journal, Journal(cluster.LayoutChange)); diff != "" {
+	if diff := cmp.Diff(r.Layout.Journal, layout.JournalFromStatus(cluster.LayoutChange)); diff != "" {
 		t.Errorf("the journal comes back as (-want +got):\n%s", diff)
 	}
-	if Journal(v1beta2.LayoutChange{}) != nil {
+	if layout.JournalFromStatus(v1beta2.LayoutChange{}) != nil {
 		t.Error("nothing reads as a journal")
 	}
 }

@@ -225,9 +225,9 @@ func TestWaitsForTheClockAlone(t *testing.T) {
 		steps []string // a look every 20 seconds
 		want  int      // the first that says so, -1 for none
 	}{
-		"rows that came late":   {[]string{"E1", "E3", "E3", "E3", "E3", "E3", "E3"}, 5},
-		"the delay of a block":  {[]string{"E1", "E3", "E3", "E4", "E5"}, 4},
-		"another layout by now": {[]string{"E3", "E3", "E3", "E2", "E3", "E3"}, -1},
+		"rows that came late":   {[]string{"RemovingRole", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata"}, 5},
+		"the delay of a block":  {[]string{"RemovingRole", "MovingMetadata", "MovingMetadata", "CopyingBlocks", "WaitingForBlockGC"}, 4},
+		"another layout by now": {[]string{"MovingMetadata", "MovingMetadata", "MovingMetadata", "SettlingLayout", "MovingMetadata", "MovingMetadata"}, -1},
 		"another node's":        {[]string{"", "", "", "", ""}, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -236,7 +236,7 @@ func TestWaitsForTheClockAlone(t *testing.T) {
 				for i, step := range c.steps {
 					cluster := &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeName: "a", Step: step}}}
 					if step == "" {
-						cluster.Status.StorageDrain = v1beta2.StorageDrain{GarageNodeName: "b", Step: "E5"}
+						cluster.Status.StorageDrain = v1beta2.StorageDrain{GarageNodeName: "b", Step: "WaitingForBlockGC"}
 					}
 					if done, _ := is(cluster); done && got < 0 {
 						got = i

@@ -120,12 +120,12 @@ func (a *storeAct) play(ctx context.Context, l garagelab.Lab, book *ledger.Clien
 	return err
 }
 
-// waits is an expectation of UntilGarage: the drain of the node waits for Garage's clock alone. From E5 on it does, since Garage deletes a
-// block ten minutes after the last row that refers to it; and where rows came late, E3 does: Garage looks for such every ten minutes.
+// waits is an expectation of UntilGarage: the drain of the node waits for Garage's clock alone. From WaitingForBlockGC on it does, since Garage deletes a
+// block ten minutes after the last row that refers to it; and where rows came late, MovingMetadata does: Garage looks for such every ten minutes.
 func waits(node string) func(*v1beta2.GarageCluster) (bool, string) {
 	const moves = time.Minute // all other rows have gone by then
 	var since time.Time
-	rows, clock := garagelab.Draining(node, "E3"), garagelab.Draining(node, "E5")
+	rows, clock := garagelab.Draining(node, "MovingMetadata"), garagelab.Draining(node, "WaitingForBlockGC")
 	return func(cluster *v1beta2.GarageCluster) (bool, string) {
 		there, _ := rows(cluster)
 		switch {

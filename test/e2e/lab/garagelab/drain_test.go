@@ -13,16 +13,16 @@ import (
 func TestPhasesOfADrain(t *testing.T) {
 	var seen Drain
 	for i, said := range []v1beta2.StorageDrain{
-		{}, {Step: "E1"}, {Step: "E8"}, {Step: "E8"}, {Step: "E9"},
-		{Step: "E9", CompletedAt: new(metav1.Unix(50, 0))}, {Step: "E1", CompletedAt: new(metav1.Unix(50, 0))}, {}, {},
+		{}, {Step: "RemovingRole"}, {Step: "VerifyingDestinations"}, {Step: "VerifyingDestinations"}, {Step: "FinalCheck"},
+		{Step: "FinalCheck", CompletedAt: new(metav1.Unix(50, 0))}, {Step: "RemovingRole", CompletedAt: new(metav1.Unix(50, 0))}, {}, {},
 	} {
 		seen.see(said, time.Unix(int64(10*i), 0), func() uint64 { return uint64(i * i) })
 	}
 	at := func(s int64) time.Time { return time.Unix(s, 0) }
 	want := []Phase{
-		{Step: "E1", Begin: at(10), End: at(20), Acknowledged: 3, before: 1},
-		{Step: "E8", Begin: at(20), End: at(40), Acknowledged: 12, before: 4},
-		{Step: "E9", Begin: at(40), End: at(70), Acknowledged: 33, before: 16},
+		{Step: "RemovingRole", Begin: at(10), End: at(20), Acknowledged: 3, before: 1},
+		{Step: "VerifyingDestinations", Begin: at(20), End: at(40), Acknowledged: 12, before: 4},
+		{Step: "FinalCheck", Begin: at(40), End: at(70), Acknowledged: 33, before: 16},
 	}
 	if !slices.Equal(seen.Phases, want) || seen.Said.CompletedAt == nil {
 		t.Errorf("%+v, want %+v", seen, want)

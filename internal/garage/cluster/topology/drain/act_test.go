@@ -64,8 +64,8 @@ func nothingElse(*World) {}
 
 // An action is taken if it is still called for, and by the member that it is for.
 func TestActDecidesAgain(t *testing.T) {
-	d := to(t, E4)
-	d.goes(time.Second, E4, Launch, GateCopied)
+	d := to(t, PhaseCopyingBlocks)
+	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	for name, c := range map[string]struct {
 		meanwhile   func(*World)
 		as          adminapi.NodeID
@@ -90,7 +90,7 @@ func TestActDecidesAgain(t *testing.T) {
 // A destination is told for how long to rest.
 func TestActPaces(t *testing.T) {
 	d := follows(t)
-	d.goes(patience, E4, Pace, GateCopied)
+	d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
 	m := &teller{as: id(0)}
 	if _, done, err := d.act(m, nothingElse); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
 		t.Errorf("told %v, done %t, %v", m.called, done, err)
@@ -106,8 +106,8 @@ func TestActPaces(t *testing.T) {
 
 // A removal that Garage refuses is withdrawn, and the reason is for the journal.
 func TestActRefused(t *testing.T) {
-	d := to(t, E1)
-	d.goes(0, E1, Remove)
+	d := to(t, PhaseRemovingRole)
+	d.goes(0, PhaseRemovingRole, Remove)
 	says, _ := d.w.Members[0].Says.Get()
 	m := &teller{at: says.Layout}
 	plan, _, err := d.act(m, nothingElse)
@@ -118,10 +118,10 @@ func TestActRefused(t *testing.T) {
 
 // That all was seen is of the second look.
 func TestActCompletes(t *testing.T) {
-	d := to(t, E9)
-	d.goes(0, E9, List, GateListedAgain)
+	d := to(t, PhaseFinalCheck)
+	d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Corrupted: []string{"x"}})
-	d.goes(time.Second, E9, Complete)
+	d.goes(time.Second, PhaseFinalCheck, Complete)
 	if files := d.plan.Figures.Corrupted; !slices.Equal(files, []string{"x"}) {
 		t.Errorf("put aside are %v", files)
 	}
@@ -135,9 +135,9 @@ func TestActCompletes(t *testing.T) {
 
 // A drain whose source is gone ends with nothing in the journal.
 func TestActAbandons(t *testing.T) {
-	d := to(t, E6)
+	d := to(t, PhaseFlushingSource)
 	d.w.Gone, d.w.Members = true, d.w.Members[:source]
-	d.goes(time.Second, EG, Abandon)
+	d.goes(time.Second, PhaseSourceGone, Abandon)
 	if plan, done, err := d.act(&teller{}, nothingElse); err != nil || !done || plan.Journal != nil || plan.Step != "" {
 		t.Errorf("done %t, %+v, %v", done, plan, err)
 	}
@@ -148,19 +148,19 @@ func TestActAbandons(t *testing.T) {
 
 // While a look goes on nobody looks again; and a proved node that is gone ends the drain.
 func TestLookingAndTheEnd(t *testing.T) {
-	d := to(t, E7)
-	d.goes(time.Second, E7, List, GateListed)
+	d := to(t, PhaseVerifyingSourceEmpty)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Looking = d.plan.Action.Token
-	d.goes(time.Second, E7, "", GateListed)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
 	d.w.Looking = ""
-	d.goes(time.Second, E7, List, GateListed)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 
 	d = to(t, end)
 	d.w.Members = d.w.Members[:source]
 	if plan := Decide(d.w, d.now); plan.Journal != nil || plan.Step != "" {
 		t.Errorf("it goes on: %+v", plan)
 	}
-	d = to(t, E9)
+	d = to(t, PhaseFinalCheck)
 	d.w.Members = d.w.Members[:source]
-	d.goes(time.Second, E1, "", GateShown)
+	d.goes(time.Second, PhaseRemovingRole, "", GateShown)
 }

@@ -28,7 +28,7 @@ var ready = []gates.Check[*proof]{
 // Where there is nothing to take back the drain ends, whoever is silent: a member that is lost for good would hold it for ever. If the
 // removal comes to light later, the way back is that of a role which is gone without a drain (regain).
 //
-// Before the role is given back the destinations have copied what they are to have (E4). A source that has given its rows away
+// Before the role is given back the destinations have copied what they are to have (CopyingBlocks). A source that has given its rows away
 // deletes its blocks some time later; with a role it may be the only one that it asks, and its rows come back after that.
 func (p *proof) cancel() Plan {
 	if p.nothingToUndo() {
@@ -70,11 +70,11 @@ func (p *proof) roleComesBack() bool {
 }
 
 // wayOut is the step of a drain that comes to no proof.
-func (p *proof) wayOut() StepName {
+func (p *proof) wayOut() Phase {
 	if p.Gone {
-		return EG
+		return PhaseSourceGone
 	}
-	return EC
+	return PhaseCancelling
 }
 
 // end closes the journal once every node has the rests that it had. That a source is gone without a proof is told of.
@@ -105,7 +105,7 @@ func (p *proof) copyFirst(plan *Plan) {
 func regain(w World, now time.Time) Plan {
 	p := first(w, *w.Lost, now)
 	p.j.Cancelled = true
-	plan := Plan{Step: EC, Gates: gates.Closed(p, append(slices.Clone(wayBack), ready...)), Wake: poll}
+	plan := Plan{Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(wayBack), ready...)), Wake: poll}
 	switch {
 	case len(plan.Gates) > 0:
 	case adminapi.HasRole(p.at.Roles, p.j.ID):

@@ -54,7 +54,7 @@ type Action struct {
 // Plan is what to do now, or what it waits for.
 type Plan struct {
 	// Step is where the drain stands; empty outside of one.
-	Step StepName
+	Step Phase
 	// Action is what may be done now. It may be what the gates wait for.
 	Action *Action
 	// Gates are what holds the step, each with its reason.
@@ -71,30 +71,30 @@ type Plan struct {
 	Journal *Journal
 }
 
-// StepName is the name of a step.
-type StepName string
+// Phase is the name of a step.
+type Phase string
 
 // The steps, in their order.
 const (
-	E0 StepName = "E0"
-	E1 StepName = "E1"
-	E2 StepName = "E2"
-	E3 StepName = "E3"
-	E4 StepName = "E4"
-	E5 StepName = "E5"
-	E6 StepName = "E6"
-	E7 StepName = "E7"
-	E8 StepName = "E8"
-	E9 StepName = "E9"
-	// EC is the way back.
-	EC StepName = "Cancel"
-	// EG is the end of a drain whose source is gone without a proof.
-	EG StepName = "Gone"
+	PhasePreflight             Phase = "Preflight"
+	PhaseRemovingRole          Phase = "RemovingRole"
+	PhaseSettlingLayout        Phase = "SettlingLayout"
+	PhaseMovingMetadata        Phase = "MovingMetadata"
+	PhaseCopyingBlocks         Phase = "CopyingBlocks"
+	PhaseWaitingForBlockGC     Phase = "WaitingForBlockGC"
+	PhaseFlushingSource        Phase = "FlushingSource"
+	PhaseVerifyingSourceEmpty  Phase = "VerifyingSourceEmpty"
+	PhaseVerifyingDestinations Phase = "VerifyingDestinations"
+	PhaseFinalCheck            Phase = "FinalCheck"
+	// Cancelling is the way back.
+	PhaseCancelling Phase = "Cancelling"
+	// SourceGone is the end of a drain whose source is gone without a proof.
+	PhaseSourceGone Phase = "SourceGone"
 )
 
 // A Step is one thing that must be seen.
 type Step struct {
-	Name StepName
+	Name Phase
 	see  func(*proof) sight
 }
 
@@ -106,11 +106,11 @@ type sight struct {
 
 func (s sight) passed() bool { return len(s.gates) == 0 && s.action == nil }
 
-// Steps are E1 to E9. Each is looked at in every pass, in this order, up to the first that has not seen what it must; and
+// Steps are RemovingRole to FinalCheck. Each is looked at in every pass, in this order, up to the first that has not seen what it must; and
 // each drops what was seen before if the facts deny it.
 func Steps() []Step {
 	return []Step{
-		{E1, shown}, {E2, oneVersion}, {E3, emptied}, {E4, copied}, {E5, delayed}, {E6, flushed}, {E7, listed}, {E8, checked}, {E9, onceMore},
+		{PhaseRemovingRole, shown}, {PhaseSettlingLayout, oneVersion}, {PhaseMovingMetadata, emptied}, {PhaseCopyingBlocks, copied}, {PhaseWaitingForBlockGC, delayed}, {PhaseFlushingSource, flushed}, {PhaseVerifyingSourceEmpty, listed}, {PhaseVerifyingDestinations, checked}, {PhaseFinalCheck, onceMore},
 	}
 }
 
@@ -153,7 +153,7 @@ func (p *proof) prove(steps []Step) Plan {
 			continue
 		}
 		plan.Step, plan.Gates, plan.Action = step.Name, seen.gates, seen.action
-		if step.Name != E9 && p.j.CompletedAt.IsZero() {
+		if step.Name != PhaseFinalCheck && p.j.CompletedAt.IsZero() {
 			p.j.Last = nil // the last listing is of the pass in which all the others hold
 		}
 		return p.finish(plan)
@@ -302,7 +302,7 @@ func (p *proof) finish(plan Plan) Plan {
 		plan.Wake = soon
 	case plan.Proved:
 		plan.Wake = seldom
-	case plan.Step == E5: // a clock, which nobody has to be asked for
+	case plan.Step == PhaseWaitingForBlockGC: // a clock, which nobody has to be asked for
 		plan.Wake = min(3*poll, max(poll, p.delayEnd().Sub(p.now)))
 	default:
 		plan.Wake = poll

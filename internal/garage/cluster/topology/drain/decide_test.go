@@ -108,7 +108,7 @@ type drive struct {
 func (d *drive) decide() { d.plan = Decide(d.w, d.now); d.w.Journal = d.plan.Journal }
 
 // goes decides after a time, and wants to be at a step with that action, and then at the gates of these names.
-func (d *drive) goes(after time.Duration, step StepName, kind Kind, names ...string) {
+func (d *drive) goes(after time.Duration, step Phase, kind Kind, names ...string) {
 	d.Helper()
 	d.now = d.now.Add(after)
 	d.decide()
@@ -126,54 +126,54 @@ func (d *drive) goes(after time.Duration, step StepName, kind Kind, names ...str
 }
 
 // to drives a drain without trouble up to where that step begins.
-func to(t *testing.T, step StepName) *drive {
+func to(t *testing.T, step Phase) *drive {
 	t.Helper()
 	d := &drive{T: t, w: world(), now: start}
 	for _, stage := range []struct {
-		step StepName
+		step Phase
 		pass func()
 	}{
-		{E0, func() { d.goes(0, E1, "") }},
-		{E1, func() { d.goes(0, E1, Remove); everybody(&d.w, applied) }},
-		{E2, func() {}},
-		{E3, func() { d.goes(time.Second, E3, "", GateEmpty); says(&d.w, source, empty) }},
-		{E4, func() {
+		{PhasePreflight, func() { d.goes(0, PhaseRemovingRole, "") }},
+		{PhaseRemovingRole, func() { d.goes(0, PhaseRemovingRole, Remove); everybody(&d.w, applied) }},
+		{PhaseSettlingLayout, func() {}},
+		{PhaseMovingMetadata, func() { d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty); says(&d.w, source, empty) }},
+		{PhaseCopyingBlocks, func() {
 			for i := range 3 {
-				d.goes(time.Second, E4, Launch, GateCopied)
+				d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 				if d.plan.Action.Node != id(i) {
 					t.Fatalf("%s is repaired", d.plan.Action.Node)
 				}
 				says(&d.w, i, repaired(3))
 			}
-			d.goes(time.Second, E4, "", GateCopied)
+			d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
 		}},
-		{E5, func() { d.goes(lull, E5, "", GateDelays) }},
-		{E6, func() {
-			d.goes(11*time.Minute, E6, Launch, GateQueue)
+		{PhaseWaitingForBlockGC, func() { d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays) }},
+		{PhaseFlushingSource, func() {
+			d.goes(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
 			says(&d.w, source, repaired(3))
-			d.goes(time.Second, E6, "", GateQueue)
+			d.goes(time.Second, PhaseFlushingSource, "", GateQueue)
 			says(&d.w, source, flush)
 		}},
-		{E7, func() {
-			d.goes(time.Second, E7, List, GateListed)
+		{PhaseVerifyingSourceEmpty, func() {
+			d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
 		}},
-		{E8, func() {
+		{PhaseVerifyingDestinations, func() {
 			for i := range 3 {
-				d.goes(time.Second, E8, Launch, GateChecked)
+				d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
 				says(&d.w, i, repaired(4))
 			}
-			d.goes(time.Second, E8, "", GateChecked)
+			d.goes(time.Second, PhaseVerifyingDestinations, "", GateChecked)
 			d.now = d.now.Add(lull)
 		}},
-		{E9, func() {
-			d.goes(0, E9, List, GateListedAgain)
+		{PhaseFinalCheck, func() {
+			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-			d.goes(time.Second, E9, Complete)
+			d.goes(time.Second, PhaseFinalCheck, Complete)
 			journal := *d.plan.Journal
 			journal.CompletedAt = d.now
 			d.w.Journal = &journal
-			d.goes(time.Second, E9, "")
+			d.goes(time.Second, PhaseFinalCheck, "")
 		}},
 	} {
 		if stage.step == step {
@@ -184,7 +184,7 @@ func to(t *testing.T, step StepName) *drive {
 	return d
 }
 
-const end StepName = "end"
+const end Phase = "end"
 
 func TestWholeDrain(t *testing.T) {
 	d := to(t, end)
@@ -250,10 +250,10 @@ func TestRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
 				d := &drive{T: t, w: world(), now: start}
-				step := E0
+				step := PhasePreflight
 				if begun {
-					d.goes(0, E1, "")
-					step = E1
+					d.goes(0, PhaseRemovingRole, "")
+					step = PhaseRemovingRole
 				}
 				c.change(&d.w)
 				journal := d.w.Journal
@@ -282,7 +282,7 @@ func TestAssumeConsistent(t *testing.T) {
 	d := &drive{T: t, w: world(), now: start}
 	everybody(&d.w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
 	d.w.AssumeConsistent = true
-	d.goes(0, E1, "")
+	d.goes(0, PhaseRemovingRole, "")
 	if d.plan.Journal == nil {
 		t.Error("it does not begin")
 	}
@@ -293,20 +293,20 @@ func TestAssumeConsistent(t *testing.T) {
 func TestRoleIsGone(t *testing.T) {
 	d := &drive{T: t, w: world(), now: start}
 	everybody(&d.w, applied)
-	d.goes(0, E0, "", GateSurvivors) // with no role that it could get back
+	d.goes(0, PhasePreflight, "", GateSurvivors) // with no role that it could get back
 	d.w.Order.Role = adminapi.Role{Zone: "b", Capacity: adminapi.Bytes(1 << 20)}
 	d.w.Factor = 4
-	d.goes(0, E0, "", GateSurvivors)
+	d.goes(0, PhasePreflight, "", GateSurvivors)
 	d.w.Factor = 3
-	d.goes(0, E1, "")
-	d.goes(time.Second, E3, "", GateEmpty)
+	d.goes(0, PhaseRemovingRole, "")
+	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	d.w.Order = nil
-	d.goes(time.Second, EC, Launch, GateCopied)
+	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
 	for i := range 3 {
 		says(&d.w, i, repaired(3))
-		d.goes(time.Second, EC, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
+		d.goes(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
 	}
-	d.goes(lull, EC, GiveBack)
+	d.goes(lull, PhaseCancelling, GiveBack)
 	if back, _ := d.plan.Action.Change.Roles[0].Role(); back.Zone != "b" || d.plan.Action.Version != 3 {
 		t.Errorf("%+v", d.plan.Action)
 	}
@@ -320,30 +320,30 @@ func TestLostRole(t *testing.T) {
 	d.w.Order.ID, d.w.Order.Name = id(1), "g-1"
 	d.w.Lost = &Order{Name: "g-3", ID: id(source), Role: role}
 	d.w.Members[1].Says = fact.Unknown[Says]("no answer")
-	d.goes(0, EC, "", GateAnswers)
+	d.goes(0, PhaseCancelling, "", GateAnswers)
 	d.w.Members[1] = member(1)
-	d.goes(time.Second, EC, "", GateSettled)
+	d.goes(time.Second, PhaseCancelling, "", GateSettled)
 	says(&d.w, 1, applied)
 	if d.w.Journal != nil {
 		t.Fatalf("it has begun: %+v", d.w.Journal)
 	}
-	d.goes(time.Second, EC, "")
+	d.goes(time.Second, PhaseCancelling, "")
 	if want := (&Journal{Name: "g-3", ID: id(source), Role: role, Version: 2, Hash: layout.Hash(removal(id(source))), StartedAt: d.now, Cancelled: true}); !cmp.Equal(want, d.plan.Journal) {
 		t.Fatal(cmp.Diff(want, d.plan.Journal))
 	}
 	d.w.Lost = nil // it is being taken care of
-	d.goes(time.Second, EC, Launch, GateCopied)
+	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
 	for i := range 3 {
 		says(&d.w, i, repaired(3))
-		d.goes(time.Second, EC, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
+		d.goes(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
 	}
-	d.goes(lull, EC, GiveBack)
+	d.goes(lull, PhaseCancelling, GiveBack)
 	if back, _ := d.plan.Action.Change.Roles[0].Role(); !back.Equal(role) || d.plan.Action.Version != 3 {
 		t.Errorf("%+v", d.plan.Action)
 	}
 
 	everybody(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2] })
-	d.goes(time.Second, EC, Launch, GateCopied) // another layout, in which other blocks are theirs
+	d.goes(time.Second, PhaseCancelling, Launch, GateCopied) // another layout, in which other blocks are theirs
 	if len(d.plan.Journal.Copies) != 2 || d.plan.Journal.Copies[0].Baseline != 3 || d.plan.Journal.Seen != 3 {
 		t.Errorf("%+v", d.plan.Journal)
 	}
@@ -356,7 +356,7 @@ func TestLostRole(t *testing.T) {
 		d.w.Order, d.w.Lost = nil, &Order{Name: "g-3", ID: id(source), Role: role}
 		everybody(&d.w, applied)
 		says(&d.w, 1, change)
-		d.goes(0, EC, "", gate)
+		d.goes(0, PhaseCancelling, "", gate)
 		if d.plan.Journal != nil {
 			t.Errorf("%s: it has begun", gate)
 		}
@@ -372,25 +372,25 @@ func TestLostRole(t *testing.T) {
 
 // TestListingOfBefore: what was seen of the disks under another life of the process does not count, however soon that ended.
 func TestListingOfBefore(t *testing.T) {
-	d := to(t, E7)
-	d.goes(0, E7, List, GateListed)
+	d := to(t, PhaseVerifyingSourceEmpty)
+	d.goes(0, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
 	d.w.Members[source].Life = "pod-3/1"
-	d.goes(time.Millisecond, E6, Launch, GateQueue)
+	d.goes(time.Millisecond, PhaseFlushingSource, Launch, GateQueue)
 	says(&d.w, source, repaired(4))
-	d.goes(time.Millisecond, E7, List, GateListed)
+	d.goes(time.Millisecond, PhaseVerifyingSourceEmpty, List, GateListed)
 }
 
 // TestUnknownPauses: an answer that does not come holds every step, and changes nothing of what was seen.
 func TestUnknownPauses(t *testing.T) {
-	for step, gate := range map[StepName]string{
-		E3: GateShown, E4: GateShown, E5: GateShown, E6: GateShown, E7: GateShown, E8: GateShown, E9: GateShown, end: GateShown,
+	for step, gate := range map[Phase]string{
+		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown, PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown, PhaseFinalCheck: GateShown, end: GateShown,
 	} {
 		for i := range 4 {
 			d := to(t, step)
 			before := d.w.Journal
 			d.w.Members[i].Says = fact.Unknown[Says]("no answer")
-			d.goes(time.Minute, E1, "", gate)
+			d.goes(time.Minute, PhaseRemovingRole, "", gate)
 			if diff := cmp.Diff(before, d.plan.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
 				t.Errorf("at %s, member %d:\n%s", step, i, diff)
 			}
@@ -404,60 +404,60 @@ func TestUnknownPauses(t *testing.T) {
 // TestStepsHold: what each step must not pass.
 func TestStepsHold(t *testing.T) {
 	for name, c := range map[string]struct {
-		at, step StepName
+		at, step Phase
 		change   func(*drive)
 		kind     Kind
 		gate     string
 	}{
-		"still in the Service":     {E1, E1, func(d *drive) { d.w.Members[source].Serves = true }, "", GateServes},
-		"refused":                  {E1, E1, func(d *drive) { d.w.Journal.Refused = "too few zones" }, "", GateRefused},
-		"a member has not heard":   {E3, E1, func(d *drive) { d.w.Members[1] = member(1) }, "", GateShown},
-		"the source has not heard": {E3, E1, func(d *drive) { d.w.Members[source] = member(source) }, "", GateShown},
-		"another mode since":       {E3, E1, func(d *drive) { d.w.Mode = "degraded" }, "", GateMode},
-		"a stranger has joined": {end, E1, func(d *drive) {
+		"still in the Service":     {PhaseRemovingRole, PhaseRemovingRole, func(d *drive) { d.w.Members[source].Serves = true }, "", GateServes},
+		"refused":                  {PhaseRemovingRole, PhaseRemovingRole, func(d *drive) { d.w.Journal.Refused = "too few zones" }, "", GateRefused},
+		"a member has not heard":   {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[1] = member(1) }, "", GateShown},
+		"the source has not heard": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[source] = member(source) }, "", GateShown},
+		"another mode since":       {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Mode = "degraded" }, "", GateMode},
+		"a stranger has joined": {end, PhaseRemovingRole, func(d *drive) {
 			everybody(&d.w, func(s *Says) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
 			})
 		}, "", GatePeers},
-		"a layout of before the drain": {end, E1, func(d *drive) {
+		"a layout of before the drain": {end, PhaseRemovingRole, func(d *drive) {
 			for i := range d.w.Members {
 				d.w.Members[i] = member(i)
 			}
 			says(&d.w, source, empty)
 		}, "", GateShown},
-		"something is staged":        {E5, E1, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", GateShown},
-		"an older version is in use": {E3, E2, func(d *drive) { says(&d.w, 1, draining) }, "", GateOneVersion},
-		"a queue of rows":            {E4, E3, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
-		"rows out of the tree":       {E4, E3, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
-		"no counts": {E4, E3, func(d *drive) {
+		"something is staged":        {PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", GateShown},
+		"an older version is in use": {PhaseMovingMetadata, PhaseSettlingLayout, func(d *drive) { says(&d.w, 1, draining) }, "", GateOneVersion},
+		"a queue of rows":            {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
+		"rows out of the tree":       {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
+		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) {
 			says(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent") })
 		}, "", GateEmpty},
-		"no tables": {E4, E3, func(d *drive) {
+		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) {
 			says(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
 		}, "", GateEmpty},
-		"a destination checks":       {E5, E4, func(d *drive) { d.w.Journal.Copies[1].Idle = nil; says(&d.w, 1, busy) }, "", GateCopied},
-		"a repair met errors":        {E5, E4, func(d *drive) { d.w.Journal.Copies[1].DoneAt = time.Time{}; says(&d.w, 1, failed) }, "", GateCopied},
-		"and it is done again":       {E5, E4, func(d *drive) { says(&d.w, 1, failed); d.now = d.now.Add(again) }, Launch, GateCopied},
-		"a repair is forgotten":      {E5, E4, func(d *drive) { says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
-		"a destination has an error": {E5, E4, func(d *drive) { says(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
-		"a longer time-out": {E5, E5, func(d *drive) {
+		"a destination checks":       {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].Idle = nil; says(&d.w, 1, busy) }, "", GateCopied},
+		"a repair met errors":        {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].DoneAt = time.Time{}; says(&d.w, 1, failed) }, "", GateCopied},
+		"and it is done again":       {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, failed); d.now = d.now.Add(again) }, Launch, GateCopied},
+		"a repair is forgotten":      {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
+		"a destination has an error": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
+		"a longer time-out": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *drive) {
 			d.w.Members[2].RPCTimeout = 400 * time.Second
 			d.now = d.w.Journal.SettledAt.Add(800*time.Second + resync.Margin - 2*time.Second)
 		}, "", GateDelays},
-		"a check of the source is to come": {E7, E6, func(d *drive) {
+		"a check of the source is to come": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *drive) {
 			says(&d.w, source, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
 		}, "", GateQueue},
-		"the listing is another one": {E8, E7, func(d *drive) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
-		"a listing that failed": {E9, E9, func(d *drive) {
-			d.goes(0, E9, List, GateListedAgain)
+		"the listing is another one": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *drive) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
+		"a listing that failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *drive) {
+			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
 		}, "", GateListedAgain},
-		"a member without a disk": {end, E9, func(d *drive) {
+		"a member without a disk": {end, PhaseFinalCheck, func(d *drive) {
 			says(&d.w, 1, func(s *Says) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
 		}, "", GatePartitions},
-		"not whole in the end": {end, E9, func(d *drive) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
-		"nobody has looked":    {end, E9, func(d *drive) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
+		"not whole in the end": {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
+		"nobody has looked":    {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := to(t, c.at)
@@ -491,38 +491,38 @@ func table(t adminapi.TableStatistics) func(*Says) {
 // voids are what denies something that was seen, and what of it is kept.
 var voids = map[string]struct {
 	change func(*drive)
-	step   StepName
+	step   Phase
 	kind   Kind
 	kept   func(Journal) bool
 }{
-	"another version": {func(d *drive) { everybody(&d.w, func(s *Says) { s.Layout.Version = 3 }) }, E4, Launch, func(j Journal) bool {
+	"another version": {func(d *drive) { everybody(&d.w, func(s *Says) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return j.Seen == 3 && j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0 && j.Source == nil
 	}},
-	"other roles": {func(d *drive) { everybody(&d.w, func(s *Says) { s.Layout.Roles[0].Tags = []string{"x"} }) }, E4, Launch, func(j Journal) bool {
+	"other roles": {func(d *drive) { everybody(&d.w, func(s *Says) { s.Layout.Roles[0].Tags = []string{"x"} }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0
 	}},
-	"an older version again": {func(d *drive) { says(&d.w, 0, draining) }, E2, "", func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() }},
+	"an older version again": {func(d *drive) { says(&d.w, 0, draining) }, PhaseSettlingLayout, "", func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() }},
 	"a role again": {func(d *drive) {
 		everybody(&d.w, func(s *Says) {
 			s.Layout.Version = 3
 			s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 		})
-	}, E1, Remove, func(j Journal) bool { return j.Version == 4 && j.Seen == 0 && j.EmptyAt.IsZero() }},
-	"a row": {func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, E3, "", func(j Journal) bool {
+	}, PhaseRemovingRole, Remove, func(j Journal) bool { return j.Version == 4 && j.Seen == 0 && j.EmptyAt.IsZero() }},
+	"a row": {func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata, "", func(j Journal) bool {
 		return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
 	}},
-	"another life of the source": {func(d *drive) { d.w.Members[source].Life = "pod-3/1" }, E6, Launch, func(j Journal) bool {
+	"another life of the source": {func(d *drive) { d.w.Members[source].Life = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
 		return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.Listed == nil && j.Last == nil && j.Source.Baseline == 3
 	}},
-	"another life of a destination": {func(d *drive) { d.w.Members[1].Life = "pod-1/1" }, E4, Launch, func(j Journal) bool {
+	"another life of a destination": {func(d *drive) { d.w.Members[1].Life = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return len(j.Checks) == 3 && j.Source != nil && j.Listed != nil && j.Last == nil
 	}},
 	"a block on the disk in the end": {func(d *drive) {
 		d.w.Journal.Last = nil
 		d.w.Journal.CompletedAt = time.Time{}
-		d.goes(0, E9, List, GateListedAgain)
+		d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 		d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 1})
-	}, E9, "", func(j Journal) bool { return j.Source == nil && j.Listed == nil && len(j.Checks) == 3 }},
+	}, PhaseFinalCheck, "", func(j Journal) bool { return j.Source == nil && j.Listed == nil && len(j.Checks) == 3 }},
 }
 
 // TestVoids: what the facts deny is dropped, and no more than that.
@@ -548,59 +548,59 @@ func TestVoids(t *testing.T) {
 
 // TestSecondRepairWaits: a destination that began anew has ten minutes between its two repairs as well.
 func TestSecondRepairWaits(t *testing.T) {
-	d := to(t, E8)
+	d := to(t, PhaseVerifyingDestinations)
 	d.w.Members[1].Life = "pod-1/1"
 	says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] })
-	d.goes(time.Second, E4, Launch, GateCopied)
+	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	says(&d.w, 1, repaired(3))
-	d.goes(time.Second, E4, "", GateCopied)
-	d.goes(lull, E8, Launch, GateChecked)
+	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.goes(lull, PhaseVerifyingDestinations, Launch, GateChecked)
 	if d.plan.Action.Node != id(0) {
 		t.Fatalf("node %s is repaired", d.plan.Action.Node)
 	}
 	for _, i := range []int{0, 2} {
 		says(&d.w, i, repaired(4))
-		d.goes(time.Second, E8, map[int]Kind{0: Launch}[i], GateChecked)
+		d.goes(time.Second, PhaseVerifyingDestinations, map[int]Kind{0: Launch}[i], GateChecked)
 	}
-	d.goes(9*time.Minute, E8, "", GateChecked)
-	d.goes(time.Minute, E8, Launch, GateChecked)
+	d.goes(9*time.Minute, PhaseVerifyingDestinations, "", GateChecked)
+	d.goes(time.Minute, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
 // TestLeftFiles: references are counted anew once, the clock begins anew, and after that a person has to look.
 func TestLeftFiles(t *testing.T) {
-	d := to(t, E7)
-	d.goes(0, E7, List, GateListed)
+	d := to(t, PhaseVerifyingSourceEmpty)
+	d.goes(0, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 2, Corrupted: []string{"x.corrupted"}})
-	d.goes(time.Second, E7, Launch, GateListed)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, Launch, GateListed)
 	if d.plan.Action.Repair != adminapi.RepairBlockRC || d.plan.Action.Node != id(source) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
 	says(&d.w, source, func(s *Says) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone})
 	})
-	d.goes(time.Second, E7, "", GateListed)
-	d.goes(resync.Deletion, E5, "", GateDelays)
-	d.goes(resync.Margin, E6, Launch, GateQueue)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
+	d.goes(resync.Deletion, PhaseWaitingForBlockGC, "", GateDelays)
+	d.goes(resync.Margin, PhaseFlushingSource, Launch, GateQueue)
 	says(&d.w, source, repaired(5))
-	d.goes(time.Second, E7, List, GateListed)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 2})
-	d.goes(time.Second, E7, "", GateFiles)
-	d.goes(look, E7, "", GateFiles)
-	d.goes(time.Second, E7, List, GateListed)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, "", GateFiles)
+	d.goes(look, PhaseVerifyingSourceEmpty, "", GateFiles)
+	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-	d.goes(time.Second, E8, Launch, GateChecked)
+	d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
 // TestRefusedWayBack: a role that Garage does not give back is not asked for again before there is another layout.
 func TestRefusedWayBack(t *testing.T) {
-	d := to(t, E6)
+	d := to(t, PhaseFlushingSource)
 	d.w.Order = nil
 	d.w.Journal.Refused = "the removal was refused once"
-	d.goes(time.Second, EC, GiveBack)
+	d.goes(time.Second, PhaseCancelling, GiveBack)
 	d.w.Journal.Refused = "too many roles"
-	d.goes(time.Second, EC, "", GateRefused)
+	d.goes(time.Second, PhaseCancelling, "", GateRefused)
 	everybody(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
-	d.goes(time.Second, EC, Launch, GateCopied)
+	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
 	if d.plan.Journal.Refused != "" {
 		t.Error("what was refused of another layout stays")
 	}
@@ -609,42 +609,42 @@ func TestRefusedWayBack(t *testing.T) {
 func TestCancel(t *testing.T) {
 	ours := func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} }
 	for name, c := range map[string]struct {
-		at     StepName
+		at     Phase
 		change func(*drive)
 		kind   Kind
 		gates  []string
 		open   bool
 	}{
-		"nothing was staged": {at: E1},
-		"it was staged":      {E1, func(d *drive) { says(&d.w, 0, ours) }, Withdraw, nil, true},
-		"with something else": {E1, func(d *drive) {
+		"nothing was staged": {at: PhaseRemovingRole},
+		"it was staged":      {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, ours) }, Withdraw, nil, true},
+		"with something else": {PhaseRemovingRole, func(d *drive) {
 			says(&d.w, 0, func(s *Says) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
 		}, "", []string{GateStaging}, true},
-		"only something else is": {E1, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", nil, false},
-		"a member is silent":     {E1, func(d *drive) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
-		"it was staged, and a member is silent": {E1, func(d *drive) {
+		"only something else is": {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", nil, false},
+		"a member is silent":     {PhaseRemovingRole, func(d *drive) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
+		"it was staged, and a member is silent": {PhaseRemovingRole, func(d *drive) {
 			says(&d.w, 0, ours)
 			d.w.Members[1].Says = fact.Unknown[Says]("no answer")
 		}, "", []string{GateAnswers}, true},
-		"it was applied, and a member is silent": {E6, func(d *drive) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
-		"everybody is silent": {E1, func(d *drive) {
+		"it was applied, and a member is silent": {PhaseFlushingSource, func(d *drive) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
+		"everybody is silent": {PhaseRemovingRole, func(d *drive) {
 			for i := range d.w.Members {
 				d.w.Members[i].Says = fact.Unknown[Says]("no answer")
 			}
 		}, "", []string{GateAnswers}, true},
-		"it was applied": {E6, func(*drive) {}, GiveBack, nil, true},
+		"it was applied": {PhaseFlushingSource, func(*drive) {}, GiveBack, nil, true},
 		"it was proved":  {end, func(*drive) {}, GiveBack, nil, true},
-		"the version still settles": {E3, func(d *drive) {
+		"the version still settles": {PhaseMovingMetadata, func(d *drive) {
 			everybody(&d.w, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
 		}, "", []string{GateSettled}, true},
-		"the destinations have not copied": {E4, func(*drive) {}, Launch, []string{GateCopied}, true},
-		"the way back is staged": {E6, func(d *drive) {
+		"the destinations have not copied": {PhaseCopyingBlocks, func(*drive) {}, Launch, []string{GateCopied}, true},
+		"the way back is staged": {PhaseFlushingSource, func(d *drive) {
 			says(&d.w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
 		}, GiveBack, nil, true},
-		"something else is staged": {E6, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
-		"it was given back": {E6, func(d *drive) {
+		"something else is staged": {PhaseFlushingSource, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
+		"it was given back": {PhaseFlushingSource, func(d *drive) {
 			d.w.Order = nil
-			d.goes(0, EC, GiveBack)
+			d.goes(0, PhaseCancelling, GiveBack)
 			everybody(&d.w, func(s *Says) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
@@ -658,7 +658,7 @@ func TestCancel(t *testing.T) {
 			if c.change != nil {
 				c.change(d)
 			}
-			step := EC
+			step := PhaseCancelling
 			if !c.open {
 				step = ""
 			}
@@ -676,32 +676,32 @@ func TestCancel(t *testing.T) {
 func TestNoCancelAfterDelete(t *testing.T) {
 	d := to(t, end)
 	d.w.Order, d.w.Deleted = nil, true
-	d.goes(time.Second, E9, "")
+	d.goes(time.Second, PhaseFinalCheck, "")
 	if !d.plan.Proved {
 		t.Error("it is not proved any more")
 	}
 }
 
 func TestAnotherNodeIsOrdered(t *testing.T) {
-	d := to(t, E6)
+	d := to(t, PhaseFlushingSource)
 	d.w.Order = &Order{Name: "g-2", ID: id(2)}
-	d.goes(time.Second, EC, GiveBack)
+	d.goes(time.Second, PhaseCancelling, GiveBack)
 }
 
 // TestFigures: what a person is shown.
 func TestFigures(t *testing.T) {
-	d := to(t, E8)
-	d.goes(0, E8, Launch, GateChecked)
+	d := to(t, PhaseVerifyingDestinations)
+	d.goes(0, PhaseVerifyingDestinations, Launch, GateChecked)
 	rows, _ := d.plan.Figures.Rows.Get()
 	queue, _ := d.plan.Figures.Queue.Get()
 	files, listed := d.plan.Figures.Files.Get()
 	if rows != 0 || queue != 0 || files != 0 || !listed || d.plan.Figures.Destinations != 3 {
 		t.Errorf("%+v", d.plan.Figures)
 	}
-	d = to(t, E4)
-	d.goes(0, E4, Launch, GateCopied)
+	d = to(t, PhaseCopyingBlocks)
+	d.goes(0, PhaseCopyingBlocks, Launch, GateCopied)
 	says(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
-	d.goes(0, E3, "", GateEmpty)
+	d.goes(0, PhaseMovingMetadata, "", GateEmpty)
 	rows, _ = d.plan.Figures.Rows.Get()
 	queue, _ = d.plan.Figures.Queue.Get()
 	if _, listed := d.plan.Figures.Files.Get(); rows != 4 || queue != 3 || listed || d.plan.Figures.Destinations != 3 {
@@ -711,29 +711,29 @@ func TestFigures(t *testing.T) {
 
 // A source that has rows and gives none away is told to look for them, and not while it is at that.
 func TestForgottenRows(t *testing.T) {
-	d := to(t, E3)
+	d := to(t, PhaseMovingMetadata)
 	table := func(state adminapi.WorkerState, errors uint64) func(*Says) {
 		return func(s *Says) {
 			s.Workers = append(s.Workers[:2:2], adminapi.Worker{ID: 9, Name: "object" + adminapi.SyncWorker, State: state, ConsecutiveErrors: errors})
 		}
 	}
 	says(&d.w, source, table(adminapi.WorkerIdle, 0))
-	d.goes(time.Second, E3, "", GateEmpty)
-	d.goes(offload-2*time.Second, E3, "", GateEmpty)
-	d.goes(2*time.Second, E3, Launch, GateEmpty)
+	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.goes(offload-2*time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.goes(2*time.Second, PhaseMovingMetadata, Launch, GateEmpty)
 	if want := (Action{Kind: Launch, Node: id(source), Repair: adminapi.RepairTables}); !cmp.Equal(*d.plan.Action, want) {
 		t.Errorf("%+v, want %+v", *d.plan.Action, want)
 	}
 	for _, change := range []func(*Says){table(adminapi.WorkerBusy, 0), table(adminapi.WorkerIdle, 1)} {
 		says(&d.w, source, change)
-		d.goes(time.Second, E3, "", GateEmpty)
+		d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	}
 	// Nobody can have it look at a table of these.
 	says(&d.w, source, func(s *Says) {
 		table(adminapi.WorkerIdle, 0)(s)
 		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "bucket_object_counter": {Items: 1}})
 	})
-	d.goes(time.Second, E3, "", GateEmpty)
+	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	if want := "g-3 still has rows of table bucket_object_counter; Garage looks for such rows every ten minutes"; d.plan.Gates[0].Why != want {
 		t.Errorf("%q, want %q", d.plan.Gates[0].Why, want)
 	}

@@ -1,6 +1,8 @@
 package drain
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -25,7 +27,7 @@ var (
 )
 
 // Look counts the blocks in directories. What cannot be read is an error, and no count.
-func Look(directories []string) (Found, error) {
+func Look(ctx context.Context, directories []string) (Found, error) {
 	var found Found
 	for _, directory := range directories {
 		err := filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
@@ -38,7 +40,7 @@ func Look(directories []string) (Found, error) {
 			if err == nil && !entry.IsDir() {
 				found.count(entry.Name())
 			}
-			return err
+			return cmp.Or(err, ctx.Err())
 		})
 		if err != nil {
 			return Found{}, fmt.Errorf("looking for blocks: %w", err)

@@ -24,7 +24,7 @@ func TestLook(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	found, err := Look([]string{first, second})
+	found, err := Look(t.Context(), []string{first, second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestLook(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	for _, directory := range []string{first + "/none", first + "/garage-marker"} {
-		if _, err := Look([]string{second, directory}); err == nil {
+		if _, err := Look(t.Context(), []string{second, directory}); err == nil {
 			t.Errorf("%s was looked at", directory)
 		}
 	}

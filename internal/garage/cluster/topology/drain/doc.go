@@ -4,18 +4,18 @@
 //
 // # What it promises
 //
-// A drain takes the role of one node away, the source, and says "proved" only when the steps E0 to E9 have been seen in
+// A drain takes the role of one node away, the source, and says "proved" only when the steps Preflight to FinalCheck have been seen in
 // that order, and as long as what can be seen still says so. Each step has a file of its name. What holds one is a gate with
 // its reason; a read that failed is Unknown, which holds too, keeps every clock, and passes nothing. No time alone passes
-// anything: the delays of E5 and E8 only say before when a look is worth nothing.
+// anything: the delays of WaitingForBlockGC and VerifyingDestinations only say before when a look is worth nothing.
 //
 // What was seen is dropped when the facts deny it:
 //
-//   - another version of the layout, other roles, or an older version that is in use again: everything from E1 on;
-//   - a row on the source: everything from E3 on;
-//   - another life of the source's process, or a block in its queue: E6, E7 and E9;
-//   - another life of a destination's process: E4 and E8 of it, with the ten minutes between them. The design has E4 or E8;
-//     with E8 alone, one resync worker that sleeps over its work would make up a proof (test/sim/garagemodel);
+//   - another version of the layout, other roles, or an older version that is in use again: everything from RemovingRole on;
+//   - a row on the source: everything from MovingMetadata on;
+//   - another life of the source's process, or a block in its queue: FlushingSource, VerifyingSourceEmpty and FinalCheck;
+//   - another life of a destination's process: CopyingBlocks and VerifyingDestinations of it, with the ten minutes between them. The design has CopyingBlocks or VerifyingDestinations;
+//     with VerifyingDestinations alone, one resync worker that sleeps over its work would make up a proof (test/sim/garagemodel);
 //   - a step that does not hold any more before the end: the last listing, which is of the pass in which all the others hold.
 //
 // A change of the consistency mode, and a node of somebody else in the layout, hold a drain for as long as they are there.
@@ -30,7 +30,7 @@
 // its role, if it has one, is a lost node's.
 //
 // A source that runs elsewhere is asked through another member. How it sees the layout, and what lies on its disks, nobody can look at: it
-// takes a person's word for the first, and E7 and the listing of E9 are left out, which the condition says.
+// takes a person's word for the first, and VerifyingSourceEmpty and the listing of FinalCheck are left out, which the condition says.
 //
 // # Why that holds
 //

@@ -15,25 +15,25 @@ func outside(t *testing.T) *drive {
 	d.w.AssumeConsistent, d.w.Directories = true, fact.Unknown[[]string]("it has no Pod")
 	d.w.Members[source].External, d.w.Members[source].Life = true, "elsewhere"
 	says(&d.w, source, func(s *Says) { s.Layout, s.History = adminapi.Layout{}, adminapi.LayoutHistory{} })
-	d.goes(0, E1, "")
-	d.goes(0, E1, Remove)
+	d.goes(0, PhaseRemovingRole, "")
+	d.goes(0, PhaseRemovingRole, Remove)
 	for i := range source {
 		says(&d.w, i, applied)
 	}
-	d.goes(time.Second, E3, "", GateEmpty)
+	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	says(&d.w, source, empty)
 	for i := range source {
-		d.goes(time.Second, E4, Launch, GateCopied)
+		d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 		says(&d.w, i, repaired(3))
 	}
-	d.goes(time.Second, E4, "", GateCopied)
-	d.goes(lull, E5, "", GateDelays)
-	d.goes(11*time.Minute, E6, Launch, GateQueue)
+	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays)
+	d.goes(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
 	if d.plan.Action.Node != id(source) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
 	says(&d.w, source, repaired(3))
-	d.goes(time.Second, E6, "", GateQueue)
+	d.goes(time.Second, PhaseFlushingSource, "", GateQueue)
 	return d
 }
 
@@ -42,17 +42,17 @@ func TestSourceElsewhere(t *testing.T) {
 	d := outside(t)
 	says(&d.w, source, flush)
 	for i := range source {
-		d.goes(time.Second, E8, Launch, GateChecked)
+		d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
 		says(&d.w, i, repaired(4))
 	}
-	d.goes(time.Second, E8, "", GateChecked)
-	d.goes(lull, E9, Complete)
+	d.goes(time.Second, PhaseVerifyingDestinations, "", GateChecked)
+	d.goes(lull, PhaseFinalCheck, Complete)
 
 	d.w.AssumeConsistent = false
-	d.goes(time.Second, E1, "", GatePeers)
+	d.goes(time.Second, PhaseRemovingRole, "", GatePeers)
 	d.w.AssumeConsistent = true
 	d.w.Members[source].Says = fact.Unknown[Says]("no member sees it")
-	d.goes(time.Second, E1, "", GateShown)
+	d.goes(time.Second, PhaseRemovingRole, "", GateShown)
 }
 
 // It was started again when it has forgotten its repair, and is to look at its blocks once more; and it gets its role back as every other.
@@ -60,9 +60,9 @@ func TestSourceElsewhereBeginsAnew(t *testing.T) {
 	d := outside(t)
 	says(&d.w, source, flush)
 	says(&d.w, source, func(s *Says) { s.Workers = s.Workers[:2] })
-	d.goes(time.Second, E6, Launch, GateQueue)
+	d.goes(time.Second, PhaseFlushingSource, Launch, GateQueue)
 	d.w.Order = nil
-	d.goes(time.Second, EC, GiveBack)
+	d.goes(time.Second, PhaseCancelling, GiveBack)
 }
 
 // A node that cannot go is not in the way of others that can.
@@ -90,7 +90,7 @@ func TestOthersBegin(t *testing.T) {
 		w.Others = []Other{{Order{Name: "g-2", ID: id(2)}, directories, idle}, {Order{Name: "g-1", ID: id(1)}, directories, idle}}
 		c.change(&w)
 		plan := Decide(w, start)
-		if plan.Journal == nil && (c.begins != "" || plan.Step != E0 || len(plan.Gates) == 0) || plan.Journal != nil && plan.Journal.Name != c.begins {
+		if plan.Journal == nil && (c.begins != "" || plan.Step != PhasePreflight || len(plan.Gates) == 0) || plan.Journal != nil && plan.Journal.Name != c.begins {
 			t.Errorf("%s: %+v", name, plan)
 		}
 		if !w.Concerns(id(1)) || !w.Concerns(id(source)) || w.Concerns(id(0)) {

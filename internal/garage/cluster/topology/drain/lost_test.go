@@ -15,27 +15,27 @@ import (
 // that it had.
 func TestSourceIsGone(t *testing.T) {
 	for name, c := range map[string]struct {
-		at     StepName
+		at     Phase
 		change func(*World)
 		want   []Kind
 		gate   string
 	}{
-		"before it had an effect":    {E1, func(*World) {}, []Kind{Abandon}, ""},
-		"after its role had gone":    {E6, func(*World) {}, []Kind{Abandon}, ""},
-		"with a member that is lost": {E6, func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []Kind{Abandon}, ""},
-		"on its way back":            {E6, func(w *World) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
-		"with its removal staged": {E1, func(w *World) {
+		"before it had an effect":    {PhaseRemovingRole, func(*World) {}, []Kind{Abandon}, ""},
+		"after its role had gone":    {PhaseFlushingSource, func(*World) {}, []Kind{Abandon}, ""},
+		"with a member that is lost": {PhaseFlushingSource, func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []Kind{Abandon}, ""},
+		"on its way back":            {PhaseFlushingSource, func(w *World) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
+		"with its removal staged": {PhaseRemovingRole, func(w *World) {
 			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 		}, []Kind{Withdraw, Abandon}, ""},
-		"with a node that was hurried": {E6, func(w *World) {
+		"with a node that was hurried": {PhaseFlushingSource, func(w *World) {
 			w.Journal.Paced = []Paced{{id(0), 2}, {id(source), 2}}
 			says(w, 0, rests(0))
 		}, []Kind{Pace, Abandon}, ""},
-		"with one of which that is not known": {E6, func(w *World) {
+		"with one of which that is not known": {PhaseFlushingSource, func(w *World) {
 			w.Journal.Paced = []Paced{{id(0), 2}}
 			says(w, 0, silentWorkers)
 		}, []Kind{""}, GateRests},
-		"when nobody answers": {E1, func(w *World) {
+		"when nobody answers": {PhaseRemovingRole, func(w *World) {
 			for i := range w.Members {
 				w.Members[i].Says = fact.Unknown[Says]("no answer")
 			}
@@ -48,9 +48,9 @@ func TestSourceIsGone(t *testing.T) {
 			c.change(&d.w)
 			for _, kind := range c.want {
 				if c.gate == "" {
-					d.goes(time.Second, EG, kind)
+					d.goes(time.Second, PhaseSourceGone, kind)
 				} else {
-					d.goes(time.Second, EG, kind, c.gate)
+					d.goes(time.Second, PhaseSourceGone, kind, c.gate)
 				}
 				says(&d.w, 0, func(s *Says) { s.Layout.Staged = nil })
 				if kind == Pace {
@@ -72,21 +72,21 @@ func TestWhatAPersonCanDo(t *testing.T) {
 	const claims = "; delete the claims of g-1 before it can start again, or what was deleted since comes back with it"
 	revert := "; it is neither applied nor dropped, unless garage.rajsingh.info/revert-layout=true is set on the GarageCluster, which drops all of it"
 	for name, c := range map[string]struct {
-		at     StepName
+		at     Phase
 		change func(*World)
 		want   string
 	}{
-		"a member is lost, and enough are left": {E6, func(w *World) { w.Factor = 2; silence(1)(w) },
+		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *World) { w.Factor = 2; silence(1)(w) },
 			"g-1: no answer; if g-1 is lost for good, take its role away in one of the Pods: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"a member is lost, and too few are left": {E6, func(w *World) { w.Journal.Role.Tags = []string{"t", "a b"}; silence(1)(w) },
+		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *World) { w.Journal.Role.Tags = []string{"t", "a b"}; silence(1)(w) },
 			"g-1: no answer; if g-1 is lost for good, take its role away in one of the Pods: /garage layout assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims},
-		"the same on the way back": {E6, func(w *World) { w.Order, w.Factor = nil, 2; silence(1)(w) },
+		"the same on the way back": {PhaseFlushingSource, func(w *World) { w.Order, w.Factor = nil, 2; silence(1)(w) },
 			"g-1: no answer; if g-1 is lost for good, take its role away in one of the Pods: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"the source is silent":           {E6, silence(source), "g-3: no answer"},
-		"nothing has been applied":       {E1, silence(1), "g-1: no answer"},
-		"somebody has staged a change":   {E6, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has something staged" + revert},
-		"somebody has done so before it": {E1, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has something staged by somebody else" + revert},
-		"the removal is staged, and is not wanted": {E1, func(w *World) {
+		"the source is silent":           {PhaseFlushingSource, silence(source), "g-3: no answer"},
+		"nothing has been applied":       {PhaseRemovingRole, silence(1), "g-1: no answer"},
+		"somebody has staged a change":   {PhaseFlushingSource, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has something staged" + revert},
+		"somebody has done so before it": {PhaseRemovingRole, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has something staged by somebody else" + revert},
+		"the removal is staged, and is not wanted": {PhaseRemovingRole, func(w *World) {
 			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 			w.Order = nil
 			silence(1)(w)
@@ -107,23 +107,23 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 		s.Layout.Roles = append(s.Layout.Roles[:1:1], s.Layout.Roles[2:]...)
 	}
-	d := to(t, E6)
+	d := to(t, PhaseFlushingSource)
 	d.w.Factor = 2
 	everybody(&d.w, without)
 	silence(1)(&d.w)
-	d.goes(time.Second, E4, Launch, GateCopied)
+	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	if d.plan.Journal.Seen != 3 {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 
-	d = to(t, E6) // the source has its role again instead
+	d = to(t, PhaseFlushingSource) // the source has its role again instead
 	everybody(&d.w, func(s *Says) {
 		without(s)
 		s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 	})
 	silence(1)(&d.w)
 	d.decide()
-	if why := d.plan.Gates[0].Why; d.plan.Step != E1 || !strings.HasPrefix(why, "2 storage nodes would be left") {
+	if why := d.plan.Gates[0].Why; d.plan.Step != PhaseRemovingRole || !strings.HasPrefix(why, "2 storage nodes would be left") {
 		t.Errorf("%+v", d.plan)
 	}
 	d.w.Order = nil

@@ -14,7 +14,7 @@ import (
 const GateRests = "RestsGivenBack"
 
 // patience is for how long after its repair a node checks blocks with rests in between. Each block that is written is checked, and under
-// many writes a worker that rests is never seen idle, which E4 and E8 want. And it rests as long as its last checks took, many times: after
+// many writes a worker that rests is never seen idle, which CopyingBlocks and VerifyingDestinations want. And it rests as long as its last checks took, many times: after
 // some that waited for a node which was away that is seconds between any two, for minutes after that node is back.
 const patience = time.Minute
 

@@ -18,15 +18,15 @@ func rests(tranquility uint64) func(*Says) {
 // follows is a drain whose destinations have fetched what they lacked, and of which the first cannot keep up with what is written.
 func follows(t *testing.T) *drive {
 	t.Helper()
-	d := to(t, E4)
+	d := to(t, PhaseCopyingBlocks)
 	everybody(&d.w, rests(2))
 	says(&d.w, 0, busy)
 	for i := range 3 {
-		d.goes(0, E4, Launch, GateCopied)
+		d.goes(0, PhaseCopyingBlocks, Launch, GateCopied)
 		says(&d.w, i, repaired(3))
 	}
-	d.goes(0, E4, "", GateCopied)
-	d.goes(lull, E4, "", GateCopied)
+	d.goes(0, PhaseCopyingBlocks, "", GateCopied)
+	d.goes(lull, PhaseCopyingBlocks, "", GateCopied)
 	d.now = d.now.Add(-lull)
 	return d
 }
@@ -34,28 +34,28 @@ func follows(t *testing.T) *drive {
 // A destination that does not come to rest goes without rests until the drain is over, and then has those that it had.
 func TestBusyDestination(t *testing.T) {
 	d := follows(t)
-	d.goes(patience-1, E4, "", GateCopied)
-	d.goes(1, E4, Pace, GateCopied)
+	d.goes(patience-1, PhaseCopyingBlocks, "", GateCopied)
+	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied)
 	want := []Paced{{Node: id(0), Was: 2}}
 	if d.plan.Action.Node != id(0) || d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v, %+v", d.plan.Action, d.plan.Journal.Paced)
 	}
-	d.goes(1, E4, Pace, GateCopied) // it was cut off
+	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied) // it was cut off
 	says(&d.w, 0, rests(0))
-	d.goes(1, E4, "", GateCopied)
+	d.goes(1, PhaseCopyingBlocks, "", GateCopied)
 	if !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v", d.plan.Journal.Paced)
 	}
 	says(&d.w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerIdle })
-	d.goes(1, E5, "", GateDelays)
+	d.goes(1, PhaseWaitingForBlockGC, "", GateDelays)
 
 	d.w.Order = nil // it is called off
-	d.goes(1, EC, GiveBack)
+	d.goes(1, PhaseCancelling, GiveBack)
 	everybody(&d.w, func(s *Says) {
 		s.Layout = member(0).says().Layout
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 	})
-	d.goes(1, EC, Pace)
+	d.goes(1, PhaseCancelling, Pace)
 	if d.plan.Action.Node != id(0) || d.plan.Action.Tranquility != 2 {
 		t.Fatalf("%+v", d.plan.Action)
 	}
@@ -83,15 +83,15 @@ func TestRestsComeBack(t *testing.T) {
 		"one is gone":                      {[]Paced{{id(9), 2}}, []uint64{0, 0, 0}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := to(t, E9)
+			d := to(t, PhaseFinalCheck)
 			for i, n := range c.now {
 				says(&d.w, i, rests(n))
 			}
 			d.w.Journal.Paced = c.paced
-			d.goes(0, E9, List, GateListedAgain)
+			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
 			for _, want := range c.told {
-				d.goes(1, E9, Pace)
+				d.goes(1, PhaseFinalCheck, Pace)
 				if !cmp.Equal(*d.plan.Action, want) {
 					t.Fatalf("%+v, want %+v", *d.plan.Action, want)
 				}
@@ -101,7 +101,7 @@ func TestRestsComeBack(t *testing.T) {
 					}
 				}
 			}
-			d.goes(1, E9, Complete)
+			d.goes(1, PhaseFinalCheck, Complete)
 			if d.plan.Journal.Paced != nil {
 				t.Errorf("%+v", d.plan.Journal.Paced)
 			}
@@ -114,27 +114,27 @@ func silentWorkers(s *Says) { s.Tranquility = fact.Unknown[uint64]("no answer") 
 
 // That it is not known for how long a node rests is not that it has its rests: the end waits for it, and gives others theirs meanwhile.
 func TestUnknownRestsAreWaitedFor(t *testing.T) {
-	d := to(t, E9)
+	d := to(t, PhaseFinalCheck)
 	everybody(&d.w, rests(0))
 	says(&d.w, 0, silentWorkers)
 	d.w.Journal.Paced = []Paced{{id(0), 2}, {id(2), 5}}
-	d.goes(0, E9, List, GateListedAgain)
+	d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-	d.goes(1, E9, Pace)
+	d.goes(1, PhaseFinalCheck, Pace)
 	if d.plan.Action.Node != id(2) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
 	says(&d.w, 2, rests(5))
 	for range 2 {
-		d.goes(1, E9, "", GateRests)
+		d.goes(1, PhaseFinalCheck, "", GateRests)
 	}
 	if want := []Paced{{id(0), 2}}; !cmp.Equal(d.plan.Journal.Paced, want) || d.plan.Proved {
 		t.Fatalf("%+v", d.plan.Journal.Paced)
 	}
 	says(&d.w, 0, rests(0))
-	d.goes(1, E9, Pace)
+	d.goes(1, PhaseFinalCheck, Pace)
 	says(&d.w, 0, rests(2))
-	d.goes(1, E9, Complete)
+	d.goes(1, PhaseFinalCheck, Complete)
 
 	for name, c := range map[string]struct {
 		change func(*World)
@@ -146,7 +146,7 @@ func TestUnknownRestsAreWaitedFor(t *testing.T) {
 		"it does not say, and has no role":  {func(w *World) { everybody(w, roleless); says(w, 0, silentWorkers) }, true},
 		"its GarageNode does not exist now": {func(w *World) { w.Members = w.Members[1:] }, false},
 	} {
-		d := to(t, E1)
+		d := to(t, PhaseRemovingRole)
 		d.w.Order, d.w.Journal.Paced = nil, []Paced{{id(0), 2}}
 		c.change(&d.w)
 		if d.decide(); (d.plan.Journal != nil) != c.waits || c.waits && (d.plan.Gates[0].Name != GateRests || len(d.plan.Journal.Paced) != 1) {
@@ -208,13 +208,13 @@ func TestAllAreHurried(t *testing.T) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1))})
 	})
 	for _, i := range []int{0, 2} {
-		d.goes(patience, E4, Pace, GateCopied)
+		d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
 		if d.plan.Action.Node != id(i) {
 			t.Fatalf("%+v", d.plan.Action)
 		}
 		says(&d.w, i, rests(0))
 	}
-	d.goes(patience, E4, "", GateCopied)
+	d.goes(patience, PhaseCopyingBlocks, "", GateCopied)
 	if want := []Paced{{id(0), 2}, {id(2), 2}}; !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Errorf("%+v", d.plan.Journal.Paced)
 	}
@@ -227,7 +227,7 @@ func TestNobodyIsHurriedAfterTheProof(t *testing.T) {
 	says(&d.w, 0, func(s *Says) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1))})
 	})
-	d.goes(time.Hour, E4, "", GateCopied)
+	d.goes(time.Hour, PhaseCopyingBlocks, "", GateCopied)
 	if d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Paced != nil {
 		t.Errorf("%+v", d.plan.Journal)
 	}
@@ -236,9 +236,9 @@ func TestNobodyIsHurriedAfterTheProof(t *testing.T) {
 // What somebody has chosen meanwhile is what is given back.
 func TestAnotherChoiceIsGivenBack(t *testing.T) {
 	d := follows(t)
-	d.goes(patience, E4, Pace, GateCopied)
+	d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
 	everybody(&d.w, rests(7))
-	d.goes(1, E4, Pace, GateCopied)
+	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied)
 	if want := []Paced{{Node: id(0), Was: 7}}; !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Errorf("%+v", d.plan.Journal.Paced)
 	}
@@ -250,7 +250,7 @@ func TestNothingToPace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := follows(t)
 			says(&d.w, 0, func(s *Says) { s.Tranquility = rests })
-			d.goes(patience, E4, "", GateCopied)
+			d.goes(patience, PhaseCopyingBlocks, "", GateCopied)
 			if d.plan.Journal.Paced != nil {
 				t.Errorf("%+v", d.plan.Journal.Paced)
 			}
@@ -260,27 +260,27 @@ func TestNothingToPace(t *testing.T) {
 
 // A source whose queue does not come to an end is hurried too, once its delays are over, and rests again before the proof is complete.
 func TestBusySource(t *testing.T) {
-	d := to(t, E6)
+	d := to(t, PhaseFlushingSource)
 	everybody(&d.w, rests(2))
 	says(&d.w, source, busy)
-	d.goes(11*time.Minute, E6, Launch, GateQueue)
+	d.goes(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
 	says(&d.w, source, repaired(3))
-	d.goes(1, E6, "", GateQueue)
-	d.goes(patience, E6, Pace, GateQueue)
+	d.goes(1, PhaseFlushingSource, "", GateQueue)
+	d.goes(patience, PhaseFlushingSource, Pace, GateQueue)
 	if want := []Paced{{id(source), 2}}; d.plan.Action.Node != id(source) || d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v, %+v", d.plan.Action, d.plan.Journal.Paced)
 	}
 	says(&d.w, source, rests(0))
-	d.goes(1, E6, "", GateQueue)
+	d.goes(1, PhaseFlushingSource, "", GateQueue)
 	says(&d.w, source, flush)
-	d.goes(1, E7, List, GateListed)
+	d.goes(1, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Order = nil
-	d.goes(1, EC, GiveBack)
+	d.goes(1, PhaseCancelling, GiveBack)
 	everybody(&d.w, func(s *Says) {
 		s.Layout = member(0).says().Layout
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 	})
-	d.goes(1, EC, Pace)
+	d.goes(1, PhaseCancelling, Pace)
 	if d.plan.Action.Node != id(source) || d.plan.Action.Tranquility != 2 {
 		t.Errorf("%+v", d.plan.Action)
 	}

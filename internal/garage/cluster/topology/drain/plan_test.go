@@ -13,16 +13,16 @@ import (
 // Who acts looks again soon, who waits now and then, and who has nothing left to see seldom.
 func TestWhenToLookAgain(t *testing.T) {
 	for _, c := range []struct {
-		at    StepName
+		at    Phase
 		after time.Duration
 		what  func(*drive) bool
 		want  time.Duration
 	}{
-		{E4, time.Second, func(d *drive) bool { return d.plan.Action != nil }, 2 * time.Second},
-		{E3, time.Second, func(d *drive) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second},
-		{E5, lull, func(d *drive) bool { return d.plan.Step == E5 }, 30 * time.Second},
-		{E5, 615 * time.Second, func(d *drive) bool { return d.plan.Step == E5 }, 22 * time.Second},
-		{E5, 635 * time.Second, func(d *drive) bool { return d.plan.Step == E5 }, 10 * time.Second},
+		{PhaseCopyingBlocks, time.Second, func(d *drive) bool { return d.plan.Action != nil }, 2 * time.Second},
+		{PhaseMovingMetadata, time.Second, func(d *drive) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second},
+		{PhaseWaitingForBlockGC, lull, func(d *drive) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 30 * time.Second},
+		{PhaseWaitingForBlockGC, 615 * time.Second, func(d *drive) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 22 * time.Second},
+		{PhaseWaitingForBlockGC, 635 * time.Second, func(d *drive) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 10 * time.Second},
 		{end, 0, func(d *drive) bool { return d.plan.Proved }, time.Minute},
 	} {
 		d := to(t, c.at)
@@ -35,18 +35,18 @@ func TestWhenToLookAgain(t *testing.T) {
 }
 
 func TestEarliestEnd(t *testing.T) {
-	d := to(t, E1)
+	d := to(t, PhaseRemovingRole)
 	d.decide()
 	if want := start.Add(610*time.Second + 30*time.Second); !d.plan.Earliest.Equal(want) {
 		t.Errorf("as it begins: %s, want %s", d.plan.Earliest, want)
 	}
-	d = to(t, E3)
-	d.goes(time.Minute, E3, "", GateEmpty)
+	d = to(t, PhaseMovingMetadata)
+	d.goes(time.Minute, PhaseMovingMetadata, "", GateEmpty)
 	if want := start.Add(610*time.Second + 30*time.Second); d.plan.Journal.SettledAt.IsZero() || !d.plan.Earliest.Equal(want) {
 		t.Errorf("with rows left: %s, want %s", d.plan.Earliest, want)
 	}
 	says(&d.w, source, empty)
-	d.goes(time.Second, E4, Launch, GateCopied)
+	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	if want := d.now.Add(610*time.Second + 30*time.Second); !d.plan.Earliest.Equal(want) {
 		t.Errorf("with none left: %s, want %s", d.plan.Earliest, want)
 	}
@@ -100,26 +100,26 @@ func TestNewest(t *testing.T) {
 
 // A node that has no role yet, and does not answer, is none that a drain waits for.
 func TestNodesWithoutARoleDoNotCount(t *testing.T) {
-	d := to(t, E3)
+	d := to(t, PhaseMovingMetadata)
 	joining := member(8)
 	joining.Says = fact.Unknown[Says]("no answer")
 	d.w.Members = append(d.w.Members, joining)
 	says(&d.w, source, empty)
-	d.goes(time.Second, E4, Launch, GateCopied)
+	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 }
 
 // A node that nobody can ask is none whose own view counts, even if it has a role: that it holds what it should is assumed on a person's word.
 func TestNodesOutsideAreNotAsked(t *testing.T) {
-	d := to(t, E3)
+	d := to(t, PhaseMovingMetadata)
 	d.w.AssumeConsistent = true
 	d.w.Members[2].External, d.w.Members[2].Says = true, fact.Unknown[Says]("it is not asked")
 	says(&d.w, source, empty)
 	for i := range 2 {
-		d.goes(time.Second, E4, Launch, GateCopied)
+		d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 		says(&d.w, i, repaired(3))
 	}
-	d.goes(time.Second, E4, "", GateCopied)
-	d.goes(lull, E5, "", GateDelays)
+	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays)
 }
 
 // What a person can do about blocks that failed is said once, however many nodes have some.

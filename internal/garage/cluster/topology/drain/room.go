@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// GateRoom is the gate of E0 that wants room for what the source has.
+// GateRoom is the gate of Preflight that wants room for what the source has.
 const GateRoom = "RoomForData"
 
 // ownBlockSize is Garage's own.

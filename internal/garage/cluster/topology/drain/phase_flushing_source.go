@@ -5,10 +5,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// GateQueue is the gate of E6.
+// GateQueue is the gate of FlushingSource.
 const GateQueue = "SourceQueueEmpty"
 
-// flushed is E6: after a repair that looked at every block of the source, its queue has nothing left, due or not. Another life
+// flushed is FlushingSource: after a repair that looked at every block of the source, its queue has nothing left, due or not. Another life
 // of its process begins it anew.
 func flushed(p *proof) sight {
 	hold := func(why string) sight { return sight{gates: []gates.Gate{{Name: GateQueue, Why: why}}} }

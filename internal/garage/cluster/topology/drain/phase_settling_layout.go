@@ -7,10 +7,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateOneVersion is the gate of E2.
+// GateOneVersion is the gate of SettlingLayout.
 const GateOneVersion = "OneLayoutVersion"
 
-// oneVersion is E2: one version is active in every member's view. That every node has synced is not enough here: the source
+// oneVersion is SettlingLayout: one version is active in every member's view. That every node has synced is not enough here: the source
 // is still one of those that a partition may be read from.
 func oneVersion(p *proof) sight {
 	var why []string

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateCopied is the gate of E4.
+// GateCopied is the gate of CopyingBlocks.
 const GateCopied = "DestinationsCopied"
 
 const (
@@ -21,7 +21,7 @@ const (
 	again = time.Minute
 )
 
-// copied is E4: every destination has fetched what it is to have, while the source still has everything.
+// copied is CopyingBlocks: every destination has fetched what it is to have, while the source still has everything.
 func copied(p *proof) sight {
 	return p.repairAll(GateCopied, &p.j.Copies, func(*Member) string { return "" })
 }

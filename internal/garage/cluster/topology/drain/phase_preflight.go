@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates of E0, in their order.
+// Names of the gates of Preflight, in their order.
 const (
 	GateAnswers     = "MembersAnswer"
 	GateMode        = "ConsistentMode"
@@ -73,9 +73,9 @@ func begin(w World, now time.Time) Plan {
 
 func beginWith(w World, of Order, now time.Time) Plan {
 	p := first(w, of, now)
-	plan := Plan{Step: E0, Gates: gates.Closed(p, refusals), Wake: poll}
+	plan := Plan{Step: PhasePreflight, Gates: gates.Closed(p, refusals), Wake: poll}
 	if len(plan.Gates) == 0 {
-		plan.Step, plan.Journal, plan.Wake = E1, p.j, soon
+		plan.Step, plan.Journal, plan.Wake = PhaseRemovingRole, p.j, soon
 	}
 	return plan
 }

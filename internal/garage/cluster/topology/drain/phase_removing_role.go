@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates of E1.
+// Names of the gates of RemovingRole.
 const (
 	GateServes  = "SourceOutOfService"
 	GateRefused = "RemovalAccepted"
@@ -28,7 +28,7 @@ func (p *proof) remove() (plan Plan, applied bool) {
 	if p.at.Version > 0 && !p.hasRole() && p.at.Version >= p.j.Version {
 		return Plan{}, true
 	}
-	plan.Step = E1
+	plan.Step = PhaseRemovingRole
 	if p.at.Version >= p.j.Version || p.j.Seen > 0 {
 		p.forget()
 		p.base()
@@ -50,7 +50,7 @@ func (p *proof) remove() (plan Plan, applied bool) {
 // stillSo are those of the refusals that somebody can bring about while a drain is under way.
 var stillSo = []gates.Check[*proof]{{Name: GateMode, Holds: inconsistent}, {Name: GatePeers, Holds: unverified}}
 
-// shown is E1: every member shows the same version without the source, and nothing staged.
+// shown is RemovingRole: every member shows the same version without the source, and nothing staged.
 func shown(p *proof) sight {
 	if why, holds := p.unshown(); holds {
 		return sight{gates: []gates.Gate{{Name: GateShown, Why: why}}}

@@ -7,10 +7,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// GateDelays is the gate of E5.
+// GateDelays is the gate of WaitingForBlockGC.
 const GateDelays = "DelaysPassed"
 
-// delayed is E5: everything that Garage does some time later on the source has come due.
+// delayed is WaitingForBlockGC: everything that Garage does some time later on the source has come due.
 func delayed(p *proof) sight {
 	if end := p.delayEnd(); p.now.Before(end) {
 		return sight{gates: []gates.Gate{{Name: GateDelays, Why: "the source looks at its last blocks until " + end.UTC().Format(time.TimeOnly)}}}

@@ -124,18 +124,18 @@ type Journal struct {
 	StartedAt     time.Time
 	// Cancelled says that the role is to be given back.
 	Cancelled bool
-	// Seen is the layout without the source that every member has shown (E1), and Roles the hash of its roles.
+	// Seen is the layout without the source that every member has shown (RemovingRole), and Roles the hash of its roles.
 	Seen  uint64
 	Roles string
-	// SettledAt is when one version was active in every view (E2), EmptyAt since when the source has no rows (E3).
+	// SettledAt is when one version was active in every view (SettlingLayout), EmptyAt since when the source has no rows (MovingMetadata).
 	SettledAt, EmptyAt time.Time
-	// Copies and Checks are the repairs of the destinations, the first (E4) and the second (E8).
+	// Copies and Checks are the repairs of the destinations, the first (CopyingBlocks) and the second (VerifyingDestinations).
 	Copies, Checks []Repair
 	// Paced are the nodes that check blocks without rests.
 	Paced []Paced
-	// Source is the repair of the source (E6), and Recount the one that counts its references anew (E7).
+	// Source is the repair of the source (FlushingSource), and Recount the one that counts its references anew (VerifyingSourceEmpty).
 	Source, Recount *Repair
-	// Listed and Last are the listings of E7 and E9.
+	// Listed and Last are the listings of VerifyingSourceEmpty and FinalCheck.
 	Listed, Last *Listed
 	// CompletedAt is when all of it was seen.
 	CompletedAt time.Time

@@ -11,10 +11,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateEmpty is the gate of E3.
+// GateEmpty is the gate of MovingMetadata.
 const GateEmpty = "TablesEmpty"
 
-// emptied is E3: the source has no row in any table, nor in the queues of one. Since when, a clock tells. A reading with a row
+// emptied is MovingMetadata: the source has no row in any table, nor in the queues of one. Since when, a clock tells. A reading with a row
 // stops it and drops all that was seen after; one that fails does not.
 func emptied(p *proof) sight {
 	left, unknown := p.rows()

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// Names of the gates of E7.
+// Names of the gates of VerifyingSourceEmpty.
 const (
 	GateListed = "DirectoriesEmpty"
 	// GateFiles holds until a person has looked: blocks lie there that no reference and no queue knows.
@@ -18,9 +18,9 @@ const (
 // look is how often the directories are listed while it is for a person to act.
 const look = 10 * time.Minute
 
-// listed is E7: no block lies in any directory that the source has ever had. Where some are left, the references are counted
+// listed is VerifyingSourceEmpty: no block lies in any directory that the source has ever had. Where some are left, the references are counted
 // anew once, and the clock begins anew. The disks of a source that runs elsewhere cannot be looked at: that none is left there is Garage's
-// word alone (E6).
+// word alone (FlushingSource).
 func listed(p *proof) sight {
 	if p.elsewhere() {
 		return sight{}

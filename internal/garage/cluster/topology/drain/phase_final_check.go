@@ -8,13 +8,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates of E9.
+// Names of the gates of FinalCheck.
 const (
 	GateListedAgain = "DirectoriesStillEmpty"
 	GatePartitions  = "DisksPresent"
 )
 
-// onceMore is E9: in the very pass in which all that came before has passed again, the directories have been listed anew, every
+// onceMore is FinalCheck: in the very pass in which all that came before has passed again, the directories have been listed anew, every
 // member has its disks, and the store is whole.
 func onceMore(p *proof) sight {
 	var (

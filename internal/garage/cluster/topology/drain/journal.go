@@ -1,0 +1,191 @@
+package drain
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// ToStatus is the journal of a drain with what was measured. What is not known now stays as it was.
+func ToStatus(plan *Plan, was v1beta2.StorageDrain) v1beta2.StorageDrain {
+	j := plan.Journal
+	if j == nil {
+		return v1beta2.StorageDrain{}
+	}
+	bytes, _ := j.Role.Capacity.Storage()
+	next := v1beta2.StorageDrain{
+		GarageNodeName: j.Name, GarageNodeID: string(j.ID), LayoutVersion: toInt64(j.Version), TargetHash: j.Hash,
+		Role:    v1beta2.DrainedRole{Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI)},
+		Refused: msgfmt.UpTo(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt), SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles,
+		SettledAt: timeToStatus(j.SettledAt), QuietSince: timeToStatus(j.EmptyAt), CompletedAt: timeToStatus(j.CompletedAt),
+		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source), Recount: repairToStatus(j.Recount),
+		Listing: scanToStatus(j.Listed), LastListing: scanToStatus(j.Last),
+		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Figures.Rows, was.Rows), QueueLength: roundUpToPowerOfTen(plan.Figures.Queue, was.QueueLength),
+		Blocks: roundUpToPowerOfTen(plan.Figures.Files, was.Blocks), DestinationsLeft: new(int32(min(plan.Figures.Destinations, math.MaxInt32))),
+		EarliestEnd: timeToStatus(plan.Earliest),
+	}
+	if j.Cancelled {
+		next.Cancelled = new(true)
+	}
+	for _, paced := range j.Paced {
+		next.Paced = append(next.Paced, v1beta2.PacedNode{NodeID: string(paced.Node), ResyncTranquility: toInt64(paced.Was)})
+	}
+	return next
+}
+
+func toInt64(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
+
+// timeToStatus is a time as the API keeps it, in whole seconds; nil for none.
+func timeToStatus(t time.Time) *metav1.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return new(metav1.NewTime(t.Truncate(time.Second)))
+}
+
+// roundUpToPowerOfTen is the power of ten that a figure is not above, so that it changes seldom.
+func roundUpToPowerOfTen(figure fact.Fact[uint64], was *int64) *int64 {
+	n, known := figure.Get()
+	if !known {
+		return was
+	}
+	bound := int64(0)
+	if n > 0 {
+		bound = 1
+	}
+	for uint64(bound) < n && bound <= math.MaxInt64/10 {
+		bound *= 10
+	}
+	return &bound
+}
+
+func repairsToStatus(all []Repair) []v1beta2.DrainRepair {
+	var out []v1beta2.DrainRepair
+	for i := range all {
+		out = append(out, repairToStatus(&all[i]))
+	}
+	return out
+}
+
+func repairToStatus(r *Repair) v1beta2.DrainRepair {
+	if r == nil || r.At.IsZero() {
+		return v1beta2.DrainRepair{}
+	}
+	out := v1beta2.DrainRepair{
+		NodeID: string(r.Node), Life: r.Life, StartedAt: timeToStatus(r.At), Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
+	}
+	for _, id := range r.Idle {
+		out.Idle = append(out.Idle, toInt64(id))
+	}
+	return out
+}
+
+func scanToStatus(l *Listed) v1beta2.DrainListing {
+	if l == nil {
+		return v1beta2.DrainListing{}
+	}
+	out := v1beta2.DrainListing{Token: l.Token, Life: l.Life, OrderedAt: timeToStatus(l.At)}
+	if l.Empty {
+		out.Empty = new(true)
+	}
+	return out
+}
+
+// JournalFromStatus is the other way round: what the status says, as the drain's concern reads it; nil outside of a drain.
+func JournalFromStatus(said v1beta2.StorageDrain) *Journal {
+	if said.GarageNodeName == "" {
+		return nil
+	}
+	capacity := ptr.Deref(said.Role.Capacity, resource.Quantity{})
+	j := &Journal{
+		Name: said.GarageNodeName, ID: adminapi.NodeID(said.GarageNodeID),
+		Role:    adminapi.Role{Zone: said.Role.Zone, Tags: said.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value()))},
+		Version: uint64(said.LayoutVersion), Hash: said.TargetHash, Refused: said.Refused, StartedAt: timeFromStatus(said.StartedAt),
+		Cancelled: ptr.Deref(said.Cancelled, false), Seen: uint64(said.SeenLayoutVersion), Roles: said.RoleHash,
+		SettledAt: timeFromStatus(said.SettledAt), EmptyAt: timeFromStatus(said.QuietSince), CompletedAt: timeFromStatus(said.CompletedAt),
+		Source: repairFromStatus(said.SourceRepair), Recount: repairFromStatus(said.Recount), Listed: scanFromStatus(said.Listing), Last: scanFromStatus(said.LastListing),
+	}
+	for i := range said.Copies {
+		j.Copies = append(j.Copies, *repairFromStatus(said.Copies[i]))
+	}
+	for i := range said.Checks {
+		j.Checks = append(j.Checks, *repairFromStatus(said.Checks[i]))
+	}
+	for _, paced := range said.Paced {
+		j.Paced = append(j.Paced, Paced{Node: adminapi.NodeID(paced.NodeID), Was: uint64(paced.ResyncTranquility)})
+	}
+	return j
+}
+
+func timeFromStatus(t *metav1.Time) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.Time
+}
+
+func repairFromStatus(said v1beta2.DrainRepair) *Repair {
+	if said.NodeID == "" {
+		return nil
+	}
+	r := &Repair{
+		Node: adminapi.NodeID(said.NodeID), Life: said.Life, At: timeFromStatus(said.StartedAt), Baseline: uint64(ptr.Deref(said.Baseline, 0)),
+		Worker: uint64(said.Worker), DoneAt: timeFromStatus(said.DoneAt),
+	}
+	for _, id := range said.Idle {
+		r.Idle = append(r.Idle, uint64(id))
+	}
+	return r
+}
+
+func scanFromStatus(said v1beta2.DrainListing) *Listed {
+	if said.Token == "" {
+		return nil
+	}
+	return &Listed{Token: said.Token, Life: said.Life, At: timeFromStatus(said.OrderedAt), Empty: ptr.Deref(said.Empty, false)}
+}
+
+// NodeProof is what is on record of a drained node. It is written when all can be seen, and stays as long as the journal of the drain stands
+// behind it and nothing is seen to the contrary.
+func NodeProof(plan *Plan, node *v1beta1.GarageNode, id adminapi.NodeID) v1beta1.DrainProof {
+	was := node.Status.DrainProof
+	if plan == nil {
+		return was // the pass did not come to it
+	}
+	j := plan.Journal
+	switch {
+	case j == nil || j.Name != node.Name || j.ID != id || j.CompletedAt.IsZero():
+		return v1beta1.DrainProof{}
+	case was.CompletedAt.Equal(timeToStatus(j.CompletedAt)):
+		return was
+	case !plan.Proved:
+		return v1beta1.DrainProof{}
+	}
+	return v1beta1.DrainProof{
+		TransactionID: fmt.Sprintf("%.16s-%d", j.ID, j.Version), NodeID: string(j.ID), PodUID: node.Status.ObservedPodUID,
+		LayoutVersion: toInt64(j.Seen), RoleHash: j.Roles, CompletedAt: timeToStatus(j.CompletedAt),
+	}
+}
+
+// ProvedNodeID is the identity of a node that is proved to hold nothing that is needed; empty for no proof. Both have to say so, the node and
+// the journal of the drain: what a leader has written that decided on an old journal is no proof.
+func ProvedNodeID(cluster *v1beta2.GarageCluster, node v1beta1.GarageNodeStatus) adminapi.NodeID {
+	if cluster == nil {
+		return ""
+	}
+	said, proof := cluster.Status.StorageDrain, node.DrainProof
+	if said.CompletedAt.IsZero() || said.GarageNodeID != proof.NodeID || !said.CompletedAt.Equal(proof.CompletedAt) {
+		return ""
+	}
+	return adminapi.NodeID(proof.NodeID)
+}

@@ -1,0 +1,101 @@
+package drain
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// journal is one with everything in it.
+func fullJournal() *Journal {
+	then := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
+	repair := func(i, minutes int) Repair {
+		return Repair{
+			Node: id(i), Life: "pod/1", At: then(minutes), Baseline: 7, Worker: 9, DoneAt: then(minutes + 1), Idle: []uint64{1, 2},
+		}
+	}
+	source, recount := repair(2, 6), repair(2, 7)
+	return &Journal{
+		Name: "n2", ID: id(2), Role: adminapi.Role{Zone: "a", Tags: []string{"t"}, Capacity: adminapi.Bytes(1 << 40)},
+		Version: 4, Hash: strings.Repeat("a", 64), Refused: "no", StartedAt: then(0), Cancelled: true, Seen: 5, Roles: strings.Repeat("b", 64),
+		SettledAt: then(1), EmptyAt: then(2), Copies: []Repair{repair(0, 3), repair(1, 3)}, Checks: []Repair{repair(0, 20)},
+		Paced: []Paced{{Node: id(1), Was: 2}}, Source: &source, Recount: &recount,
+		Listed: &Listed{Token: "one", At: then(30), Life: "pod/1", Empty: true}, Last: &Listed{Token: "two", At: then(31), Life: "pod/1"},
+		CompletedAt: then(40),
+	}
+}
+
+// What a drain has written is what it reads.
+func TestJournalOfADrainComesBack(t *testing.T) {
+	cancelled := fullJournal()
+	open := fullJournal()
+	open.Cancelled, open.CompletedAt, open.SettledAt = false, time.Time{}, time.Time{}
+	open.Copies, open.Checks, open.Paced, open.Source, open.Recount, open.Listed, open.Last = nil, nil, nil, nil, nil, nil, nil
+	for label, want := range map[string]*Journal{"none": nil, "all of it": cancelled, "the beginning": open} {
+		said := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
+		if diff := cmp.Diff(want, JournalFromStatus(said), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
+			t.Errorf("%s (-written +read):\n%s", label, diff)
+		}
+	}
+}
+
+// Figures change with their class alone, and what is not known now stays.
+func TestClassOfAFigure(t *testing.T) {
+	for n, want := range map[uint64]int64{0: 0, 1: 1, 2: 10, 10: 10, 11: 100, 12345: 100000, math.MaxUint64: 1000000000000000000} {
+		if got := roundUpToPowerOfTen(fact.Known(n), nil); *got != want {
+			t.Errorf("%d is in class %d, want %d", n, *got, want)
+		}
+	}
+	if got := roundUpToPowerOfTen(fact.Unknown[uint64]("silent"), new(int64(10))); *got != 10 {
+		t.Errorf("what is not known is %d", *got)
+	}
+}
+
+// A proof is one when the node and the journal say the same.
+func TestProof(t *testing.T) {
+	then, later := metav1.NewTime(start), metav1.NewTime(start.Add(time.Hour))
+	said := func(id string, at *metav1.Time) *v1beta2.GarageCluster {
+		return &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeID: id, CompletedAt: at}}}
+	}
+	node := v1beta1.GarageNodeStatus{DrainProof: v1beta1.DrainProof{NodeID: "a", CompletedAt: &then}}
+	for label, c := range map[string]struct {
+		cluster *v1beta2.GarageCluster
+		node    v1beta1.GarageNodeStatus
+		want    adminapi.NodeID
+	}{
+		"both":                 {said("a", &then), node, "a"},
+		"no GarageCluster":     {nil, node, ""},
+		"no journal":           {said("", nil), node, ""},
+		"of another node":      {said("b", &then), node, ""},
+		"that is not complete": {said("a", nil), node, ""},
+		"of another time":      {said("a", &later), node, ""},
+		"no proof":             {said("a", &then), v1beta1.GarageNodeStatus{}, ""},
+	} {
+		if got := ProvedNodeID(c.cluster, c.node); got != c.want {
+			t.Errorf("%s: %q", label, got)
+		}
+	}
+}
+
+// The stored phase is for display only. The drain resumes from the recorded evidence whatever the field contains.
+func TestStoredPhaseCannotSkipAhead(t *testing.T) {
+	d := to(t, PhaseMovingMetadata)
+	want := Decide(d.w, d.now)
+	for _, phase := range []string{"", "FromAnotherRelease", string(PhaseFinalCheck)} {
+		stored := ToStatus(&want, v1beta2.StorageDrain{})
+		stored.Step = phase
+		d.w.Journal = JournalFromStatus(stored)
+		if got := Decide(d.w, d.now); got.Step != PhaseMovingMetadata || got.Proved {
+			t.Errorf("stored phase %q: resumed in %s, proved %t", phase, got.Step, got.Proved)
+		}
+	}
+}
