@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// goals are the most that a figure may be, by benchmark and unit. docs/benchmarks.md says what each is about.
+// goals are upper bounds, keyed by benchmark and unit. docs/benchmarks.md explains them.
 var goals = map[string]float64{
 	"Verdict verdict/decoding":               1.5,
 	"UnderLoad/restart whole/servers":        1.2,
@@ -42,8 +42,8 @@ var goals = map[string]float64{
 	"CRD/GarageNode bytes":                   262_144,
 }
 
-// benchVerb runs the benchmarks and prints their figures, one a line. A figure beyond its goal fails nothing: how long
-// something takes is as much the machine's doing.
+// benchVerb runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings depend
+// on the host.
 func benchVerb(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("bench", flag.ContinueOnError)
 	pattern := set.String("run", ".", "only benchmarks that match this pattern")
@@ -66,14 +66,14 @@ func benchVerb(ctx context.Context, r *repo, args []string) error {
 	}
 	r.say("took %s", time.Since(begin).Round(time.Second))
 	if missing := slices.Sorted(maps.Keys(left)); *pattern == "." && len(missing) > 0 {
-		return fmt.Errorf("goals without a figure: %s", strings.Join(missing, ", "))
+		return fmt.Errorf("goals without a metric: %s", strings.Join(missing, ", "))
 	}
 	return nil
 }
 
 var declaresBenchmark = regexp.MustCompile(`(?m)^func Benchmark`)
 
-// benchPackages are the folders with benchmarks.
+// benchPackages returns the directories that contain benchmarks.
 func (r *repo) benchPackages() ([]string, error) {
 	var found []string
 	err := r.goFiles(func(path string) error {
@@ -89,8 +89,8 @@ func (r *repo) benchPackages() ([]string, error) {
 	return found, err
 }
 
-// bench runs the benchmarks of one folder, each once: each repeats by itself what it measures. It takes the figures that it
-// found off the goals that are left.
+// bench runs each benchmark of a directory once; the benchmarks repeat their own measurements. It deletes the reported
+// metrics from left.
 func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, left map[string]float64) error {
 	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags=integration", "-run=^$", "-bench="+pattern, "-benchtime=1x", "-vet=off", "-timeout=30m", ".")
 	stream, err := cmd.StdoutPipe()
@@ -100,7 +100,7 @@ func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, 
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	rest, readErr := r.figures(stream, left)
+	rest, readErr := r.printMetrics(stream, left)
 	err = cmd.Wait()
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -111,12 +111,12 @@ func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, 
 	return errors.Join(readErr, err)
 }
 
-// figures prints the figures among the lines of a benchmark as they come, and returns the other lines.
-func (r *repo) figures(stream io.Reader, left map[string]float64) (rest string, err error) {
+// printMetrics prints the metrics in a benchmark's output and returns the remaining lines.
+func (r *repo) printMetrics(stream io.Reader, left map[string]float64) (rest string, err error) {
 	var others bytes.Buffer
 	lines := bufio.NewScanner(stream)
 	for lines.Scan() {
-		found := parseFigures(lines.Text())
+		found := parseMetrics(lines.Text())
 		if len(found) == 0 {
 			fmt.Fprintln(&others, lines.Text())
 		}
@@ -128,16 +128,16 @@ func (r *repo) figures(stream io.Reader, left map[string]float64) (rest string, 
 	return others.String(), lines.Err()
 }
 
-// A figure is one number that a benchmark reports.
-type figure struct {
+// A metric is one number that a benchmark reports.
+type metric struct {
 	benchmark, unit string
 	value           float64
 }
 
-func (f figure) name() string { return f.benchmark + " " + f.unit }
+func (f metric) name() string { return f.benchmark + " " + f.unit }
 
-// String is the line for a person.
-func (f figure) String() string {
+// String formats the metric and its goal as a table row.
+func (f metric) String() string {
 	line := fmt.Sprintf("%-20s %-28s %10.4g", f.benchmark, f.unit, f.value)
 	goal, has := goals[f.name()]
 	switch {
@@ -151,19 +151,18 @@ func (f figure) String() string {
 
 var processors = regexp.MustCompile(`-\d+$`)
 
-// parseFigures reads a line such as "BenchmarkX/y-2 1 12 ns/op 3 apples". How long the benchmark itself took is none of
-// its figures.
-func parseFigures(line string) []figure {
+// parseMetrics parses a line such as "BenchmarkX/y-2 1 12 ns/op 3 apples". It ignores ns/op.
+func parseMetrics(line string) []metric {
 	words := strings.Fields(line)
 	if len(words) < 4 || !strings.HasPrefix(words[0], "Benchmark") {
 		return nil
 	}
 	name := strings.TrimPrefix(processors.ReplaceAllString(words[0], ""), "Benchmark")
-	var found []figure
+	var found []metric
 	for pair := range slices.Chunk(words[2:], 2) {
 		value, err := strconv.ParseFloat(pair[0], 64)
 		if err == nil && len(pair) == 2 && pair[1] != "ns/op" {
-			found = append(found, figure{benchmark: name, unit: pair[1], value: value})
+			found = append(found, metric{benchmark: name, unit: pair[1], value: value})
 		}
 	}
 	return found

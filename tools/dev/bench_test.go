@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-func TestFigures(t *testing.T) {
+func TestMetrics(t *testing.T) {
 	const printed = `goos: linux
 BenchmarkVerdict-2   	       1	22050999203 ns/op	         1.016 decoding-s	         1.071 verdict/decoding
 BenchmarkVerdict-2   	       1	22050999203 ns/op	         1.571 verdict/decoding
@@ -18,7 +18,7 @@ PASS
 `
 	var out bytes.Buffer
 	left := map[string]float64{"Verdict verdict/decoding": 1.5, "Other x": 1}
-	rest, err := (&repo{out: &out}).figures(strings.NewReader(printed), left)
+	rest, err := (&repo{out: &out}).printMetrics(strings.NewReader(printed), left)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ PASS
 		t.Errorf("the rest is %q", rest)
 	}
 	if len(left) != 1 || left["Other x"] != 1 {
-		t.Errorf("without a figure: %v", left)
+		t.Errorf("without a metric: %v", left)
 	}
 }
 

@@ -36,31 +36,30 @@ func (id testID) String() string {
 	return id.pkg + " " + id.test
 }
 
-// tally is what a level's tests came to. A test with subtests is not counted beside them, unless it failed and
-// none of them did; a package that failed without a failing test (it does not build, or it ended early) counts
-// as one failure.
+// A tally counts test results. Only leaf tests count, except for a parent that failed while its subtests passed. A
+// package that fails without a failed test, such as one that does not compile, counts as one failure.
 type tally struct {
 	passed, failed, skipped []testID
 	// fullOnly are the tests that were skipped because they run only in make test-full.
 	fullOnly []testID
-	// said are the first lines of what each test said that failed, without what they go on with.
-	said map[testID][]string
+	// messages holds the first line of each message that a failed test logged.
+	messages map[testID][]string
 }
 
-// place begins a line with which a test says something: the file's name and the line's number.
-var place = regexp.MustCompile(`^\s*\w+\.go:\d+: `)
+// messagePrefix matches the file name and line number that start a test's log message.
+var messagePrefix = regexp.MustCompile(`^\s*\w+\.go:\d+: `)
 
-// longestSaid is how much of a line is repeated, in bytes: all conditions of an object can be one.
-const longestSaid = 1500
+// maxMessageBytes limits the length of a message in the summary.
+const maxMessageBytes = 1500
 
-func (t *tally) say(id testID, output string) {
-	if t.said == nil {
-		t.said = map[testID][]string{}
+func (t *tally) recordMessages(id testID, output string) {
+	if t.messages == nil {
+		t.messages = map[testID][]string{}
 	}
 	for line := range strings.Lines(output) {
-		if place.MatchString(line) {
+		if messagePrefix.MatchString(line) {
 			line = strings.TrimSpace(line)
-			t.said[id] = append(t.said[id], line[:min(len(line), longestSaid)])
+			t.messages[id] = append(t.messages[id], line[:min(len(line), maxMessageBytes)])
 		}
 	}
 }
@@ -76,18 +75,17 @@ func (t *tally) add(other tally) {
 	t.passed = append(t.passed, other.passed...)
 	t.failed = append(t.failed, other.failed...)
 	t.skipped = append(t.skipped, other.skipped...)
-	if t.said == nil {
-		t.said = map[testID][]string{}
+	if t.messages == nil {
+		t.messages = map[testID][]string{}
 	}
-	maps.Copy(t.said, other.said)
+	maps.Copy(t.messages, other.messages)
 }
 
-// reader turns events into a tally and into lines for a person: what failed, with its output, and one line per
-// package or test.
+// reader turns events into a tally. It prints the output of failed tests, and one line per package or test.
 type reader struct {
 	out  io.Writer
 	each bool
-	show *regexp.Regexp // lines of the tests' own output that are passed on; nil for none
+	show *regexp.Regexp // lines of test output to print; nil for none
 
 	tally    tally
 	output   map[testID]*strings.Builder
@@ -104,7 +102,7 @@ func newReader(out io.Writer, each bool) *reader {
 	}
 }
 
-// read consumes a stream to its end. A line that is not an event is passed on as it is.
+// read consumes the stream. Lines that are not events are printed unchanged.
 func (r *reader) read(stream io.Reader) error {
 	lines := bufio.NewReader(stream)
 	for {
@@ -152,7 +150,7 @@ func (r *reader) end(id testID, e event) {
 		return
 	}
 	leaf := !r.parents[id]
-	delete(r.parents, id) // with -count the name comes again
+	delete(r.parents, id) // with -count, the name occurs again
 	switch {
 	case e.Action == "fail":
 		r.fail(id)
@@ -178,7 +176,7 @@ func (r *reader) fail(id testID) {
 		r.broken[parent] = true
 	}
 	r.broken[testID{pkg: id.pkg}] = true
-	r.tally.say(id, r.text(id))
+	r.tally.recordMessages(id, r.text(id))
 	fmt.Fprintf(r.out, "FAIL %s\n%s", id, r.text(id))
 }
 
@@ -200,7 +198,7 @@ func (r *reader) endPackage(id testID, e event) {
 
 func (r *reader) text(id testID) string { return buffer(r.output, id).String() }
 
-// parent is the test that the test is a subtest of.
+// parent returns the enclosing test of a subtest.
 func (id testID) parent() (testID, bool) {
 	i := strings.LastIndexByte(id.test, '/')
 	if i < 0 {

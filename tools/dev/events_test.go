@@ -12,16 +12,16 @@ func line(action, test, more string) string {
 	return `{"Action":"` + action + `","Package":"p","Test":"` + test + `"` + more + "}\n"
 }
 
-func TestSaid(t *testing.T) {
+func TestFailureMessagesAreRecorded(t *testing.T) {
 	output := func(text string) string { return line("output", "T", `,"Output":"`+text+`\n"`) }
 	r := newReader(&bytes.Buffer{}, false)
 	if err := r.read(strings.NewReader(line("run", "T", "") + output("=== RUN   T") + output("    a_test.go:7: not ready") + output("        and so on") +
-		output("    a_test.go:8: "+strings.Repeat("x", longestSaid)) + line("fail", "T", "") + line("fail", "", ""))); err != nil {
+		output("    a_test.go:8: "+strings.Repeat("x", maxMessageBytes)) + line("fail", "T", "") + line("fail", "", ""))); err != nil {
 		t.Fatal(err)
 	}
-	said := r.tally.said[testID{"p", "T"}]
-	if len(said) != 2 || said[0] != "a_test.go:7: not ready" || len(said[1]) != longestSaid {
-		t.Errorf("it said %q", said)
+	messages := r.tally.messages[testID{"p", "T"}]
+	if len(messages) != 2 || messages[0] != "a_test.go:7: not ready" || len(messages[1]) != maxMessageBytes {
+		t.Errorf("got %q", messages)
 	}
 }
 

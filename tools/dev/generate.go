@@ -13,17 +13,17 @@ import (
 
 const (
 	crdFolder = "config/crd"
-	// policyFolder has what the API server is to refuse, in files that are named after the API group, as CRDs are.
+	// policyFolder holds the admission policies. Like CRD files, they are named after their API group.
 	policyFolder = "config/admission"
 )
 
-// groupsOfCharts says which API groups' CRDs and policies a chart brings.
+// groupsOfCharts maps each chart to the API groups whose CRDs and policies it installs.
 var groupsOfCharts = map[string][]string{
 	"charts/holdfast-garage": {"garage.rajsingh.info"},
 	"charts/holdfast-nats":   {"cluster.nats.mikluko.io", "nats.mikluko.io"},
 }
 
-// sharedTemplates are copied into every chart, which has to be whole by itself.
+// sharedTemplates are copied into every chart, so that each chart is self-contained.
 const sharedTemplates = "charts/shared"
 
 // generateVerb writes what is made from the types: deep copies, CRDs, and the charts' copies of those. And their copies of the
@@ -36,7 +36,7 @@ func generateVerb(ctx context.Context, r *repo, args []string) error {
 	if err != nil {
 		return err
 	}
-	// A CRD whose type is gone must go too.
+	// Remove the CRDs of types that no longer exist.
 	old, err := filepath.Glob(r.path(crdFolder, "*.yaml"))
 	if err != nil {
 		return err
@@ -52,15 +52,14 @@ func generateVerb(ctx context.Context, r *repo, args []string) error {
 	return errors.Join(r.narrowQuantities(), r.dropForeignDescriptions(), r.copyToCharts())
 }
 
-// controller-gen lets a quantity's exponent have a fraction, and any length. Go's parser refuses both, and a client
-// that cannot read one object of a list reads none of them: one such NatsCluster would take all the others out of the
-// controller's sight.
+// controller-gen's quantity pattern accepts fractional and very long exponents, which the Go parser rejects. One such
+// object would make every list request of the operator fail.
 const (
 	anyExponent  = `([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+)))`
 	goodExponent = `([eE](\+|-)?[0-9]{1,3})`
 )
 
-// narrowQuantities makes the CRDs refuse the quantities that cannot be read.
+// narrowQuantities makes the CRDs reject quantities that cannot be parsed.
 func (r *repo) narrowQuantities() error {
 	files, err := filepath.Glob(r.path(crdFolder, "*.yaml"))
 	if err != nil {
@@ -73,7 +72,7 @@ func (r *repo) narrowQuantities() error {
 		}
 		narrow := strings.ReplaceAll(string(content), anyExponent, goodExponent)
 		if strings.Contains(narrow, "numkMGTPE") && !strings.Contains(narrow, goodExponent) {
-			return fmt.Errorf("%s: controller-gen writes quantities in another way now: look at narrowQuantities", file)
+			return fmt.Errorf("%s: controller-gen's quantity pattern changed: update narrowQuantities", file)
 		}
 		if err := os.WriteFile(file, []byte(narrow), 0o644); err != nil {
 			return err
@@ -82,8 +81,8 @@ func (r *repo) narrowQuantities() error {
 	return nil
 }
 
-// foreignTypes are the fields of a group's kinds that hold a type of Kubernetes, which has its documentation elsewhere. With
-// it, CRDs with several Pod templates would be larger than what `kubectl apply` can keep: docs/adr/0012.
+// foreignTypes lists, per API group, the fields with an upstream Kubernetes type. With their nested descriptions the
+// CRDs would exceed the size limit of kubectl apply. See ADR 12.
 var foreignTypes = map[string][]string{
 	"garage.rajsingh.info": {
 		"affinity", "conditions", "containerSecurityContext", "env", "envFrom", "imagePullSecrets", "resources", "securityContext",
@@ -91,8 +90,7 @@ var foreignTypes = map[string][]string{
 	},
 }
 
-// dropForeignDescriptions takes the descriptions out of Kubernetes' types. What the API server checks stays as it is, and so
-// does the description of the field itself.
+// dropForeignDescriptions removes the descriptions nested in foreignTypes. Validation is unchanged.
 func (r *repo) dropForeignDescriptions() error {
 	for group, fields := range foreignTypes {
 		files, err := filepath.Glob(r.path(crdFolder, group+"_*.yaml"))
@@ -112,8 +110,8 @@ func (r *repo) dropForeignDescriptions() error {
 	return nil
 }
 
-// withoutDescriptions is a CRD as controller-gen writes it, without the descriptions inside the given fields. Lines tell by
-// their indentation what they belong to.
+// withoutDescriptions returns the CRD without the descriptions nested in the given fields. It relies on
+// controller-gen's indentation.
 func withoutDescriptions(crd string, fields []string) string {
 	var out strings.Builder
 	at := position{fields: fields, inside: -1, dropping: -1}
@@ -125,14 +123,14 @@ func withoutDescriptions(crd string, fields []string) string {
 	return out.String()
 }
 
-// A position is where in a CRD a line is.
+// A position tracks the current location in a CRD.
 type position struct {
 	fields []string
 	// inside and dropping are the indentations of the field and of the description that the line is in, -1 for none.
 	inside, dropping int
 }
 
-// dropped says that the next line is of a description that has to go.
+// dropped advances to line and reports whether it belongs to a description to remove.
 func (p *position) dropped(line string) bool {
 	text := strings.TrimLeft(line, " ")
 	depth := len(line) - len(text)
@@ -174,7 +172,7 @@ func (r *repo) copyToCharts() error {
 	return nil
 }
 
-// ofGroups are the files that are named after one of the API groups.
+// ofGroups returns the files that are named after one of the API groups.
 func ofGroups(files, groups []string) []string {
 	return slices.DeleteFunc(slices.Clone(files), func(file string) bool {
 		group, _, _ := strings.Cut(filepath.Base(file), "_")
@@ -182,7 +180,7 @@ func ofGroups(files, groups []string) []string {
 	})
 }
 
-// fill makes the folder hold copies of these files and nothing else; without any there is none.
+// fill replaces the directory's content with copies of files. If there are none, it removes the directory.
 func fill(folder string, files []string) error {
 	if err := os.RemoveAll(folder); err != nil || len(files) == 0 {
 		return err

@@ -2,8 +2,8 @@ package main
 
 import "testing"
 
-// A description goes with all its lines, wherever it is below the field, and nothing else does: not the field's own, not one
-// beside it, and not a field that is called so.
+// Only nested descriptions are removed. The field's own description, its siblings' and a property named "description"
+// stay.
 func TestWithoutDescriptions(t *testing.T) {
 	const crd = `properties:
   env:

@@ -6,11 +6,11 @@ import (
 	"flag"
 )
 
-// lintVerb runs the linters in every module and lists the exceptions.
+// lintVerb runs the linters in every module and checks that decision code is pure.
 func lintVerb(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("lint", flag.ContinueOnError)
-	fix := set.Bool("fix", false, "mend what the linters can mend")
-	only := set.String("module", "", "only this module's folder")
+	fix := set.Bool("fix", false, "apply the linters' suggested fixes")
+	only := set.String("module", "", "lint only the module in this directory")
 	if err := parse(set, args); err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (r *repo) lint(ctx context.Context, fix bool, only string) error {
 	return errors.Join(append(problems, r.checkPurity())...)
 }
 
-// format writes every module's files in the one form.
+// format formats the Go files of every module.
 func (r *repo) format(ctx context.Context) error {
 	linter, err := r.box.Program(ctx, "golangci-lint", "golangci-lint")
 	if err != nil {

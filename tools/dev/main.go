@@ -1,5 +1,5 @@
-// Command dev is what the Makefile's verbs do. It builds the tools a verb needs, runs it in every module of
-// the repository that has code of ours, and says what it found.
+// Command dev implements the Makefile's targets. It prepares the tools that a target needs and runs them in each of the
+// repository's modules.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// A verb is one subcommand.
+// A command is one subcommand.
 type verb func(ctx context.Context, r *repo, args []string) error
 
 var verbs = map[string]verb{
@@ -41,7 +41,7 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 || verbs[args[0]] == nil {
-		return fmt.Errorf("no such verb: %q; `make help` lists them", strings.Join(args, " "))
+		return fmt.Errorf("unknown command %q; `make help` lists the targets", strings.Join(args, " "))
 	}
 	box, err := toolbox.New(".", os.Stderr)
 	if err != nil {
@@ -50,7 +50,7 @@ func run(ctx context.Context, args []string) error {
 	return verbs[args[0]](ctx, &repo{box: box, out: os.Stdout}, args[1:])
 }
 
-// parse reads a verb's flags; what is left over is an error.
+// parse parses a command's flags and rejects positional arguments.
 func parse(set *flag.FlagSet, args []string) error {
 	if err := set.Parse(args); err != nil {
 		return err

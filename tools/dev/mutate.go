@@ -15,25 +15,25 @@ import (
 	"strings"
 )
 
-// A mutant is one changed token of a decide.go that gremlins tried.
+// A mutant is a single-token change to decision code.
 type mutant struct {
 	file          string // relative to the root
-	mutator, fate string
+	mutator, status string
 	line, column  int
-	source        string // the line's text, without the space around it
+	source        string // the trimmed source line
 }
 
-// key names the mutant in tools/dev/mutants.txt: it holds no line number, so that code above may change.
+// key identifies the mutant in tools/dev/mutants.txt. It omits the line number, so it survives unrelated edits.
 func (m mutant) key() string { return m.file + " | " + m.mutator + " | " + m.source }
 
-// alive says that no test is known to have noticed.
-func (m mutant) alive() bool { return m.fate != "KILLED" && m.fate != "NOT VIABLE" }
+// alive reports whether no test is known to fail on the mutant.
+func (m mutant) alive() bool { return m.status != "KILLED" && m.status != "NOT VIABLE" }
 
-// mutateVerb changes every decide.go token by token and wants some test of its own package to notice each
-// change. A mutant that changes nothing observable is listed, with the reason, in tools/dev/mutants.txt.
+// mutateVerb mutates the decision code of one package and requires a test of that package to fail on each mutant.
+// Equivalent mutants are listed with a reason in tools/dev/mutants.txt.
 func mutateVerb(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("mutate", flag.ContinueOnError)
-	only := set.String("package", "", "only the package of this folder")
+	only := set.String("package", "", "directory of the package to mutate")
 	if err := parse(set, args); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisio
 	if err := report.Close(); err != nil {
 		return nil, err
 	}
-	// Its paths are relative to the folder; those with a slash are packages below it.
+	// Paths are relative to the package, so excluding "/" excludes subpackages.
 	args := []string{"unleash", "--output", report.Name(), "--output-statuses", "l", "--timeout-coefficient", "20", "--exclude-files", "/"}
 	for _, name := range mutators {
 		args = append(args, "--"+name)
@@ -87,10 +87,10 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisio
 	}
 	r.say("== %s", folder)
 	cmd := exec.CommandContext(ctx, gremlins, append(args, r.path(folder))...)
-	// Gremlins takes its time limit from how long the tests take, which a cached result would make nothing.
+	// Gremlins derives its timeout from the test duration, so the result must not be cached.
 	cmd.Dir, cmd.Env = r.box.Root, append(os.Environ(), append(env, "GOFLAGS="+os.Getenv("GOFLAGS")+" -count=1")...)
 	cmd.Stdout, cmd.Stderr = r.out, os.Stderr
-	// It removes its copies of the checkout when it is interrupted.
+	// On an interrupt, gremlins removes its copies of the checkout.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	if err := cmd.Run(); err != nil || ctx.Err() != nil {
 		return nil, fmt.Errorf("gremlins: %w", cmp.Or(err, ctx.Err()))
@@ -105,7 +105,7 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisio
 	return mutants, r.recheck(ctx, mutants, env)
 }
 
-// mutators are the kinds of change beyond those that gremlins makes anyway.
+// mutators are enabled in addition to the defaults of gremlins.
 var mutators = []string{"invert-logical", "invert-loopctrl", "invert-assignments", "remove-self-assignments"}
 
 func (r *repo) readMutants(report, folder string) ([]mutant, error) {
@@ -137,7 +137,7 @@ func (r *repo) readMutants(report, folder string) ([]mutant, error) {
 		lines := strings.Split(string(source), "\n")
 		for _, m := range f.Mutations {
 			found = append(found, mutant{
-				file: file, mutator: m.Type, fate: m.Status, line: m.Line, column: m.Column,
+				file: file, mutator: m.Type, status: m.Status, line: m.Line, column: m.Column,
 				source: strings.TrimSpace(lines[m.Line-1]),
 			})
 		}
@@ -148,7 +148,8 @@ func (r *repo) readMutants(report, folder string) ([]mutant, error) {
 	return found, nil
 }
 
-// reportMutants prints the survivors and the total. A reason whose mutant is gone is an error too.
+// reportMutants prints the survivors and the total. It returns an error for a survivor without a reason, and for a
+// reason in dir whose mutant no longer survives.
 func (r *repo) reportMutants(all []mutant, reasons map[string]string, dir string) error {
 	used := map[string]bool{}
 	alive, unexplained := 0, 0
@@ -163,7 +164,7 @@ func (r *repo) reportMutants(all []mutant, reasons map[string]string, dir string
 			unexplained++
 			reason = "no reason in tools/dev/mutants.txt"
 		}
-		r.say("%s:%d:%d: %s %s: %s\n    %s", m.file, m.line, m.column, m.mutator, m.fate, reason, m.source)
+		r.say("%s:%d:%d: %s %s: %s\n    %s", m.file, m.line, m.column, m.mutator, m.status, reason, m.source)
 	}
 	r.say("%d mutants: %d killed, %d not killed", len(all), len(all)-alive, alive)
 	var problems []error

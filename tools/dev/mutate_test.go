@@ -10,9 +10,9 @@ import (
 )
 
 func TestMutantReasons(t *testing.T) {
-	lived := mutant{file: "a/decide.go", mutator: "INVERT_LOGICAL", fate: "LIVED", line: 7, source: "if x || y { // a | b"}
-	missed := mutant{file: "a/decide.go", mutator: "ARITHMETIC_BASE", fate: "NOT COVERED", line: 9, source: "return a + b"}
-	killed := mutant{file: "a/decide.go", mutator: "INVERT_LOGICAL", fate: "KILLED", line: 8, source: "if p && q {"}
+	lived := mutant{file: "a/decide.go", mutator: "INVERT_LOGICAL", status: "LIVED", line: 7, source: "if x || y { // a | b"}
+	missed := mutant{file: "a/decide.go", mutator: "ARITHMETIC_BASE", status: "NOT COVERED", line: 9, source: "return a + b"}
+	killed := mutant{file: "a/decide.go", mutator: "INVERT_LOGICAL", status: "KILLED", line: 8, source: "if p && q {"}
 	const explained = "# comment\n\na/decide.go | INVERT_LOGICAL | if x || y { // a | b | x implies y\n"
 	cases := map[string]struct {
 		mutants []mutant
@@ -22,7 +22,7 @@ func TestMutantReasons(t *testing.T) {
 	}{
 		"all killed":                      {mutants: []mutant{killed}},
 		"one lives":                       {mutants: []mutant{killed, lived}, want: "1 mutants live"},
-		"one without a fate":              {mutants: []mutant{{file: "a/decide.go", fate: "TIMED OUT"}}, want: "1 mutants live"},
+		"one without a status":              {mutants: []mutant{{file: "a/decide.go", status: "TIMED OUT"}}, want: "1 mutants live"},
 		"one is not covered":              {mutants: []mutant{missed}, want: "1 mutants live"},
 		"one lives, and is explained":     {mutants: []mutant{lived}, reasons: explained},
 		"explained, and killed":           {mutants: []mutant{killed}, reasons: explained, want: "explains a mutant that does not live: a/decide.go"},
@@ -54,8 +54,8 @@ func TestReadMutants(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []mutant{
-		{file: "a/decide.go", mutator: "INVERT_LOGICAL", fate: "KILLED", line: 1, column: 2, source: "package a"},
-		{file: "a/decide.go", mutator: "CONDITIONALS_NEGATION", fate: "LIVED", line: 3, column: 9, source: "if x {"},
+		{file: "a/decide.go", mutator: "INVERT_LOGICAL", status: "KILLED", line: 1, column: 2, source: "package a"},
+		{file: "a/decide.go", mutator: "CONDITIONALS_NEGATION", status: "LIVED", line: 3, column: 9, source: "if x {"},
 	}
 	if len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 		t.Errorf("got %+v", got)

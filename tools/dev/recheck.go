@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// swaps are the changes of gremlins, by its name for each kind.
+// swaps maps each gremlins mutator to its token replacements.
 var swaps = map[string]map[string]string{
 	"ARITHMETIC_BASE":       {"+": "-", "-": "+", "*": "/", "/": "*", "%": "*"},
 	"CONDITIONALS_BOUNDARY": {"<": "<=", "<=": "<", ">": ">=", ">=": ">"},
@@ -22,14 +22,12 @@ var swaps = map[string]map[string]string{
 	"INVERT_NEGATIVES":      {"-": "+"},
 }
 
-// recheck tries again what gremlins could not tell, and gives it its fate. Gremlins leaves out a token that lies
-// in no block of the coverage profile; but the expressions of `case`, and what follows a function literal in a
-// condition, are in no block however often they are run. And its time limit includes the build, which on a busy
-// machine takes longer than any test.
+// recheck runs the mutants that gremlins reported as not covered or timed out. Coverage profiles omit case expressions
+// even when they run, and the timeout includes the build, so neither result is conclusive.
 func (r *repo) recheck(ctx context.Context, mutants []mutant, env []string) error {
 	for i := range mutants {
 		m := &mutants[i]
-		if m.fate != "NOT COVERED" && m.fate != "TIMED OUT" {
+		if m.status != "NOT COVERED" && m.status != "TIMED OUT" {
 			continue
 		}
 		source, err := os.ReadFile(r.path(m.file))
@@ -40,7 +38,7 @@ func (r *repo) recheck(ctx context.Context, mutants []mutant, env []string) erro
 		if !ok {
 			continue // stays alive
 		}
-		if m.fate, err = r.tryMutant(ctx, m.file, changed, env); err != nil {
+		if m.status, err = r.tryMutant(ctx, m.file, changed, env); err != nil {
 			return fmt.Errorf("%s:%d:%d: %w", m.file, m.line, m.column, err)
 		}
 	}
@@ -66,7 +64,7 @@ func (m mutant) apply(source string) (string, bool) {
 }
 
 // tryMutant runs the tests of the file's package as if the file had that text.
-func (r *repo) tryMutant(ctx context.Context, file, text string, env []string) (fate string, err error) {
+func (r *repo) tryMutant(ctx context.Context, file, text string, env []string) (status string, err error) {
 	dir, err := os.MkdirTemp("", "holdfast-mutant-")
 	if err != nil {
 		return "", err

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// repo is the checkout that a verb works on.
+// repo is the checkout that a command works on.
 type repo struct {
 	box *toolbox.Box
 	out io.Writer
@@ -24,9 +24,8 @@ func (r *repo) path(elements ...string) string {
 	return filepath.Join(append([]string{r.box.Root}, elements...)...)
 }
 
-// modules are the folders, relative to the root, of the modules with code of ours, the root module first. A
-// module that only pins a tool has none; the programs of a few lines among those (a main.go that gathers the
-// packages of a tool) are checked by their build, since to load them is to load all of Kubernetes.
+// modules returns the directories of the modules with Holdfast code, root module first. Modules that only pin a tool
+// are omitted, because linting them would load all of Kubernetes.
 func (r *repo) modules() ([]string, error) {
 	found := []string{"."}
 	for _, pattern := range []string{"tools/*/go.mod", "test/*/go.mod"} {
@@ -47,13 +46,12 @@ func (r *repo) modules() ([]string, error) {
 	return found, nil
 }
 
-// isPin says whether the module of that folder pins a tool that the toolbox builds.
+// isPin reports whether the module in dir only pins a tool.
 func isPin(dir string) bool {
 	return slices.ContainsFunc(toolbox.Tools(), func(t toolbox.Tool) bool { return t.SourceDir() == dir })
 }
 
-// goFiles calls visit with every Go file of the repository that a person wrote or generated here, by its path
-// relative to the root.
+// goFiles calls visit with the root-relative path of every Go file outside testdata and out.
 func (r *repo) goFiles(visit func(path string) error) error {
 	return filepath.WalkDir(r.box.Root, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -72,7 +70,7 @@ func (r *repo) goFiles(visit func(path string) error) error {
 	})
 }
 
-// run runs a program in a folder of the repository and passes on what it prints.
+// run runs a program in a directory of the repository and forwards its output.
 func (r *repo) run(ctx context.Context, dir, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = r.path(dir)

@@ -189,7 +189,7 @@ func (r *repo) report(results []result, filtered bool) error {
 	}
 	for _, id := range all.failed {
 		// Repeat the messages here, because CI systems often show only the end of a log.
-		r.say("%s:\n  %s", id, strings.Join(all.said[id], "\n  "))
+		r.say("%s:\n  %s", id, strings.Join(all.messages[id], "\n  "))
 		problems = append(problems, fmt.Errorf("failed: %s", id))
 	}
 	passed, failed := len(all.passed), len(all.failed)+len(all.skipped)

@@ -59,7 +59,7 @@ func TestReport(t *testing.T) {
 		"none matches a pattern": {results: []result{ran("integration")}, partial: true, want: []string{"check RUN"}, bad: true},
 		"failure messages are repeated at the end": {
 			results: []result{{tier: "unit", tally: tally{
-				failed: []testID{{"p", "A"}}, said: map[testID][]string{{"p", "A"}: {"a_test.go:1: one is not two"}},
+				failed: []testID{{"p", "A"}}, messages: map[testID][]string{{"p", "A"}: {"a_test.go:1: one is not two"}},
 			}}},
 			want: []string{"p A:\n  a_test.go:1: one is not two", "failed: p A"}, bad: true,
 		},

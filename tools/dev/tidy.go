@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// tidyVerb brings every go.mod to what the code asks for, and all of them to one version of each module: what several tools are made from is
-// then built once. A tool that is pinned in several versions, each in a folder of its own below the tool's, keeps what it was released with.
+// tidyVerb tidies every go.mod and aligns dependency versions across them, so that shared dependencies are compiled
+// once. Tools pinned in several versions keep the dependencies they were released with.
 func tidyVerb(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("tidy", flag.ContinueOnError), args); err != nil {
 		return err
@@ -44,7 +44,7 @@ func tidyVerb(ctx context.Context, r *repo, args []string) error {
 		return err
 	}
 	for i, dir := range dirs {
-		// A workspace raises the version of the language everywhere to the highest in it.
+		// go work sync raises each go directive to the highest in the workspace. Restore it.
 		if err := errors.Join(r.run(ctx, dir, "go", "mod", "edit", "-go="+languages[i]), r.run(ctx, dir, "go", "mod", "tidy")); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func tidyVerb(ctx context.Context, r *repo, args []string) error {
 	return nil
 }
 
-// language is the version of Go that a module asks for.
+// language returns the go directive of a module.
 func (r *repo) language(ctx context.Context, dir string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", "mod", "edit", "-json")
 	cmd.Dir = r.path(dir)
@@ -64,7 +64,7 @@ func (r *repo) language(ctx context.Context, dir string) (string, error) {
 	return module.Go, json.Unmarshal(out, &module)
 }
 
-// sync makes a workspace of the modules for a moment, which has one version of everything, and writes that into each of them.
+// sync aligns dependency versions through a temporary Go workspace.
 func (r *repo) sync(ctx context.Context, dirs []string) error {
 	tmp, err := os.MkdirTemp("", "holdfast-work-")
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"os/exec"
 )
 
-// verifyVerb brings everything that can be derived up to date, checks everything that can be checked without
-// running, and then wants nothing to have changed. It tells all that is wrong, not only the first.
+// verifyVerb regenerates and formats files, runs the static checks, and fails if the tree differs from HEAD. It
+// continues after a failed step and reports every failure.
 func verifyVerb(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("verify", flag.ContinueOnError), args); err != nil {
 		return err
@@ -42,7 +42,7 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 	return nil
 }
 
-// tidy wants every go.mod and go.sum to be what the code asks for.
+// tidy checks that every go.mod and go.sum is tidy.
 func (r *repo) tidy(ctx context.Context) error { return r.inModules(ctx, "mod", "tidy", "-diff") }
 
 func (r *repo) inModules(ctx context.Context, args ...string) error {
@@ -57,7 +57,7 @@ func (r *repo) inModules(ctx context.Context, args ...string) error {
 	return errors.Join(problems...)
 }
 
-// cleanTree wants what is committed and what lies in the folders to be the same.
+// cleanTree checks that the work tree has no uncommitted changes.
 func (r *repo) cleanTree(ctx context.Context) error {
 	status, err := r.git(ctx, "status", "--porcelain", "--untracked-files=all")
 	if err != nil || len(status) == 0 {
@@ -68,11 +68,11 @@ func (r *repo) cleanTree(ctx context.Context) error {
 		return err
 	}
 	r.say("%s%s", status, diff)
-	return errors.New("the tree differs from what is committed, as shown above: commit it, or mend what made it differ")
+	return errors.New("the work tree has the uncommitted changes shown above: commit or revert them")
 }
 
 func (r *repo) git(ctx context.Context, args ...string) ([]byte, error) {
-	// A checkout may belong to another user than the one who verifies it, as in a container.
+	// In a container, the checkout often belongs to another user.
 	cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "safe.directory=*", "-C", r.box.Root}, args...)...)
 	var errOut bytes.Buffer
 	cmd.Stderr = &errOut

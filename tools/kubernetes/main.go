@@ -47,7 +47,7 @@ func main() {
 		os.Exit(2)
 	}
 	os.Args[0] = name
-	if name == "kubectl" { // its errors are for a person: no usage text, exit codes of its own
+	if name == "kubectl" { // kubectl has its own error format and exit codes
 		if err := cli.RunNoErrOutput(build()); err != nil {
 			util.CheckErr(err)
 		}

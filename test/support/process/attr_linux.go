@@ -1,0 +1,19 @@
+package process
+
+import "syscall"
+
+// DieWithParent returns attributes under which the kernel kills a child process when its parent exits.
+func DieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+
+// Chroot returns attributes that run a child in its own process group, with dir as its root directory. Without root
+// privileges the child gets a user namespace, in which chroot is allowed. The child is killed when its parent exits.
+func Chroot(dir string) *syscall.SysProcAttr {
+	attr := DieWithParent()
+	attr.Chroot, attr.Setpgid = dir, true
+	if uid, gid := syscall.Geteuid(), syscall.Getegid(); uid != 0 {
+		attr.Cloneflags = syscall.CLONE_NEWUSER
+		attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
+		attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
+	}
+	return attr
+}
