@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // What a change is brought about by.
@@ -32,6 +33,7 @@ const (
 // and after every call that has an effect, on the API server or on a Garage, until each has had its two crashes. After each,
 // another controller goes on from there. There are never two Pods away, and every node stays who it is.
 func TestKilledAtEveryCall(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
 	stop := l.startController(controllerOptions{})

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // One manifest becomes a store: three identities, one version of the layout, and every Pod in the S3 Service.
@@ -50,6 +51,7 @@ func TestOneManifestBecomesAStore(t *testing.T) {
 // More replicas are one edit. Six nodes more come in a version or two, not in six: Garage would look for blocks that have not moved yet only
 // where the last five versions had them. With one copy of everything that shows soonest: every object can be read at once.
 func TestManyNodesJoin(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // What is brought about of a drain.
@@ -38,6 +39,7 @@ const (
 // when its removal is staged, a second one when it is applied; the third goes to its end. Each time there is exactly one more version
 // of the layout for what was done, every object can be read, no other Pod is stopped, and nothing of somebody else's is touched.
 func TestDrainKilledAtEveryCall(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, stop := startDrains(t)
 	foreign := l.disturb()

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/specfuzz"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // seed is what the specs are made from: the same every time.
@@ -25,6 +26,7 @@ const seed = 20261221
 // named. One that is accepted either brings what runs its nodes into being, or the GarageCluster says which field, or which Secret, is in
 // the way. In the end one good GarageCluster is looked after like any other: nobody's spec is in another's way.
 func TestRandomSpecs(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startController(controllerOptions{})

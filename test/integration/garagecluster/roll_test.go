@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // edit changes the GarageCluster's spec.
@@ -62,6 +63,7 @@ func (l *lab) uids() map[string]types.UID {
 // Another minor version, then another configuration: one node after the other, each with the identity that it had, and never
 // two away at a time.
 func TestAnImageAndAConfigurationRollOut(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.clusterOf("dxflrs/garage:v2.3.0")
@@ -157,6 +159,7 @@ func TestAnImageThatIsNowhere(t *testing.T) {
 // An image whose tag does not tell the version rolls out if it is a newer one. An older one stops at one node, whatever was seen of that
 // node since, and the newer one goes on with it.
 func TestAnOlderImageByItsDigest(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	servers := kubelet.ShortDelayGarageFromEnv(t)
 	servers["garage"], servers["garage:edge"] = servers["garage:v2.3.0"], servers["garage:v2.4.1"]

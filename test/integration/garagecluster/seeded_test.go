@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A fault is what a controller is given in place of the real thing; none where all is nil.
@@ -38,6 +39,7 @@ func (f fault) over(next http.RoundTripper) http.RoundTripper {
 // is, nothing is broken by that; with a fault in both controllers it is found that two nodes are away together. The faults of a
 // drain are found by its model (test/sim/garagemodel).
 func TestCrashRunFindsSeededBugs(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for name, bug := range map[string]struct {
 		run   func(*lab, *v1beta2.GarageCluster, fault)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // What is brought about of a whole store.
@@ -31,6 +32,7 @@ const (
 // claims, and a second one of the name takes up those, and takes them along. Each time there is one identity for each claim, one layout that
 // all members have, and nothing of what an earlier controller has begun; and nothing but claims is left in the end.
 func TestStoreKilledAtEveryCall(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
 	known, r := l.withToken(), newReaper()

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // suspend has a person suspend a node, or not any more.
@@ -33,6 +34,7 @@ func (l *lab) suspend(name string, suspended bool) {
 // A suspended node keeps its Pod through a change of the image, which the others follow; a suspended GarageCluster keeps all of them, and
 // goes on saying how they are. What was left is done when that is over.
 func TestSuspended(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // newReaper makes what ends the controllers of a change; ends are the endings that are due at a call.
@@ -122,6 +123,7 @@ func (l *lab) restsUnless(dead <-chan struct{}) {
 // every call that it makes, until each has had its two crashes, or the one of them that is in the sample. After each, another controller
 // goes on from there. A reload leaves every process as it is, and of the restarts there is never more than one at a time.
 func TestKilledAtEveryCall(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
 	l.stopControllers()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/specfuzz"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // seed is what the specs are made from: the same every time.
@@ -25,6 +26,7 @@ const seed = 20261129
 // field is in the way. In the end one good NatsCluster is looked after like any other: nobody's spec is in another's
 // way.
 func TestRandomSpecs(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startController(controllerOptions{})

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 // TestFiftyAtRest counts what fifty NatsClusters at rest cost the API server. Their servers are replies of their
 // monitoring ports alone.
 func TestFiftyAtRest(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	servers := &monitorfake.Transport{}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A fault is what a controller is given in place of the real thing; none where all is nil.
@@ -50,6 +51,7 @@ func (r remembered) Doubt()                                      { r.system.Doub
 // TestCrashRunFindsSeededBugs ends one controller at one call, and something happens before the next one goes on. As it is,
 // nothing is broken by that; with a fault in both controllers it is found that a second server is stopped.
 func TestCrashRunFindsSeededBugs(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for name, bug := range map[string]struct {
 		run   func(*lab, fault) []string

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const enough = 600
@@ -16,7 +17,7 @@ const enough = 600
 // and more -histories.
 var (
 	first   = flag.Uint64("first", 1<<32, "number of the first history")
-	howMany = flag.Int("histories", enough, "number of histories")
+	howMany = flag.Int("histories", tier.Scale(enough/10, enough), "number of histories")
 )
 
 // everything is about all that there is.

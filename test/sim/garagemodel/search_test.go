@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestSeedOrder: the design's first order loses data though nothing fails, and the search finds how by itself. The record of the
@@ -86,6 +87,7 @@ func named(of []Disturbance, name string) Disturbance {
 
 // TestLeftOut: without one of these steps a history that loses something is found.
 func TestLeftOut(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for _, step := range slices.Sorted(maps.Keys(lessons)) {
 		t.Run(string(step), func(t *testing.T) {
@@ -102,6 +104,7 @@ func TestLeftOut(t *testing.T) {
 
 // TestKept: the other steps are kept for other reasons (docs/adr/0015-the-order-of-a-drain.md): without one of them nothing is found.
 func TestKept(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for _, step := range drain.Steps() {
 		if _, is := lessons[step.Name]; is {

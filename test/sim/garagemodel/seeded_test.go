@@ -9,10 +9,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestTheTests puts faults into what a controller decides on, and wants random histories to find each.
 func TestTheTests(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for name, p := range map[string]plot{
 		"one member speaks for all":      about(oneForAll, blocks, "lose the power", "sleep over work"),

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	hostprocess "github.com/holdfast-dev/holdfast/test/support/process"
 )
 
 // process is one run of the server container.
@@ -56,9 +58,7 @@ var launcher = sync.OnceValue(func() chan<- func() {
 func startAs(hostname string, cmd *exec.Cmd) error {
 	started := make(chan error)
 	launcher() <- func() {
-		if syscall.Unshare(syscall.CLONE_NEWUTS) == nil {
-			_ = syscall.Sethostname([]byte(hostname))
-		}
+		hostprocess.SetThreadHostname(hostname)
 		started <- cmd.Start()
 	}
 	return <-started

@@ -10,10 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	hostprocess "github.com/holdfast-dev/holdfast/test/support/process"
 )
 
 // sandbox is the folder that a Pod's server sees as the root.
@@ -119,12 +120,7 @@ func (s *sandbox) command(ctx context.Context, words []string, output io.Writer)
 	s.mu.Unlock()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "/", env, output, output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: s.root, Pdeathsig: syscall.SIGKILL, Setpgid: true}
-	if uid, gid := os.Geteuid(), os.Getegid(); uid != 0 { // only root may change the root, so be it
-		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
-	}
+	cmd.SysProcAttr = hostprocess.Chroot(s.root)
 	return cmd
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func natsCluster(replicas int32, jetstream bool) *v1beta1.NatsCluster {
@@ -38,7 +39,7 @@ func natsCluster(replicas int32, jetstream bool) *v1beta1.NatsCluster {
 
 // defaults are what a run is unless the command line says otherwise: as many histories as a minute has room for, and the same
 // each time. A search for new ones is one with -rapid.seed and a larger -rapid.checks.
-var defaults = map[string]string{checksFlag: strconv.Itoa(enough), "rapid.seed": "1"}
+var defaults = map[string]string{checksFlag: strconv.Itoa(tier.Scale(enough/10, enough)), "rapid.seed": "1"}
 
 const enough = 50
 

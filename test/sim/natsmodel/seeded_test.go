@@ -19,10 +19,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestTheTests puts faults into the controller, from outside, and wants random histories to find each.
 func TestTheTests(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for name, bug := range map[string]struct {
 		plot plot
@@ -76,6 +78,7 @@ var silences = plot{
 // TestUnfenced: a leader stalls at its write of a StatefulSet until its successor has another server down. The write fails;
 // and without preconditions it is found.
 func TestUnfenced(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for name, wrap := range map[string]func(Clients) Clients{"as it is": nil, "nothing is fenced": unfenced} {
 		t.Run(name, func(t *testing.T) {

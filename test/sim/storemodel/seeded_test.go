@@ -7,11 +7,13 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 	"github.com/holdfast-dev/holdfast/test/sim/seeded"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestUnfenced: a leader ends whose order to delete a Pod is on its way. It arrives when the next one has replaced that Pod and has another one
 // away. It comes to nothing; and without preconditions it is found.
 func TestUnfenced(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	for name, wrap := range map[string]Wrap{"as it is": nil, "nothing is fenced": seeded.Unfenced[*v1beta2.GarageCluster]} {
 		t.Run(name, func(t *testing.T) {

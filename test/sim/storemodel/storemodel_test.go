@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // enough is how many histories a run has unless the command line says otherwise; they are the same each time.
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	for name, value := range map[string]string{"rapid.checks": fmt.Sprint(enough), "rapid.seed": "1"} {
+	for name, value := range map[string]string{"rapid.checks": fmt.Sprint(tier.Scale(2, enough)), "rapid.seed": "1"} {
 		if !given[name] {
 			if err := flag.Set(name, value); err != nil {
 				panic(err)

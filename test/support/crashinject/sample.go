@@ -2,11 +2,12 @@ package crashinject
 
 import (
 	"hash/crc32"
-	"os"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// Every says that a run is to have all its crashes, and not a sample: HOLDFAST_CRASHES is all.
-func Every() bool { return os.Getenv("HOLDFAST_CRASHES") == "all" }
+// Every reports whether to inject every crash. Otherwise a test injects a sample.
+func Every() bool { return tier.Full() }
 
 // Number is a number that the call has in every run, by which a sample is taken.
 func (c Call) Number() int { return int(crc32.ChecksumIEEE([]byte(c.String()))) }

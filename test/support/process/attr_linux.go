@@ -17,3 +17,11 @@ func Chroot(dir string) *syscall.SysProcAttr {
 	}
 	return attr
 }
+
+// SetThreadHostname sets the hostname for the calling thread, which must be locked, and for the processes it starts.
+// Without root privileges it does nothing.
+func SetThreadHostname(hostname string) {
+	if syscall.Unshare(syscall.CLONE_NEWUTS) == nil {
+		_ = syscall.Sethostname([]byte(hostname))
+	}
+}
