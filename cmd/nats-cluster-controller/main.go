@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/clock"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
@@ -40,9 +39,6 @@ const (
 	exporterTag        = "0.20.2"
 )
 
-// parallel is how many NatsClusters are reconciled at a time: a pass waits for servers that do not answer.
-const parallel = 8
-
 func main() { manager.Main("nats-cluster-controller", run) }
 
 func run(ctx context.Context, args []string) error {
@@ -59,13 +55,15 @@ func run(ctx context.Context, args []string) error {
 			// Pods are asked at their own addresses, never through a proxy that the environment names.
 			Monitor:   &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}}},
 			System:    clustercontroller.Pooled(pool),
-			Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner)},
+			Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},
 			Metrics:   kitmetrics.New(metrics.Registry, "nats_operator"),
 			Clock:     clock.RealClock{},
 			Namespace: os.Getenv("POD_NAMESPACE"),
 			Exporter:  exporter,
+
+			ResyncPeriod: options.ResyncPeriod,
 		}
-		return reconciler.Setup(mgr, controller.Options{MaxConcurrentReconciles: parallel, RateLimiter: manager.RateLimiter()})
+		return reconciler.Setup(mgr, options.Controller())
 	})
 }
 

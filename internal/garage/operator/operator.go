@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/clock"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
@@ -27,9 +26,6 @@ import (
 // defaultImage is Garage's image where neither the GarageCluster nor the installation names one.
 const defaultImage = "dxflrs/garage:v2.4.1"
 
-// parallel is how many GarageClusters are reconciled at a time: a pass waits for processes that do not answer.
-const parallel = 8
-
 // Run is what the program does with its arguments. clock is the time that the controller goes by.
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	if len(args) > 1 && args[0] == "blocks" {
@@ -43,13 +39,15 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 		reconciler := &garagecontroller.Reconciler{
 			Client:       mgr.GetClient(),
 			Live:         mgr.GetAPIReader(),
-			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
+			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner), Log: mgr.GetLogger()},
 			Metrics:      kitmetrics.New(metrics.Registry, "garage_operator"),
 			Clock:        clock,
 			DefaultImage: images.garage,
 			LookerImage:  images.own,
+
+			ResyncPeriod: options.ResyncPeriod,
 		}
-		return reconciler.Setup(mgr, controller.Options{MaxConcurrentReconciles: parallel, RateLimiter: manager.RateLimiter()})
+		return reconciler.Setup(mgr, options.Controller())
 	})
 }
 

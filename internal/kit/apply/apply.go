@@ -20,30 +20,32 @@ import (
 
 // An Applier writes rendered objects. All fields are required.
 type Applier struct {
-	// Client reads from the cache and writes to the API server. Its scheme knows every kind.
+	// Client reads from the cache and writes to the API server. Its scheme must include every applied kind.
 	Client client.Client
-	// Reader reads from the API server. Secrets are only read through it: they are not cached.
+	// Reader reads directly from the API server. Secrets are not cached, so they are always read through it.
 	Reader client.Reader
 	// Owner is the field owner, one per controller.
 	Owner string
-	// DigestAnnotation is the annotation that carries the digest of what was rendered.
+	// DigestAnnotation is the annotation key that stores the digest of the rendered object.
 	DigestAnnotation string
 }
 
-// A Precondition is the one state of an object that a write is meant for.
+// A Precondition restricts a write to one version of an object.
 type Precondition struct {
 	UID             types.UID
 	ResourceVersion string
 }
 
-// At is the state that object, which was read before, is in.
+// At returns the precondition that matches object as it was read.
 func At(object client.Object) Precondition {
 	return Precondition{UID: object.GetUID(), ResourceVersion: object.GetResourceVersion()}
 }
 
-// Apply makes the object of desired's name what desired says, controlled by owner, and says whether it wrote.
-// desired is not changed; its status is ignored. The error is a ForeignError when the name is taken, and a
-// conflict (or an AlreadyExists) when the object moved meanwhile: decide again.
+// Apply creates or updates desired with owner as its controller, and reports whether it sent a write. It does not
+// modify desired and ignores its status.
+//
+// It returns a ForeignError if the object exists and owner does not control it. A Conflict or AlreadyExists error means
+// that the object changed concurrently and the caller must decide again.
 func (a *Applier) Apply(ctx context.Context, owner, desired client.Object) (changed bool, err error) {
 	want, err := a.render(owner, desired)
 	if err != nil {
@@ -59,10 +61,9 @@ func (a *Applier) Apply(ctx context.Context, owner, desired client.Object) (chan
 	return a.update(ctx, owner, want, live)
 }
 
-// ApplyAt is Apply for a write that makes something restart or go away. It asks the API server, not the cache,
-// and fails with a conflict unless the object is in the very state that was decided on. The zero state is that of
-// an object that does not exist. An object that was not seen because it has lost its labels gets them back, and nothing
-// else.
+// ApplyAt is Apply for writes that restart or remove a workload. It bypasses the cache and returns a Conflict error
+// unless the object matches at. The zero Precondition requires that the object does not exist. If it does exist but
+// lost the labels that the cache selects on, ApplyAt restores only those labels and still returns a conflict.
 func (a *Applier) ApplyAt(ctx context.Context, owner, desired client.Object, at Precondition) error {
 	want, err := a.render(owner, desired)
 	if err != nil {
@@ -76,20 +77,19 @@ func (a *Applier) ApplyAt(ctx context.Context, owner, desired client.Object, at 
 		return a.create(ctx, want)
 	}
 	if live == nil {
-		return a.conflict(want, "it is gone")
+		return a.conflict(want, "the object no longer exists")
 	}
 	if at == (Precondition{}) {
-		return errors.Join(a.conflict(want, "it is there already"), a.relabel(ctx, owner, want, live))
+		return errors.Join(a.conflict(want, "the object already exists"), a.relabel(ctx, owner, want, live))
 	}
 	if live.GetUID() != at.UID || live.GetResourceVersion() != at.ResourceVersion {
-		return a.conflict(want, "it has changed since it was judged")
+		return a.conflict(want, "the object changed after it was read")
 	}
 	_, err = a.update(ctx, owner, want, live)
 	return err
 }
 
-// relabel puts the rendered labels back on an object that owner controls. It is no apply: nothing else of the object is
-// judged here.
+// relabel restores the rendered labels on an object that owner controls, and changes no other field.
 func (a *Applier) relabel(ctx context.Context, owner client.Object, want *rendered, live client.Object) error {
 	if err := refuseForeign(owner, want, live); err != nil {
 		return err
@@ -104,13 +104,12 @@ func (a *Applier) relabel(ctx context.Context, owner client.Object, want *render
 	}
 	put := func(next client.Object) { next.SetLabels(labels) }
 	if _, err := Patch(ctx, a.Client, live, put, client.FieldOwner(a.Owner+"-labels")); err != nil {
-		return fmt.Errorf("putting the labels of %s %s back: %w", want.kind, live.GetName(), err)
+		return fmt.Errorf("restoring the labels of %s %s: %w", want.kind, live.GetName(), err)
 	}
 	return nil
 }
 
-// Matches says whether live, an object that was read before, is as desired says: an Apply would write nothing.
-// It sends no request.
+// Matches reports whether live is up to date with desired, so that Apply would not write. It sends no request.
 func (a *Applier) Matches(owner, desired, live client.Object) (bool, error) {
 	want, err := a.render(owner, desired)
 	if err != nil {
@@ -119,16 +118,15 @@ func (a *Applier) Matches(owner, desired, live client.Object) (bool, error) {
 	return a.same(want, live)
 }
 
-// Unfinished says that live was created by this owner and that the creation was never recorded as applied: a crash
-// or a conflict came in between. An Apply completes it, and changes nothing else where nobody has edited it.
+// Unfinished reports whether this Applier created live but a crash or conflict prevented it from converting the managed
+// fields to server-side apply. The next Apply completes the conversion.
 func (a *Applier) Unfinished(live client.Object) bool {
 	return slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
 		return entry.Manager == a.Owner && entry.Operation == metav1.ManagedFieldsOperationUpdate && entry.Subresource == ""
 	})
 }
 
-// Delete deletes the object if it is still in the state at, and fails with a conflict if it is not. An object
-// that is gone is no error.
+// Delete deletes obj if it matches at, and returns a Conflict error otherwise. A missing object is not an error.
 func (a *Applier) Delete(ctx context.Context, obj client.Object, at Precondition) error {
 	if err := a.Client.Delete(ctx, obj, client.Preconditions{UID: &at.UID, ResourceVersion: &at.ResourceVersion}); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("deleting %s: %w", obj.GetName(), err)
@@ -136,8 +134,8 @@ func (a *Applier) Delete(ctx context.Context, obj client.Object, at Precondition
 	return nil
 }
 
-// ApplyAll applies what is rendered. Of the optional objects it deletes those that are not among them, if the owner controls them. It goes on
-// after an error, so that its own names every object that belongs to somebody else.
+// ApplyAll applies the rendered objects, then deletes each optional object that was not rendered and that owner
+// controls. It continues after errors, so the joined error names every foreign object.
 func (a *Applier) ApplyAll(ctx context.Context, owner client.Object, rendered []client.Object, optional ...client.Object) error {
 	var errs []error
 	for _, object := range rendered {
@@ -149,14 +147,13 @@ func (a *Applier) ApplyAll(ctx context.Context, owner client.Object, rendered []
 			return reflect.TypeOf(one) == reflect.TypeOf(object) && one.GetName() == object.GetName()
 		}
 		if !slices.ContainsFunc(rendered, same) {
-			errs = append(errs, a.drop(ctx, owner, object))
+			errs = append(errs, a.deleteIfControlled(ctx, owner, object))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// drop deletes the object of that kind and name, if the owner controls it.
-func (a *Applier) drop(ctx context.Context, owner, object client.Object) error {
+func (a *Applier) deleteIfControlled(ctx context.Context, owner, object client.Object) error {
 	err := a.Client.Get(ctx, client.ObjectKeyFromObject(object), object)
 	switch {
 	case apierrors.IsNotFound(err):
@@ -169,8 +166,8 @@ func (a *Applier) drop(ctx context.Context, owner, object client.Object) error {
 	return a.Delete(ctx, object, At(object))
 }
 
-// read returns the live object, nil when there is none. The cache is asked first; what it does not hold may
-// be somebody else's object without the label that narrows the cache, so the API server has the last word.
+// read returns the live object, or nil if it does not exist. A cache miss is confirmed with the API server, because a
+// foreign object lacks the label that the cache selects on.
 func (a *Applier) read(ctx context.Context, want *rendered) (client.Object, error) {
 	if !uncached(want.object) {
 		if live, err := a.get(ctx, a.Client, want.object); live != nil || err != nil {
@@ -195,8 +192,8 @@ func (a *Applier) get(ctx context.Context, from client.Reader, like client.Objec
 	return live, nil
 }
 
-// empty returns a new object of like's kind and name. Replies are decoded into it and not into an object that
-// has fields already, because JSON decoding merges.
+// empty returns a blank object with like's kind and name. Responses need one because JSON decoding merges into existing
+// fields.
 func (a *Applier) empty(like client.Object) (client.Object, error) {
 	gvk, err := apiutil.GVKForObject(like, a.Client.Scheme())
 	if err != nil {
@@ -208,20 +205,20 @@ func (a *Applier) empty(like client.Object) (client.Object, error) {
 	}
 	object, ok := made.(client.Object)
 	if !ok {
-		return nil, fmt.Errorf("%s is no kind of object", gvk.Kind)
+		return nil, fmt.Errorf("%s does not implement client.Object", gvk.Kind)
 	}
 	object.SetNamespace(like.GetNamespace())
 	object.SetName(like.GetName())
 	return object, nil
 }
 
-// create makes the object with a plain creation, which is refused when somebody else was faster. An apply
-// would merge into whatever is there.
+// create uses a plain Create, which fails if another client created the object first. Server-side apply would merge
+// into that object.
 func (a *Applier) create(ctx context.Context, want *rendered) error {
 	if err := a.Client.Create(ctx, want.object, client.FieldOwner(a.Owner)); err != nil {
 		return fmt.Errorf("creating %s %s: %w", want.kind, want.object.GetName(), err)
 	}
-	_, err := a.takeOver(ctx, want, want.object)
+	_, err := a.convertToApply(ctx, want, want.object)
 	return err
 }
 
@@ -233,7 +230,7 @@ func (a *Applier) update(ctx context.Context, owner client.Object, want *rendere
 	if same || err != nil {
 		return false, err
 	}
-	resourceVersion, err := a.takeOver(ctx, want, live)
+	resourceVersion, err := a.convertToApply(ctx, want, live)
 	if err != nil {
 		return false, err
 	}
@@ -245,7 +242,7 @@ func (a *Applier) update(ctx context.Context, owner client.Object, want *rendere
 	return true, err
 }
 
-// same says whether live is what the last apply made it, and that was the same rendering.
+// same reports whether live has the wanted digest and this Applier still owns every rendered field.
 func (a *Applier) same(want *rendered, live client.Object) (bool, error) {
 	if live.GetAnnotations()[a.DigestAnnotation] != want.digest {
 		return false, nil
@@ -257,29 +254,29 @@ func (a *Applier) same(want *rendered, live client.Object) (bool, error) {
 	return covers(set, want.tracked()), nil
 }
 
-// takeOver records what was set by a creation as applied, and returns the object's new resourceVersion.
-func (a *Applier) takeOver(ctx context.Context, want *rendered, live client.Object) (string, error) {
-	body, err := takeOver(live, a.Owner)
+// convertToApply marks the fields set by Create as applied and returns the new resourceVersion.
+func (a *Applier) convertToApply(ctx context.Context, want *rendered, live client.Object) (string, error) {
+	body, err := conversionPatch(live, a.Owner)
 	if body == nil || err != nil {
 		return live.GetResourceVersion(), err
 	}
 	return a.patch(ctx, want, live.GetLabels(), types.JSONPatchType, body)
 }
 
-// patch sends one patch and returns the object's new resourceVersion. It goes out for the typed object, so that
-// later reads from the cache wait for it: the client keeps that account for each Go type apart. labels are those that the object has then, by which
-// the cache selects: the client has to know whether it will show there.
+// patch sends one patch and returns the new resourceVersion. It uses the typed object because the client tracks
+// read-your-writes consistency per Go type. labels must be the labels after the patch: the client uses them to
+// determine whether the write will appear in the cache.
 func (a *Applier) patch(ctx context.Context, want *rendered, labels map[string]string, kind types.PatchType, body []byte, options ...client.PatchOption) (string, error) {
-	answer, err := a.empty(want.object)
+	response, err := a.empty(want.object)
 	if err != nil {
 		return "", err
 	}
-	answer.SetLabels(maps.Clone(labels))
+	response.SetLabels(maps.Clone(labels))
 	options = append(options, client.FieldOwner(a.Owner))
-	if err := a.Client.Patch(ctx, answer, client.RawPatch(kind, body), options...); err != nil {
+	if err := a.Client.Patch(ctx, response, client.RawPatch(kind, body), options...); err != nil {
 		return "", fmt.Errorf("writing %s %s: %w", want.kind, want.object.GetName(), err)
 	}
-	return answer.GetResourceVersion(), nil
+	return response.GetResourceVersion(), nil
 }
 
 func (a *Applier) conflict(want *rendered, why string) error {
@@ -287,7 +284,7 @@ func (a *Applier) conflict(want *rendered, why string) error {
 	return apierrors.NewConflict(schema.GroupResource{Group: gvk.Group, Resource: gvk.Kind}, want.object.GetName(), errors.New(why))
 }
 
-// uncached says whether an object's kind is never cached, and cannot be read through the cache.
+// uncached reports whether obj's kind must be read directly from the API server.
 func uncached(obj client.Object) bool {
 	_, secret := obj.(*corev1.Secret)
 	return secret

@@ -14,24 +14,24 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-func (b *bench) kinds() map[string]client.Object {
+func (b *fixture) kinds() map[string]client.Object {
 	return map[string]client.Object{
 		"ConfigMap": b.configMap(), "Secret": b.secret(), "Service": b.service(), "StatefulSet": b.statefulSet(),
 		"PodDisruptionBudget": b.budget(), "NetworkPolicy": b.networkPolicy(),
 	}
 }
 
-func TestApplyCreatesAndRests(t *testing.T) {
-	for kind := range (&bench{owner: &corev1.ConfigMap{}}).kinds() {
+func TestApplyIsIdempotent(t *testing.T) {
+	for kind := range (&fixture{owner: &corev1.ConfigMap{}}).kinds() {
 		t.Run(kind, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			desired := b.kinds()[kind]
 			before := desired.DeepCopyObject()
 			b.apply(desired, true)
 			if diff := cmp.Diff(before, desired); diff != "" {
-				t.Error("Apply changed what was rendered:", diff)
+				t.Error("Apply modified its argument:", diff)
 			}
-			b.rests(desired)
+			b.expectNoOp(desired)
 
 			got := live(b, desired)
 			want := []metav1.OwnerReference{{
@@ -45,20 +45,20 @@ func TestApplyCreatesAndRests(t *testing.T) {
 				t.Errorf("digest is %q", sum)
 			}
 
-			// An apply after the creation leaves the record of a plain apply, which is read the same way.
+			// Managed fields written by an apply must work like those converted from a Create.
 			labels := desired.GetLabels()
 			delete(labels, "test.holdfast.dev/part")
 			b.apply(desired, true)
-			b.rests(desired)
+			b.expectNoOp(desired)
 			if _, stays := live(b, desired).GetLabels()["test.holdfast.dev/part"]; stays {
-				t.Error("a label that is not rendered any more stays")
+				t.Error("a label that is no longer rendered was kept")
 			}
 		})
 	}
 }
 
 func TestApplyFollowsTheRendering(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.statefulSet()
 	b.apply(desired, true)
 
@@ -66,7 +66,7 @@ func TestApplyFollowsTheRendering(t *testing.T) {
 	desired.Spec.Template.Spec.Containers[0].Env = desired.Spec.Template.Spec.Containers[0].Env[:1]
 	desired.Spec.Template.Spec.Containers = desired.Spec.Template.Spec.Containers[:1]
 	b.apply(desired, true)
-	b.rests(desired)
+	b.expectNoOp(desired)
 
 	containers := live(b, desired).Spec.Template.Spec.Containers
 	if len(containers) != 1 || containers[0].Image != "nats:2.15.4" || len(containers[0].Env) != 1 {
@@ -74,8 +74,7 @@ func TestApplyFollowsTheRendering(t *testing.T) {
 	}
 }
 
-// A user's change of a rendered field is set back.
-func TestApplySetsChangesBack(t *testing.T) {
+func TestApplyRevertsDrift(t *testing.T) {
 	for name, change := range map[string]func(*appsv1.StatefulSet){
 		"zero to another value": func(s *appsv1.StatefulSet) { s.Spec.Replicas = new(int32(2)) },
 		"false to true":         func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.AutomountServiceAccountToken = new(true) },
@@ -96,7 +95,7 @@ func TestApplySetsChangesBack(t *testing.T) {
 		"item changed":      func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers[0].Env[0].Value = "x" },
 		"container removed": func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers = s.Spec.Template.Spec.Containers[:1] },
 		"port's name":       func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers[0].Ports[0].Name = "x" },
-		"whole list, added to": func(s *appsv1.StatefulSet) {
+		"atomic list extended": func(s *appsv1.StatefulSet) {
 			s.Spec.Template.Spec.Tolerations = append(s.Spec.Template.Spec.Tolerations, corev1.Toleration{Key: "x", Operator: corev1.TolerationOpExists})
 		},
 		"argument added": func(s *appsv1.StatefulSet) {
@@ -105,7 +104,7 @@ func TestApplySetsChangesBack(t *testing.T) {
 	} {
 		for _, after := range []string{"creation", "apply"} {
 			t.Run(name+" after "+after, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				desired := b.statefulSet()
 				if after == "apply" {
 					desired.Spec.Template.Spec.Containers[0].Image = "nats:2.15.2"
@@ -119,7 +118,7 @@ func TestApplySetsChangesBack(t *testing.T) {
 				change(edited)
 				b.must(b.user.Update(t.Context(), edited))
 				b.apply(desired, true)
-				b.rests(desired)
+				b.expectNoOp(desired)
 
 				got := live(b, desired)
 				if diff := cmp.Diff(want.Spec, got.Spec); diff != "" {
@@ -136,8 +135,8 @@ func TestApplySetsChangesBack(t *testing.T) {
 	}
 }
 
-func TestApplySetsBackWhatWouldOpenAPort(t *testing.T) {
-	b := newBench(t)
+func TestApplyRevertsAddedIngressRule(t *testing.T) {
+	b := newFixture(t)
 	desired := b.networkPolicy()
 	b.apply(desired, true)
 	edited := live(b, desired)
@@ -145,13 +144,12 @@ func TestApplySetsBackWhatWouldOpenAPort(t *testing.T) {
 	b.must(b.user.Update(t.Context(), edited))
 
 	b.apply(desired, true)
-	b.rests(desired)
+	b.expectNoOp(desired)
 	if rules := live(b, desired).Spec.Ingress; len(rules) != 2 {
 		t.Errorf("rules are %+v", rules)
 	}
 }
 
-// What others add, and what is not rendered, is theirs.
 func TestApplyLeavesAdditionsAlone(t *testing.T) {
 	type statefulSet = appsv1.StatefulSet
 	mesh := corev1.Container{
@@ -188,7 +186,7 @@ func TestApplyLeavesAdditionsAlone(t *testing.T) {
 	} {
 		for _, after := range []string{"creation", "apply"} {
 			t.Run(name+" after "+after, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				desired := b.statefulSet()
 				b.apply(desired, true)
 				if after == "apply" {
@@ -198,13 +196,13 @@ func TestApplyLeavesAdditionsAlone(t *testing.T) {
 				edited := live(b, desired)
 				c.change(edited)
 				b.must(b.user.Update(t.Context(), edited))
-				b.rests(desired)
+				b.expectNoOp(desired)
 
 				desired.Spec.Template.Spec.Containers[1].Image = "exporter:2"
 				b.apply(desired, true)
-				b.rests(desired)
+				b.expectNoOp(desired)
 				if got := live(b, desired); !c.stays(got) {
-					t.Errorf("the next change took it away: %+v", got)
+					t.Errorf("the next apply removed the user's change: %+v", got)
 				}
 			})
 		}

@@ -27,9 +27,8 @@ type roundTrip func(*http.Request) (*http.Response, error)
 
 func (f roundTrip) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
-// throughManager gives the bench the client of a real manager, with its narrowed cache that waits for our own
-// writes, and returns the count of its requests about objects of the bench's namespace.
-func (b *bench) throughManager() *atomic.Int64 {
+// throughManager switches the fixture to a real manager's cached client and returns its count of non-watch requests.
+func (b *fixture) throughManager() *atomic.Int64 {
 	b.Helper()
 	e := env.Start(b)
 	var requests atomic.Int64
@@ -59,14 +58,13 @@ func (b *bench) throughManager() *atomic.Int64 {
 	b.Cleanup(func() { cancel(); b.must(<-ended) })
 	b.Applier = apply.Applier{Client: m.GetClient(), Reader: m.GetAPIReader(), Owner: fieldOwner, DigestAnnotation: digest}
 	if !m.GetCache().WaitForCacheSync(ctx) {
-		b.Fatal("the caches were not filled")
+		b.Fatal("caches did not sync")
 	}
 	return &requests
 }
 
-// Right after a write, the cache already shows it, and nothing is asked or written.
-func TestApplyThroughACacheRestsAtOnce(t *testing.T) {
-	b := newBench(t)
+func TestApplySeesOwnWritesInCache(t *testing.T) {
+	b := newFixture(t)
 	requests := b.throughManager()
 	for kind, desired := range b.kinds() {
 		b.apply(desired, true)
@@ -81,7 +79,7 @@ func TestApplyThroughACacheRestsAtOnce(t *testing.T) {
 			want = 1
 		}
 		if got := requests.Load(); got != want {
-			t.Errorf("%s: %d requests at rest, want %d", kind, got, want)
+			t.Errorf("%s: %d requests in steady state, want %d", kind, got, want)
 		}
 	}
 	b.must(b.Delete(t.Context(), b.secret(), at(live(b, b.secret()))))

@@ -11,9 +11,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Check says whether the name of desired is free for owner: a ForeignError when an object has it that owner does not
-// control. It writes nothing of the object, so that several can be looked at before the first is written; but one of
-// owner's that the cache does not show, since it has lost its labels, gets them back.
+// Check returns a ForeignError if an object with desired's name exists and owner does not control it. Use it to check
+// several names before the first write. Its only side effect is to restore the labels of an owned object that is
+// missing from the cache.
 func (a *Applier) Check(ctx context.Context, owner, desired client.Object) error {
 	want, err := a.own(owner, desired)
 	if err != nil {
@@ -31,7 +31,7 @@ func (a *Applier) Check(ctx context.Context, owner, desired client.Object) error
 	return a.relabel(ctx, owner, want, live)
 }
 
-// refuseForeign is the ForeignError of a live object that owner does not control.
+// refuseForeign returns a ForeignError if live exists and owner does not control it.
 func refuseForeign(owner client.Object, want *rendered, live client.Object) error {
 	if live == nil || metav1.IsControlledBy(live, owner) {
 		return nil
@@ -39,8 +39,7 @@ func refuseForeign(owner client.Object, want *rendered, live client.Object) erro
 	return &ForeignError{Kind: want.kind, Namespace: live.GetNamespace(), Name: live.GetName()}
 }
 
-// Try asks the API server whether it would take desired, and writes nothing: for an object that must not be refused
-// once others have been written.
+// Try applies desired as a server-side dry run. Use it when a rejection would leave related writes half done.
 func (a *Applier) Try(ctx context.Context, owner, desired client.Object) error {
 	want, err := a.render(owner, desired)
 	if err != nil {

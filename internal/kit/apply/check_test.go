@@ -13,39 +13,39 @@ import (
 )
 
 func TestCheck(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.configMap()
-	b.must(b.Check(t.Context(), b.owner, desired)) // nobody's yet
+	b.must(b.Check(t.Context(), b.owner, desired)) // does not exist yet
 	b.apply(desired, true)
 	b.must(b.Check(t.Context(), b.owner, desired)) // ours
 
 	theirs := b.configMap()
 	theirs.Name = "theirs"
 	b.must(b.user.Create(t.Context(), theirs))
-	b.stale, b.writes = func(client.Object) error { return errNotFound }, 0 // the narrowed cache does not show it
+	b.stale, b.writes = func(client.Object) error { return errNotFound }, 0 // the cache does not select it
 	want := []*apply.ForeignError{{Kind: "ConfigMap", Namespace: b.owner.Namespace, Name: "theirs"}}
 	if diff := cmp.Diff(want, apply.Foreign(b.Check(t.Context(), b.owner, theirs))); diff != "" {
 		t.Error(diff)
 	}
 	if b.writes != 0 {
-		t.Error("it wrote")
+		t.Error("Check sent a write")
 	}
 }
 
 func TestTry(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.configMap()
 	b.must(b.Try(t.Context(), b.owner, desired))
 	if err := b.user.Get(t.Context(), client.ObjectKeyFromObject(desired), b.configMap()); !apierrors.IsNotFound(err) {
-		t.Errorf("it was written: %v", err)
+		t.Errorf("the dry run created the object: %v", err)
 	}
 	b.apply(desired, true)
 	before := live(b, desired)
 	desired.Data["keep"] = "b"
 	b.must(b.Try(t.Context(), b.owner, desired))
-	b.unwritten(before)
+	b.expectUnchanged(before)
 	desired.Data["no key/"] = "c"
 	if err := b.Try(t.Context(), b.owner, desired); !apierrors.IsInvalid(err) {
-		t.Errorf("the API server would take it: %v", err)
+		t.Errorf("got %v, want an Invalid error", err)
 	}
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// A ForeignError says that an object of a rendered name exists and is not controlled by the object that it
-// was rendered for. It has not been written.
+// A ForeignError reports that an object with a rendered name exists but the intended owner does not control it. The
+// object was not modified.
 type ForeignError struct{ Kind, Namespace, Name string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s %s/%s exists and belongs to somebody else: rename or delete it", e.Kind, e.Namespace, e.Name)
+	return fmt.Sprintf("%s %s/%s already exists and is not controlled by this resource: rename or delete it", e.Kind, e.Namespace, e.Name)
 }
 
-// Taken is the error for those objects of a kind that somebody else controls.
+// ForeignErrors returns one ForeignError per name, joined. It returns nil if names is empty.
 func Taken(kind, namespace string, names []string) error {
 	errs := make([]error, 0, len(names))
 	for _, name := range names {
@@ -31,7 +31,7 @@ func Taken(kind, namespace string, names []string) error {
 	return errors.Join(errs...)
 }
 
-// Foreign returns every ForeignError in err, through wrapped and joined errors, in their order.
+// Foreign returns every ForeignError in err's tree of wrapped and joined errors, in order.
 func Foreign(err error) []*ForeignError {
 	var joined interface{ Unwrap() []error }
 	if errors.As(err, &joined) {
@@ -47,13 +47,12 @@ func Foreign(err error) []*ForeignError {
 	return nil
 }
 
-// problem is what a person has to know of an error of a pass over the owner: every foreign object by name and
-// what to do, with foreign true, or the error itself. It is empty for what goes away by itself, an object that moved or an
-// API server that is busy: such a pass is only repeated.
-func problem(err error, owner metav1.OwnerReference) (message string, foreign bool) {
+// describeError returns the status message for a reconcile error and reports whether foreign objects caused it. The
+// message is empty for transient errors, such as a conflict or an overloaded API server.
+func describeError(err error, owner metav1.OwnerReference) (message string, foreign bool) {
 	objects, kind := Foreign(err), owner.Kind
 	if len(objects) == 0 {
-		if passing(err) {
+		if isTransient(err) {
 			return "", false
 		}
 		return err.Error(), false
@@ -63,43 +62,45 @@ func problem(err error, owner metav1.OwnerReference) (message string, foreign bo
 	for _, object := range objects {
 		names = append(names, object.Kind+" "+object.Name)
 		if object.Kind == "Secret" {
-			restored = restore(object, owner)
+			restored = adoptionHint(object, owner)
 		}
 	}
-	return fmt.Sprintf("%s: of a name that this %s needs, and not controlled by it; nothing of that name was written: delete or rename each, or rename the %s",
-		strings.Join(names, ", "), kind, kind) + restored, true
+	return fmt.Sprintf("Name conflict with existing objects that this %s does not control: %s. Delete or rename them, or rename the %s",
+		kind, strings.Join(names, ", "), kind) + restored, true
 }
 
-// restore is how a Secret becomes the owner's again: one that comes from a backup has lost whose it was, and to delete it would be to lose what
-// is in it.
-func restore(secret *ForeignError, owner metav1.OwnerReference) string {
+// adoptionHint returns the command that makes owner the controller of a Secret. A Secret restored from a backup has
+// lost its owner reference, and deleting it would lose the credentials.
+func adoptionHint(secret *ForeignError, owner metav1.OwnerReference) string {
 	reference, err := json.Marshal(owner)
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf(`; one that is from a backup of this %s goes on with: kubectl patch secret %s -n %s --type merge -p '{"metadata":{"ownerReferences":[%s]}}'`,
+	return fmt.Sprintf(`. To adopt a Secret restored from a backup of this %s, run: kubectl patch secret %s -n %s --type merge -p '{"metadata":{"ownerReferences":[%s]}}'`,
 		owner.Kind, secret.Name, secret.Namespace, reference)
 }
 
-// Stopped is what a person has to know of an error that has ended a pass over the owner, and what becomes of the pass. Foreign
-// objects are looked at again after a time, since nothing tells when one goes; every other error is tried again with back-off.
-func Stopped(err error, owner metav1.OwnerReference, again time.Duration) (why string, out outcome.Outcome) {
-	why, foreign := problem(err, owner)
+// ClassifyError returns the status message and the outcome for an error that ended a reconcile of owner. The message is
+// empty for transient errors. Foreign objects are not watched, so they are polled at the given interval. All other
+// errors are retried with backoff.
+func Stopped(err error, owner metav1.OwnerReference, interval time.Duration) (why string, out outcome.Outcome) {
+	why, foreign := describeError(err, owner)
 	if foreign {
-		return why, outcome.Retry(again, "foreign objects")
+		return why, outcome.Retry(interval, "foreign objects")
 	}
 	return why, outcome.Failed(err)
 }
 
-// internal says that the API server has trouble of its own. That a webhook does not answer it calls so, too, and that lasts until somebody sees to it.
-func internal(err error) bool {
+// isInternalError reports whether the API server itself failed. An unreachable webhook has the same status code, but is
+// excluded because it usually needs an administrator.
+func isInternalError(err error) bool {
 	return apierrors.IsInternalError(err) && !strings.Contains(err.Error(), "webhook")
 }
 
-func passing(err error) bool {
+func isTransient(err error) bool {
 	for _, is := range []func(error) bool{
 		apierrors.IsConflict, apierrors.IsAlreadyExists, apierrors.IsTimeout, apierrors.IsServerTimeout,
-		apierrors.IsTooManyRequests, apierrors.IsServiceUnavailable, internal,
+		apierrors.IsTooManyRequests, apierrors.IsServiceUnavailable, isInternalError,
 	} {
 		if is(err) {
 			return true

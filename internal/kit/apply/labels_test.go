@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// unlabelled is an object of ours that has lost its labels, as a narrowed cache would not show it, and was edited besides.
-func unlabelled(b *bench) (desired, edited *corev1.ConfigMap) {
+// unlabelled creates an owned object, then edits its data and removes its labels, which hides it from the cache.
+func unlabelled(b *fixture) (desired, edited *corev1.ConfigMap) {
 	b.Helper()
 	desired = b.configMap()
 	desired.Labels = map[string]string{"app": "test", "part": "one"}
@@ -28,20 +28,20 @@ func unlabelled(b *bench) (desired, edited *corev1.ConfigMap) {
 	return desired, edited
 }
 
-func TestLostLabelsAreAllThatIsPutBack(t *testing.T) {
-	for name, do := range map[string]func(*bench, *corev1.ConfigMap) error{
-		"by a look": func(b *bench, desired *corev1.ConfigMap) error { return b.Check(b.Context(), b.owner, desired) },
-		"by a creation": func(b *bench, desired *corev1.ConfigMap) error {
+func TestOnlyLostLabelsAreRestored(t *testing.T) {
+	for name, do := range map[string]func(*fixture, *corev1.ConfigMap) error{
+		"Check": func(b *fixture, desired *corev1.ConfigMap) error { return b.Check(b.Context(), b.owner, desired) },
+		"ApplyAt": func(b *fixture, desired *corev1.ConfigMap) error {
 			err := b.ApplyAt(b.Context(), b.owner, desired, apply.Precondition{})
 			if apierrors.IsConflict(err) {
-				return nil // decide again: it is there
+				return nil // expected, because the object exists
 			}
-			b.Errorf("it was not refused: %v", err)
+			b.Errorf("got %v, want a conflict", err)
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			desired, edited := unlabelled(b)
 			b.must(do(b, desired))
 			b.stale = nil
@@ -52,15 +52,15 @@ func TestLostLabelsAreAllThatIsPutBack(t *testing.T) {
 			if diff := cmp.Diff(edited.Data, now.Data); diff != "" {
 				t.Errorf("the rest was written too (-before +after):\n%s", diff)
 			}
-			b.unwritten(now)
+			b.expectUnchanged(now)
 			b.must(b.Check(t.Context(), b.owner, desired))
-			b.unwritten(now)
+			b.expectUnchanged(now)
 		})
 	}
 }
 
-func TestLabelsOfSomebodyElseStay(t *testing.T) {
-	b := newBench(t)
+func TestForeignObjectsAreNotRelabelled(t *testing.T) {
+	b := newFixture(t)
 	theirs := b.configMap()
 	theirs.Name = "theirs"
 	b.must(b.user.Create(t.Context(), theirs))
@@ -68,8 +68,8 @@ func TestLabelsOfSomebodyElseStay(t *testing.T) {
 	desired.Name, desired.Labels = "theirs", map[string]string{"app": "test"}
 	b.stale, b.writes = func(client.Object) error { return errNotFound }, 0
 	for name, err := range map[string]error{
-		"look":     b.Check(t.Context(), b.owner, desired),
-		"creation": b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{}),
+		"Check":   b.Check(t.Context(), b.owner, desired),
+		"ApplyAt": b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{}),
 	} {
 		if len(apply.Foreign(err)) != 1 {
 			t.Errorf("%s: %v", name, err)
@@ -81,28 +81,28 @@ func TestLabelsOfSomebodyElseStay(t *testing.T) {
 }
 
 func TestOwns(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.configMap()
 	b.apply(desired, true)
 	owns := func(path ...string) bool { return b.Owns(live(b, desired), path...) }
 	if !owns("data", "keep") || owns("data", "other") || owns("data", "keep", "deeper") || owns() {
-		t.Error("of what was applied")
+		t.Error("wrong ownership after apply")
 	}
 	edited := live(b, desired)
 	before := edited.DeepCopy()
 	edited.Data["keep"] = "edited"
 	b.must(b.user.Patch(t.Context(), edited, client.MergeFrom(before)))
 	if owns("data", "keep") {
-		t.Error("of what somebody has edited")
+		t.Error("a field edited by the user is still owned")
 	}
 	b.apply(desired, true)
 	if !owns("data", "keep") {
-		t.Error("of what was put back")
+		t.Error("a reverted field is not owned")
 	}
-	// A creation that was not taken over as an apply yet is ours too.
+	// Fields set by Create are owned even before their conversion to server-side apply.
 	created := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "created", Namespace: b.owner.Namespace}, Data: map[string]string{"keep": "a"}}
 	b.must(b.user.Create(t.Context(), created, client.FieldOwner(fieldOwner)))
 	if !b.Owns(created, "data", "keep") {
-		t.Error("of what was created")
+		t.Error("a field set by Create is not owned")
 	}
 }

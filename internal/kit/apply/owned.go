@@ -10,12 +10,11 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/value"
 )
 
-// The API server records for each field who set it last. Whoever changes or removes one of our fields takes
-// it from us, so "all that was applied is still ours" is the same as "nobody changed it". It is a better
-// question than comparing values: defaults of the API server, items that others added to a list and the order
-// they put them in raise no alarm, while a changed false, zero or atomic list does.
+// Drift is detected through managedFields. A client that changes or removes a field ends our ownership of it, so an
+// object is unchanged if we still own every rendered field. Unlike comparing values, this ignores server defaults, list
+// items added by other clients and list order, and still detects a changed false, zero or atomic list.
 
-// owned returns the fields that owner has applied to live, nil when it never has.
+// owned returns the fields that owner has applied to live, or nil if there are none.
 func owned(live client.Object, owner string) (*fieldpath.Set, error) {
 	for _, entry := range live.GetManagedFields() {
 		if entry.Manager == owner && entry.Operation == metav1.ManagedFieldsOperationApply {
@@ -25,8 +24,8 @@ func owned(live client.Object, owner string) (*fieldpath.Set, error) {
 	return nil, nil
 }
 
-// Owns says whether the field under that path of maps is as the Applier set it last, by creation or by apply: nobody has
-// changed it since.
+// Owns reports whether this Applier still owns the field at path, meaning that no other client has changed it. The path
+// consists of field names and map keys.
 func (a *Applier) Owns(live client.Object, path ...string) bool {
 	elements := make([]any, 0, len(path))
 	for _, name := range path {
@@ -58,7 +57,7 @@ func fields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, error) {
 	return set, nil
 }
 
-// covers says whether set holds every field of a rendered map.
+// covers reports whether set contains every field of a rendered map.
 func covers(set *fieldpath.Set, rendered map[string]any) bool {
 	for name, field := range rendered {
 		if !coversAt(set, fieldpath.FieldNameElement(name), field) {
@@ -68,8 +67,8 @@ func covers(set *fieldpath.Set, rendered map[string]any) bool {
 	return true
 }
 
-// coversAt says whether set holds the rendered value at one path element. A set has members below a map or
-// list that merges field by field, and only the element itself for a scalar and for what is replaced whole.
+// coversAt reports whether set contains the rendered value at one path element. Granular maps and lists have children
+// in the set. Scalars and atomic values appear only as members.
 func coversAt(set *fieldpath.Set, at fieldpath.PathElement, rendered any) bool {
 	below, merges := set.Children.Get(at)
 	if !merges {
@@ -90,19 +89,19 @@ func coversAt(set *fieldpath.Set, at fieldpath.PathElement, rendered any) bool {
 	}
 }
 
-// coversItem says whether set, which describes a list, holds one rendered item of it.
+// coversItem reports whether set, which describes a list, contains the rendered item.
 func coversItem(set *fieldpath.Set, item any) bool {
 	found := false
-	look := func(at fieldpath.PathElement) {
+	visit := func(at fieldpath.PathElement) {
 		found = found || identifies(at, item) && coversAt(set, at, item)
 	}
-	set.Members.Iterate(look)
-	set.Children.Iterate(look)
+	set.Members.Iterate(visit)
+	set.Children.Iterate(visit)
 	return found
 }
 
-// identifies says whether a path element of a list stands for the item. A key field that the item leaves out
-// is one that the API server defaults (the protocol of a port).
+// identifies reports whether a list's path element refers to item. A key field missing from item is assumed to be
+// defaulted by the API server, like the protocol of a port.
 func identifies(at fieldpath.PathElement, item any) bool {
 	if at.Key == nil {
 		return at.Value != nil && value.Equals(value.NewValueInterface(item), *at.Value)
@@ -116,10 +115,10 @@ func identifies(at fieldpath.PathElement, item any) bool {
 	return true
 }
 
-// takeOver returns the JSON patch that turns what owner has set by creating live into what owner has applied,
-// nil when there is nothing to turn. Without it a field that is not rendered any more would stay for ever:
-// the creation would go on owning it. The patch carries live's resourceVersion as precondition.
-func takeOver(live client.Object, owner string) ([]byte, error) {
+// conversionPatch returns a JSON patch that converts owner's managed fields from Update to Apply, or nil if there are
+// none. Without it, the Update entry left by Create would keep fields that are no longer rendered. The patch is
+// conditional on live's resourceVersion.
+func conversionPatch(live client.Object, owner string) ([]byte, error) {
 	applied, err := owned(live, owner)
 	if err != nil {
 		return nil, err
@@ -159,9 +158,9 @@ func takeOver(live client.Object, owner string) ([]byte, error) {
 	})
 }
 
-// asApplied turns what a creation owns into what an apply of the same would own: leaves, and the items of lists.
-// A creation owns maps too. Such a member would outlive the loss of all that lies below it, and look like a map
-// that is replaced whole and still ours; a list's item without its own member could not be removed.
+// asApplied reduces the fields owned by a Create to those that an apply would own: leaves and list items. Create also
+// owns the enclosing maps. If kept, such a map would look like an unchanged atomic value after all its children were
+// lost. List items are kept because they could not be removed otherwise.
 func asApplied(created *fieldpath.Set) *fieldpath.Set {
 	applied := created.Leaves()
 	created.Iterate(func(path fieldpath.Path) {

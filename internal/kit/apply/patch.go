@@ -7,19 +7,20 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Patch writes what change does to an object that is still as it was read, and returns what the API server made of it; object itself,
-// which may lie in a cache, stays as it is. The error is a conflict when the object moved meanwhile: decide again. It is for the few
-// fields that are no part of what is applied; name a field owner for those that an Apply of the same object must not take away.
+// Patch applies change to a copy of object, sends the difference as a merge patch and returns the updated copy. It
+// returns a Conflict error if the object changed after it was read.
+//
+// Use it for fields that are not rendered. Pass a separate field owner if a later Apply must keep them.
 func Patch[T client.Object](ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption) (T, error) {
 	next, is := object.DeepCopyObject().(T)
 	if !is {
-		return object, fmt.Errorf("%s: its copy is another kind of object", object.GetName())
+		return object, fmt.Errorf("%s: DeepCopyObject returned a different type", object.GetName())
 	}
 	change(next)
 	return next, c.Patch(ctx, next, client.MergeFromWithOptions(object, client.MergeFromWithOptimisticLock{}), options...)
 }
 
-// Edit is Patch for an object that a pass goes on with: its metadata are those after the write then.
+// Edit calls Patch and copies the resulting metadata into object, so that the caller can keep using it.
 func Edit[T client.Object](ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption) error {
 	next, err := Patch(ctx, c, object, change, options...)
 	if err != nil {

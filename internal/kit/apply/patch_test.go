@@ -1,5 +1,3 @@
-//go:build integration
-
 package apply_test
 
 import (
@@ -26,6 +24,6 @@ func TestPatch(t *testing.T) {
 		t.Errorf("%v, %v of %v", err, written, pod)
 	}
 	if _, err := apply.Patch(t.Context(), api, pod, put); !apierrors.IsConflict(err) {
-		t.Errorf("what was read before the last write is changed: %v", err)
+		t.Errorf("patching a stale object: got %v, want a conflict", err)
 	}
 }

@@ -3,11 +3,8 @@
 package apply_test
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -17,7 +14,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
 var errNotFound = apierrors.NewNotFound(schema.GroupResource{Resource: "any"}, "any")
@@ -26,8 +22,8 @@ func at(obj client.Object) apply.Precondition {
 	return apply.Precondition{UID: obj.GetUID(), ResourceVersion: obj.GetResourceVersion()}
 }
 
-// unwritten checks that nobody has written the object since it was as before.
-func (b *bench) unwritten(before client.Object) {
+// expectUnchanged checks that the object has not been written since before was read.
+func (b *fixture) expectUnchanged(before client.Object) {
 	b.Helper()
 	if now := live(b, before); now.GetResourceVersion() != before.GetResourceVersion() || now.GetUID() != before.GetUID() {
 		b.Errorf("%s was written: %+v", before.GetName(), now)
@@ -35,23 +31,23 @@ func (b *bench) unwritten(before client.Object) {
 }
 
 func TestApplyRefusesForeignObjects(t *testing.T) {
-	reference := func(b *bench) metav1.OwnerReference {
+	reference := func(b *fixture) metav1.OwnerReference {
 		return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: b.owner.Name, UID: b.owner.UID}
 	}
-	for name, owners := range map[string]func(*bench) []metav1.OwnerReference{
-		"nobody's": func(*bench) []metav1.OwnerReference { return nil },
-		"controlled by an earlier object of our name": func(b *bench) []metav1.OwnerReference {
+	for name, owners := range map[string]func(*fixture) []metav1.OwnerReference{
+		"no owner": func(*fixture) []metav1.OwnerReference { return nil },
+		"controlled by an earlier object of our name": func(b *fixture) []metav1.OwnerReference {
 			earlier := reference(b)
 			earlier.UID, earlier.Controller = "earlier", new(true)
 			return []metav1.OwnerReference{earlier}
 		},
-		"owned but not controlled by us": func(b *bench) []metav1.OwnerReference {
+		"owned but not controlled by us": func(b *fixture) []metav1.OwnerReference {
 			return []metav1.OwnerReference{reference(b)}
 		},
 	} {
 		for _, kind := range []string{"ConfigMap", "Secret"} {
 			t.Run(kind+", "+name, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				desired := b.kinds()[kind]
 				theirs := desired.DeepCopyObject().(client.Object)
 				theirs.SetOwnerReferences(owners(b))
@@ -62,7 +58,7 @@ func TestApplyRefusesForeignObjects(t *testing.T) {
 				if diff := cmp.Diff(want, apply.Foreign(err)); diff != "" {
 					t.Errorf("Apply: %v: %s", err, diff)
 				}
-				// The narrowed cache does not show it.
+				// The cache does not select the object.
 				b.stale = func(client.Object) error { return errNotFound }
 				err = b.Check(t.Context(), b.owner, desired)
 				if diff := cmp.Diff(want, apply.Foreign(err)); diff != "" {
@@ -76,49 +72,49 @@ func TestApplyRefusesForeignObjects(t *testing.T) {
 				if diff := cmp.Diff(want, apply.Foreign(err)); diff != "" {
 					t.Errorf("ApplyAt: %v: %s", err, diff)
 				}
-				b.unwritten(theirs)
+				b.expectUnchanged(theirs)
 			})
 		}
 	}
 }
 
-func TestCheckLetsPassWhatIsFreeOrOurs(t *testing.T) {
-	b := newBench(t)
+func TestCheckAcceptsMissingAndOwnedObjects(t *testing.T) {
+	b := newFixture(t)
 	b.must(b.Check(t.Context(), b.owner, b.configMap()))
 	b.apply(b.configMap(), true)
 	b.must(b.Check(t.Context(), b.owner, b.configMap()))
 	b.stale = func(client.Object) error { return errors.New("broken") }
 	if err := b.Check(t.Context(), b.owner, b.configMap()); err == nil {
-		t.Error("Check passes without having read")
+		t.Error("Check ignored a read error")
 	}
 }
 
-// Between the last read and the creation, somebody else creates an object of the same name.
+// Another client creates the object between the read and the Create.
 func TestApplyLosesTheRaceToCreate(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	theirs := b.configMap()
 	b.beforeWrite = func(string) error { return b.user.Create(t.Context(), theirs) }
 	if _, err := b.Apply(t.Context(), b.owner, b.configMap()); !apierrors.IsAlreadyExists(err) {
 		t.Errorf("Apply: %v", err)
 	}
-	b.unwritten(theirs)
+	b.expectUnchanged(theirs)
 }
 
 // Secrets are not cached; a read through the cache would list and watch them all.
 func TestApplyNeverReadsSecretsThroughTheCache(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	b.stale = func(client.Object) error { return errors.New("secrets are not cached") }
 	b.apply(b.secret(), true)
 	b.apply(b.secret(), false)
 }
 
 func TestApplyReportsReadErrors(t *testing.T) {
-	for name, breakIt := range map[string]func(*bench){
-		"cache":      func(b *bench) { b.stale = func(client.Object) error { return errors.New("broken") } },
-		"API server": func(b *bench) { b.absent = errors.New("broken") },
+	for name, breakIt := range map[string]func(*fixture){
+		"cache":      func(b *fixture) { b.stale = func(client.Object) error { return errors.New("broken") } },
+		"API server": func(b *fixture) { b.liveReadErr = errors.New("broken") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			breakIt(b)
 			if changed, err := b.Apply(t.Context(), b.owner, b.configMap()); err == nil || changed || b.writes != 0 {
 				t.Errorf("changed %t, error %v, %d writes", changed, err, b.writes)
@@ -127,9 +123,9 @@ func TestApplyReportsReadErrors(t *testing.T) {
 	}
 }
 
-// The creation succeeded, the process died before it recorded what it had applied.
+// The process crashes after Create, before it converts the managed fields.
 func TestApplyAfterACrashBetweenCreationAndRecord(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.configMap()
 	b.beforeWrite = func(what string) error {
 		if what == "create" {
@@ -142,22 +138,22 @@ func TestApplyAfterACrashBetweenCreationAndRecord(t *testing.T) {
 	}
 	b.beforeWrite = nil
 	if !b.Unfinished(live(b, desired)) {
-		t.Error("the creation is on record")
+		t.Error("Unfinished is false after the crash")
 	}
 	delete(desired.Data, "drop")
 	b.apply(desired, true)
-	b.rests(desired)
+	b.expectNoOp(desired)
 	if diff := cmp.Diff(map[string]string{"keep": "a"}, live(b, desired).Data); diff != "" {
 		t.Error(diff)
 	}
 	if b.Unfinished(live(b, desired)) {
-		t.Error("the creation is still not on record")
+		t.Error("Unfinished is true after the next apply")
 	}
 }
 
-// Another part of the controller has written the object in another way, under the same field owner.
-func TestApplyTakesOverPlainWrites(t *testing.T) {
-	b := newBench(t)
+// Another part of the controller used Update with the same field owner.
+func TestApplyConvertsOwnUpdates(t *testing.T) {
+	b := newFixture(t)
 	desired := b.configMap()
 	b.apply(desired, true)
 	written := live(b, desired)
@@ -166,14 +162,14 @@ func TestApplyTakesOverPlainWrites(t *testing.T) {
 
 	delete(desired.Data, "drop")
 	b.apply(desired, true)
-	b.rests(desired)
+	b.expectNoOp(desired)
 	if diff := cmp.Diff(map[string]string{"keep": "a"}, live(b, desired).Data); diff != "" {
 		t.Error(diff)
 	}
 }
 
 func TestApplyFromAStaleCacheConflicts(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.configMap()
 	b.apply(desired, true)
 	seen := live(b, desired)
@@ -189,9 +185,9 @@ func TestApplyFromAStaleCacheConflicts(t *testing.T) {
 	if _, err := b.Apply(t.Context(), b.owner, desired); !apierrors.IsConflict(err) {
 		t.Errorf("Apply: %v", err)
 	}
-	b.unwritten(moved)
+	b.expectUnchanged(moved)
 
-	// An object that was deleted and made again, while the cache still shows the first.
+	// The object is recreated while the cache still has the original.
 	b.must(b.user.Delete(t.Context(), moved))
 	again := b.configMap()
 	again.OwnerReferences = []metav1.OwnerReference{{
@@ -201,53 +197,53 @@ func TestApplyFromAStaleCacheConflicts(t *testing.T) {
 	if _, err := b.Apply(t.Context(), b.owner, desired); !apierrors.IsConflict(err) {
 		t.Errorf("Apply to a successor: %v", err)
 	}
-	b.unwritten(again)
+	b.expectUnchanged(again)
 
-	// An object that is gone is not made again from a stale cache.
+	// A stale cache must not recreate a deleted object.
 	b.must(b.user.Delete(t.Context(), again))
 	if _, err := b.Apply(t.Context(), b.owner, desired); !apierrors.IsConflict(err) {
-		t.Errorf("Apply to what is gone: %v", err)
+		t.Errorf("Apply to a deleted object: %v", err)
 	}
 }
 
 func TestApplyAt(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	desired := b.statefulSet()
 	if err := b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{UID: "u", ResourceVersion: "1"}); !apierrors.IsConflict(err) {
-		t.Errorf("ApplyAt what is gone: %v", err)
+		t.Errorf("ApplyAt a missing object: %v", err)
 	}
 	b.must(b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{}))
-	judged := live(b, desired)
+	observed := live(b, desired)
 	desired.Spec.Template.Spec.Containers[0].Image = "nats:2.15.4"
 
-	moved := judged.DeepCopy()
+	moved := observed.DeepCopy()
 	moved.Annotations["theirs"] = "x"
 	b.must(b.user.Update(t.Context(), moved))
-	if err := b.ApplyAt(t.Context(), b.owner, desired, at(judged)); !apierrors.IsConflict(err) {
+	if err := b.ApplyAt(t.Context(), b.owner, desired, at(observed)); !apierrors.IsConflict(err) {
 		t.Errorf("ApplyAt an old resourceVersion: %v", err)
 	}
 	if err := b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{}); !apierrors.IsConflict(err) {
-		t.Errorf("ApplyAt for what was not there: %v", err)
+		t.Errorf("ApplyAt an object expected to be absent: %v", err)
 	}
 	other := at(moved)
 	other.UID = "another"
 	if err := b.ApplyAt(t.Context(), b.owner, desired, other); !apierrors.IsConflict(err) {
 		t.Errorf("ApplyAt another UID: %v", err)
 	}
-	b.unwritten(moved)
+	b.expectUnchanged(moved)
 
-	// It moves between the check and the write.
+	// The object changes between the check and the write.
 	b.beforeWrite = func(string) error {
 		moved.Annotations["theirs"] = "y"
 		return b.user.Update(t.Context(), moved)
 	}
 	if err := b.ApplyAt(t.Context(), b.owner, desired, at(moved)); !apierrors.IsConflict(err) {
-		t.Errorf("ApplyAt while it moves: %v", err)
+		t.Errorf("ApplyAt with a concurrent update: %v", err)
 	}
-	b.unwritten(moved)
+	b.expectUnchanged(moved)
 
 	b.beforeWrite = nil
-	b.stale = func(client.Object) error { return errors.New("the cache was asked") }
+	b.stale = func(client.Object) error { return errors.New("unexpected cache read") }
 	b.must(b.ApplyAt(t.Context(), b.owner, desired, at(moved)))
 	if got := live(b, desired).Spec.Template.Spec.Containers[0].Image; got != "nats:2.15.4" {
 		t.Errorf("image is %s", got)
@@ -257,87 +253,26 @@ func TestApplyAt(t *testing.T) {
 func TestDelete(t *testing.T) {
 	for _, kind := range []string{"ConfigMap", "Secret"} {
 		t.Run(kind, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			desired := b.kinds()[kind]
 			b.apply(desired, true)
-			judged := live(b, desired)
+			observed := live(b, desired)
 			moved := live(b, desired)
 			moved.SetLabels(map[string]string{"theirs": "x"})
 			b.must(b.user.Update(t.Context(), moved))
 
-			if err := b.Delete(t.Context(), desired, at(judged)); !apierrors.IsConflict(err) {
+			if err := b.Delete(t.Context(), desired, at(observed)); !apierrors.IsConflict(err) {
 				t.Errorf("Delete at an old resourceVersion: %v", err)
 			}
 			if err := b.Delete(t.Context(), desired, apply.Precondition{UID: "another", ResourceVersion: moved.GetResourceVersion()}); !apierrors.IsConflict(err) {
 				t.Errorf("Delete of another UID: %v", err)
 			}
-			b.unwritten(moved)
+			b.expectUnchanged(moved)
 			b.must(b.Delete(t.Context(), desired, at(moved)))
 			if err := b.user.Get(t.Context(), client.ObjectKeyFromObject(desired), moved); !apierrors.IsNotFound(err) {
 				t.Errorf("after Delete: %v", err)
 			}
 			b.must(b.Delete(t.Context(), desired, at(moved)))
 		})
-	}
-}
-
-func TestForeignDigsThroughErrors(t *testing.T) {
-	one, two := &apply.ForeignError{Kind: "Service", Name: "a"}, &apply.ForeignError{Kind: "Secret", Name: "b"}
-	other := errors.New("refused")
-	for name, c := range map[string]struct {
-		err  error
-		want []*apply.ForeignError
-	}{
-		"nil":     {nil, nil},
-		"other":   {other, nil},
-		"itself":  {one, []*apply.ForeignError{one}},
-		"wrapped": {fmt.Errorf("a: %w", one), []*apply.ForeignError{one}},
-		"joined":  {fmt.Errorf("a: %w", errors.Join(other, fmt.Errorf("b: %w", one), errors.Join(two))), []*apply.ForeignError{one, two}},
-		"two %w":  {fmt.Errorf("%w, %w", two, one), []*apply.ForeignError{two, one}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(c.want, apply.Foreign(c.err)); diff != "" {
-				t.Error(diff)
-			}
-		})
-	}
-}
-
-func TestStopped(t *testing.T) {
-	gone := schema.GroupResource{Resource: "configmaps"}
-	forbidden := apierrors.NewForbidden(gone, "a", errors.New("no role"))
-	for name, c := range map[string]struct {
-		err     error
-		want    string
-		foreign bool
-	}{
-		"an error":          {err: errors.New("no disk"), want: "no disk"},
-		"a conflict":        {err: fmt.Errorf("x: %w", apierrors.NewConflict(gone, "a", errors.New("moved")))},
-		"a busy API server": {err: apierrors.NewTooManyRequests("slowly", 1)},
-		"no time":           {err: fmt.Errorf("x: %w", context.DeadlineExceeded)},
-		"the end":           {err: context.Canceled},
-		"something refused": {err: forbidden, want: forbidden.Error()},
-		"a webhook that is down": {
-			err:  apierrors.NewInternalError(errors.New(`failed calling webhook "policy": connection refused`)),
-			want: `Internal error occurred: failed calling webhook "policy": connection refused`,
-		},
-		"a store without a leader": {err: apierrors.NewInternalError(errors.New("etcdserver: leader changed"))},
-		"objects of another": {
-			err:     errors.Join(&apply.ForeignError{Kind: "ConfigMap", Name: "a"}, fmt.Errorf("x: %w", &apply.ForeignError{Kind: "Service", Name: "b"})),
-			foreign: true,
-			want: "ConfigMap a, Service b: of a name that this Thing needs, and not controlled by it; nothing of that name was written: " +
-				"delete or rename each, or rename the Thing",
-		},
-		"a Secret from a backup": {
-			err: &apply.ForeignError{Kind: "Secret", Namespace: "n", Name: "a"}, foreign: true,
-			want: "Secret a: of a name that this Thing needs, and not controlled by it; nothing of that name was written: " +
-				"delete or rename each, or rename the Thing; one that is from a backup of this Thing goes on with: " +
-				`kubectl patch secret a -n n --type merge -p '{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Thing","name":"one","uid":"u","controller":true}]}}'`,
-		},
-	} {
-		got, out := apply.Stopped(c.err, metav1.OwnerReference{APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true)}, time.Minute)
-		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want || out.Kind() != kind {
-			t.Errorf("%s: %q, %v", name, got, out)
-		}
 	}
 }

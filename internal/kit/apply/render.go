@@ -15,17 +15,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
 
-// rendered is a desired object made ready to be written.
+// rendered is a desired object prepared for writing.
 type rendered struct {
-	// object has the owner reference and the digest, and is what a creation sends.
+	// object is the body of a Create, including the owner reference and digest.
 	object client.Object
-	// fields is the same as JSON, and is what an apply sends. Without them an object can only be looked for.
+	// fields is the body of an apply. It is set by render but not by own.
 	fields map[string]any
 	digest string
 	kind   string
 }
 
-// render is own with the digest of all that is rendered, and with the fields.
+// render copies desired and adds the controller reference and the digest annotation.
 func (a *Applier) render(owner, desired client.Object) (*rendered, error) {
 	r, err := a.own(owner, desired)
 	if err != nil {
@@ -35,7 +35,7 @@ func (a *Applier) render(owner, desired client.Object) (*rendered, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rendered %s %s: %w", r.kind, r.object.GetName(), err)
 	}
-	// Go writes the keys of a map in order, so equal objects have equal digests.
+	// json.Marshal sorts map keys, so equal objects have equal digests.
 	raw, err := json.Marshal(r.fields)
 	if err != nil {
 		return nil, fmt.Errorf("rendered %s %s: %w", r.kind, r.object.GetName(), err)
@@ -61,7 +61,7 @@ func (a *Applier) own(owner, desired client.Object) (*rendered, error) {
 	}
 	object, ok := desired.DeepCopyObject().(client.Object)
 	if !ok {
-		return nil, fmt.Errorf("rendered %s: its copy is no object", gvk.Kind)
+		return nil, fmt.Errorf("rendered %s: the copy does not implement client.Object", gvk.Kind)
 	}
 	object.GetObjectKind().SetGroupVersionKind(gvk)
 	if err := controllerutil.SetControllerReference(owner, object, scheme); err != nil {
@@ -70,14 +70,14 @@ func (a *Applier) own(owner, desired client.Object) (*rendered, error) {
 	return &rendered{object: object, kind: gvk.Kind}, nil
 }
 
-// toFields turns a typed object into the fields that are applied. The status belongs to others.
+// toFields converts object to unstructured fields, without its status.
 func toFields(object client.Object) (map[string]any, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	delete(fields, "status")
 	return fields, err
 }
 
-// tracked are the fields of which the API server records the owner: all but those that identify the object.
+// tracked returns the fields that appear in managedFields, which excludes the object's type and name.
 func (r *rendered) tracked() map[string]any {
 	tracked := maps.Clone(r.fields)
 	delete(tracked, "apiVersion")

@@ -9,10 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// statefulSet has one of everything that merges, or is compared, in a way of its own: zero and false behind a
-// pointer, quantities in an uncommon notation, empty structs, lists by key, lists by a defaulted key, lists that
-// are replaced whole, lists of plain values.
-func (b *bench) statefulSet() *appsv1.StatefulSet {
+// statefulSet covers each merge and comparison case: pointers to zero and false, non-canonical quantities, empty
+// structs, keyed lists, lists with a defaulted key, atomic lists and lists of scalars.
+func (b *fixture) statefulSet() *appsv1.StatefulSet {
 	labels := map[string]string{"app": "a"}
 	return &appsv1.StatefulSet{ObjectMeta: b.meta("server"), Spec: appsv1.StatefulSetSpec{
 		Replicas:    new(int32(0)),

@@ -1,4 +1,4 @@
-// Package digest names values by their content.
+// Package digest computes content hashes.
 package digest
 
 import (
@@ -8,8 +8,7 @@ import (
 	"fmt"
 )
 
-// Of is the SHA-256 of v's JSON, in which map keys are sorted, as 64 hexadecimal digits. It panics on a v that has no JSON, which none of
-// our own types and Kubernetes' is.
+// Of returns the SHA-256 of v's JSON encoding as 64 hexadecimal digits. It panics if v cannot be encoded.
 func Of(v any) string {
 	data, err := json.Marshal(v)
 	if err != nil {

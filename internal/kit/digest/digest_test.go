@@ -12,11 +12,11 @@ func TestOf(t *testing.T) {
 		t.Error(one)
 	}
 	if empty := digest.Of(map[string]int{}); empty != "44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a" {
-		t.Errorf("of {} it is %s", empty)
+		t.Errorf("digest of {} is %s", empty)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("what has no JSON has a digest")
+			t.Error("no panic for a value without a JSON encoding")
 		}
 	}()
 	digest.Of(func() {})

@@ -1,23 +1,28 @@
-// Package events reports transitions of conditions and irreversible actions through events.k8s.io.
+// Package events reports actions, condition transitions and blocking gates as Kubernetes events and log lines.
 package events
 
 import (
 	"cmp"
+	"log/slog"
 	"reflect"
 	"slices"
 	"unicode/utf8"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// maxNote is the longest note in bytes that the API takes.
+// maxNote is the API server's limit for an event note, in bytes.
 const maxNote = 1024
 
-// An Event is one thing to report about an object.
+// An Event describes a change to an object, usually a condition transition.
 type Event struct {
 	// Type is Normal or Warning.
 	Type string
@@ -25,21 +30,21 @@ type Event struct {
 	Reason string
 	// Note is the condition's message.
 	Note string
-	// Type of the condition; empty for what is about none. Events of one reason that come together are merged where this is the same, too.
+	// Condition is the condition type, if any. It becomes the event's action, so that client-go does not merge events
+	// of different conditions that share a reason.
 	Condition string
 }
 
-// Rules say which condition changes are reported, and how.
+// Rules select the condition transitions to report and their severity.
 type Rules struct {
-	// Types are the condition types whose changes are reported, in the order of the report.
+	// Types lists the condition types to report, in order.
 	Types []string
 	// Warnings are the reasons that are reported as Warning; all others are Normal.
 	Warnings []string
 }
 
-// Transitions returns what is to be reported when an object's conditions go from previous to next: each
-// condition of the rules' types that is new, or whose status or reason changed. A changed message is no
-// transition. What is new and not known yet is no Warning.
+// Transitions returns an event for each condition in rules.Types that is new or whose status or reason changed. Changes
+// to the message alone are ignored. A condition that starts as Unknown is never a Warning.
 func Transitions(previous, next []metav1.Condition, rules Rules) []Event {
 	var found []Event
 	for _, conditionType := range rules.Types {
@@ -52,8 +57,8 @@ func Transitions(previous, next []metav1.Condition, rules Rules) []Event {
 			continue
 		}
 		event := Event{Type: corev1.EventTypeNormal, Reason: after.Reason, Note: after.Message, Condition: conditionType}
-		unheard := before == nil && after.Status == metav1.ConditionUnknown
-		if slices.Contains(rules.Warnings, after.Reason) && !unheard {
+		initiallyUnknown := before == nil && after.Status == metav1.ConditionUnknown
+		if slices.Contains(rules.Warnings, after.Reason) && !initiallyUnknown {
 			event.Type = corev1.EventTypeWarning
 		}
 		found = append(found, event)
@@ -61,31 +66,94 @@ func Transitions(previous, next []metav1.Condition, rules Rules) []Event {
 	return found
 }
 
-// A Recorder sends events. It never fails and never blocks: an event that cannot be sent is lost.
+// ReasonWaiting is the reason of the event that lists the gates blocking an operation.
+const ReasonWaiting = "Waiting"
+
+// A Recorder emits Kubernetes events and logs each of them once. It is stateless and never blocks: an event that
+// cannot be sent is dropped. Notes must not contain secrets.
 type Recorder struct {
-	// Events is the manager's recorder, by the controller's name.
+	// Events is the manager's event recorder.
 	Events events.EventRecorder
+	// Log receives one line per event, with the keys kind, namespace, name, reason and action. It is optional.
+	Log logr.Logger
 }
 
-// Report sends the events of obj that Transitions found.
+// Report emits and logs the events that Transitions returned for obj.
 func (r Recorder) Report(obj runtime.Object, found []Event) {
 	for _, event := range found {
-		r.Events.Eventf(obj, nil, event.Type, event.Reason, cmp.Or(event.Condition, "Reconcile"), "%s", bound(event.Note))
+		if event.Condition == "" {
+			r.emit(obj, nil, "Reconcile", event)
+			continue
+		}
+		r.emit(obj, nil, event.Condition, event, "condition", event.Condition)
 	}
 }
 
-// Action reports a step that cannot be taken back: obj is whose step it is, related the object that it was done
-// to, action a verb in CamelCase. Of two that have all of these in common, and between which obj was not written, client-go counts the
-// second and drops its note: what is done to several objects has to name each as related. A related pointer that is nil is none.
+// Action emits and logs a Normal event for an action taken while reconciling obj. related is the target of the action
+// and may be nil. action is a CamelCase verb.
+//
+// client-go merges events that differ only in their note unless obj was updated in between, so an action on several
+// objects must pass each of them as related.
 func (r Recorder) Action(obj, related runtime.Object, reason, action, note string) {
-	if value := reflect.ValueOf(related); value.Kind() == reflect.Pointer && value.IsNil() {
-		related = nil // client-go would look into it
-	}
-	r.Events.Eventf(obj, related, corev1.EventTypeNormal, reason, action, "%s", bound(note))
+	r.emit(obj, related, action, Event{Type: corev1.EventTypeNormal, Reason: reason, Note: note})
 }
 
-// bound cuts a note at a rune's edge, so that it fits with the mark of the cut.
-func bound(note string) string {
+// Warning is like Action, but emits a Warning event and logs at warn level.
+func (r Recorder) Warning(obj, related runtime.Object, reason, action, note string) {
+	r.emit(obj, related, action, Event{Type: corev1.EventTypeWarning, Reason: reason, Note: note})
+}
+
+// Gates emits and logs the gates that block an operation, such as "Rollout". An empty list is only logged, because
+// the unblocked action has its own event. Call it only when the gates change, which metrics.Recorder.Gates reports.
+func (r Recorder) Gates(obj runtime.Object, operation string, blocking []gates.Gate) {
+	if len(blocking) == 0 {
+		r.log(obj, operation, Event{Reason: "Unblocked", Note: operation + " is no longer blocked"})
+		return
+	}
+	causes := make([]string, 0, len(blocking))
+	for _, gate := range blocking {
+		causes = append(causes, msgfmt.Because(gate.Name, gate.Why))
+	}
+	note := operation + " is waiting for " + msgfmt.Clauses(causes)
+	event := Event{Type: corev1.EventTypeNormal, Reason: ReasonWaiting, Note: note}
+	r.emit(obj, nil, operation, event, "gates", gates.Names(blocking))
+}
+
+func (r Recorder) emit(obj, related runtime.Object, action string, event Event, keys ...any) {
+	if value := reflect.ValueOf(related); value.Kind() == reflect.Pointer && value.IsNil() {
+		related = nil // client-go would dereference a typed nil
+	}
+	r.Events.Eventf(obj, related, event.Type, event.Reason, action, "%s", truncate(event.Note))
+	if target, ok := related.(metav1.Object); ok {
+		keys = append(keys, "related", kindOf(related)+"/"+target.GetName())
+	}
+	r.log(obj, action, event, keys...)
+}
+
+// log writes through slog, because logr has no warn level.
+func (r Recorder) log(obj runtime.Object, action string, event Event, keys ...any) {
+	object, ok := obj.(metav1.Object)
+	if !ok || r.Log.IsZero() {
+		return
+	}
+	logger := slog.New(logr.ToSlogHandler(r.Log)).With(
+		"kind", kindOf(obj), "namespace", object.GetNamespace(), "name", object.GetName(),
+		"reason", event.Reason, "action", action,
+	)
+	write := logger.Info
+	if event.Type == corev1.EventTypeWarning {
+		write = logger.Warn
+	}
+	write(cmp.Or(truncate(event.Note), event.Reason), keys...)
+}
+
+// kindOf falls back to the Go type name, because typed objects usually have an empty TypeMeta.
+func kindOf(obj runtime.Object) string {
+	return cmp.Or(obj.GetObjectKind().GroupVersionKind().Kind, reflect.Indirect(reflect.ValueOf(obj)).Type().Name())
+}
+
+// truncate shortens note to maxNote bytes, including an ellipsis, without splitting a rune.
+func truncate(note string) string {
 	if len(note) <= maxNote {
 		return note
 	}

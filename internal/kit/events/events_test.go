@@ -2,15 +2,18 @@ package events_test
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 
+	"github.com/go-logr/logr"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
 func condition(kind string, status metav1.ConditionStatus, reason, message string) metav1.Condition {
@@ -44,18 +47,18 @@ func TestTransitions(t *testing.T) {
 		"a warning": {
 			[]metav1.Condition{rolling}, []metav1.Condition{failed}, []events.Event{{"Warning", "ReconcileFailed", "refused", "Progressing"}},
 		},
-		"a warning of what is not known any more": {
+		"becoming Unknown is a warning": {
 			[]metav1.Condition{rolling}, []metav1.Condition{condition("Progressing", metav1.ConditionUnknown, "ReconcileFailed", "")},
 			[]events.Event{{"Warning", "ReconcileFailed", "", "Progressing"}},
 		},
-		"no warning of what is not known yet": {
+		"starting as Unknown is not a warning": {
 			nil, []metav1.Condition{condition("Progressing", metav1.ConditionUnknown, "ReconcileFailed", "")}, []events.Event{{"Normal", "ReconcileFailed", "", "Progressing"}},
 		},
-		"a warning that comes first": {
+		"a new condition can be a warning": {
 			nil, []metav1.Condition{failed}, []events.Event{{"Warning", "ReconcileFailed", "refused", "Progressing"}},
 		},
 		"a type without a rule": {nil, []metav1.Condition{condition("Settled", metav1.ConditionTrue, "Current", "")}, nil},
-		"a type that has gone":  {[]metav1.Condition{ready}, nil, nil},
+		"a removed type":        {[]metav1.Condition{ready}, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, events.Transitions(c.previous, c.next, rules)); diff != "" {
@@ -65,7 +68,7 @@ func TestTransitions(t *testing.T) {
 	}
 }
 
-// lines is a recorder that keeps what it is given.
+// lines records events as strings.
 type lines []string
 
 func (l *lines) Eventf(regarding, related runtime.Object, kind, reason, action, note string, args ...any) {
@@ -100,5 +103,43 @@ func TestRecorderBoundsNotes(t *testing.T) {
 				t.Errorf("note of %d bytes, want %d", len(got), len(c.want))
 			}
 		})
+	}
+}
+
+func TestRecorderLogsEachEventOnce(t *testing.T) {
+	var sent lines
+	var output strings.Builder
+	recorder := events.Recorder{Events: &sent, Log: logr.FromSlogHandler(slog.NewTextHandler(&output, nil))}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "s"}, StringData: map[string]string{"key": "private"}}
+
+	recorder.Report(pod, []events.Event{{Type: "Normal", Reason: "All", Condition: "Ready"}})
+	recorder.Action(pod, secret, "Renewed", "Renew", "renewed")
+	recorder.Warning(pod, (*corev1.Node)(nil), "Failed", "Repair", "rejected")
+	recorder.Gates(pod, "Drain", []gates.Gate{{Name: "A", Why: "x"}, {Name: "B", Why: "y"}})
+	recorder.Gates(pod, "Drain", nil)
+
+	var logged []string
+	for line := range strings.Lines(output.String()) {
+		_, withoutTime, _ := strings.Cut(strings.TrimSpace(line), " ")
+		logged = append(logged, withoutTime)
+	}
+	const object = " kind=Pod namespace=ns name=a "
+	if diff := cmp.Diff([]string{
+		"level=INFO msg=All" + object + "reason=All action=Ready condition=Ready",
+		"level=INFO msg=renewed" + object + "reason=Renewed action=Renew related=Secret/s",
+		"level=WARN msg=rejected" + object + "reason=Failed action=Repair",
+		`level=INFO msg="Drain is waiting for A: x; B: y"` + object + `reason=Waiting action=Drain gates="[A B]"`,
+		`level=INFO msg="Drain is no longer blocked"` + object + "reason=Unblocked action=Drain",
+	}, logged); diff != "" {
+		t.Error("log:", diff)
+	}
+	if diff := cmp.Diff(lines{
+		"of=true with=false Normal All Ready ",
+		"of=true with=true Normal Renewed Renew renewed",
+		"of=true with=false Warning Failed Repair rejected",
+		"of=true with=false Normal Waiting Drain Drain is waiting for A: x; B: y",
+	}, sent); diff != "" {
+		t.Error("events:", diff)
 	}
 }

@@ -1,25 +1,24 @@
-// Package fact holds values that may be unknown. A World is made of facts, so that a read that failed can
-// never be taken for an empty answer (holdfast architecture, A concern).
+// Package fact represents values that may be unknown, so that decision code cannot mistake a failed read for an empty
+// result.
 package fact
 
-// A Fact is a value that was read, or the reason why it was not. The zero Fact is unknown.
+// A Fact is either an observed value or the reason it could not be read. The zero Fact is unknown.
 type Fact[T any] struct {
 	value T
 	known bool
 	why   string
 }
 
-// Known is the fact that v was read.
+// Known returns a Fact with the value v.
 func Known[T any](v T) Fact[T] { return Fact[T]{value: v, known: true} }
 
-// Unknown is the fact that nothing could be read, and why: a clause without a full stop that a condition's
-// message can carry.
+// Unknown returns a Fact without a value. why is embedded in condition messages and must not end in a period.
 func Unknown[T any](why string) Fact[T] { return Fact[T]{why: why} }
 
-// Get returns the value, and false with the zero value when it is unknown.
+// Get returns the value and whether it is known. An unknown Fact returns the zero value.
 func (f Fact[T]) Get() (T, bool) { return f.value, f.known }
 
-// Why says why the value is unknown. It is empty for a known value.
+// Why returns the reason the value is unknown, or "" if it is known.
 func (f Fact[T]) Why() string {
 	if !f.known && f.why == "" {
 		return "not read"

@@ -8,7 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Object is the one of that name as the API server, or a cache, has it; nil where it does not exist.
+// Object reads a Kubernetes object. The result is a known nil if it does not exist, and unknown if the read fails.
 func Object[T any, P interface {
 	*T
 	client.Object
@@ -19,7 +19,7 @@ func Object[T any, P interface {
 	case apierrors.IsNotFound(err):
 		return Known[P](nil)
 	case err != nil:
-		return Unknown[P](fmt.Sprintf("the API server did not give it: %v", err))
+		return Unknown[P](fmt.Sprintf("reading from the API server failed: %v", err))
 	}
 	return Known(object)
 }

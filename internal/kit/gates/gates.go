@@ -1,35 +1,35 @@
-// Package gates evaluates named predicates that hold a step back. All that hold are reported, not only the
-// first, so that a person can clear them together (holdfast architecture, Gates).
+// Package gates evaluates the named preconditions of an operation. It reports every gate that blocks, so that the user
+// can fix all causes at once.
 package gates
 
-// A Gate is one reason that holds a step back now.
+// A Gate is an unmet precondition that currently blocks an operation.
 type Gate struct {
-	// Name is the gate's constant name: a metric label, and the word by which a person finds it in the docs.
+	// Name is a constant identifier, used in metric labels and the documentation.
 	Name string
-	// Why says in one clause what it waits for. It does not change while the facts do not.
+	// Why describes the cause in one clause. It must be stable while the observed state is unchanged.
 	Why string
 }
 
-// A Check is the predicate behind a gate. Its author makes an unknown fact hold.
-type Check[W any] struct {
+// A Check evaluates one gate. It must block when a value that it needs is unknown.
+type Check[I any] struct {
 	// Name becomes the Gate's name.
 	Name string
-	// Holds says whether the world holds the step back, and why.
-	Holds func(W) (why string, holds bool)
+	// Blocks reports whether the gate blocks for the given input, and why.
+	Holds func(I) (why string, blocks bool)
 }
 
-// Closed returns every gate that holds in the world, in the order of the checks.
-func Closed[W any](world W, checks []Check[W]) []Gate {
+// Closed returns the gates that block for input, in the order of checks.
+func Closed[I any](input I, checks []Check[I]) []Gate {
 	var closed []Gate
 	for _, check := range checks {
-		if why, holds := check.Holds(world); holds {
+		if why, blocks := check.Holds(input); blocks {
 			closed = append(closed, Gate{Name: check.Name, Why: why})
 		}
 	}
 	return closed
 }
 
-// Names are those of the gates, in their order: the labels of a metric.
+// Names returns the names of the gates, in order.
 func Names(closed []Gate) []string {
 	var names []string
 	for _, gate := range closed {

@@ -8,18 +8,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-func TestClosedReportsAllThatHoldInOrder(t *testing.T) {
+func TestClosedReturnsAllBlockingGatesInOrder(t *testing.T) {
 	above := func(limit int) func(int) (string, bool) {
-		return func(world int) (string, bool) { return "above the limit", world > limit }
+		return func(input int) (string, bool) { return "above the limit", input > limit }
 	}
 	checks := []gates.Check[int]{
 		{Name: "Third", Holds: above(3)}, {Name: "First", Holds: above(1)}, {Name: "Second", Holds: above(2)},
 	}
 	for name, c := range map[string]struct {
-		world int
+		input int
 		want  []gates.Gate
 	}{
-		"none holds":        {1, nil},
+		"none blocks":       {1, nil},
 		"one in the middle": {2, []gates.Gate{{Name: "First", Why: "above the limit"}}},
 		"all": {4, []gates.Gate{
 			{Name: "Third", Why: "above the limit"}, {Name: "First", Why: "above the limit"},
@@ -27,7 +27,7 @@ func TestClosedReportsAllThatHoldInOrder(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(c.want, gates.Closed(c.world, checks)); diff != "" {
+			if diff := cmp.Diff(c.want, gates.Closed(c.input, checks)); diff != "" {
 				t.Error(diff)
 			}
 		})

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// ByName has r reconcile the objects that are asked for by their names. For a name of which reader shows none gone is called: what an object
-// leaves behind, if only in the metrics, is to go, too, whoever saw its end.
+// ByName returns a reconciler that reads the requested object and passes it to r. If the object does not exist, it
+// calls gone, which must release per-object state such as metrics.
 func ByName[T any, P interface {
 	*T
 	client.Object

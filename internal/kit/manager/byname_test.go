@@ -16,10 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
-// tells is a reconciler that tells which object it was given.
-type tells struct{ of *string }
+// spy records the object that it reconciles.
+type spy struct{ of *string }
 
-func (t tells) Reconcile(_ context.Context, pod *corev1.Pod) (reconcile.Result, error) {
+func (t spy) Reconcile(_ context.Context, pod *corev1.Pod) (reconcile.Result, error) {
 	*t.of = "there: " + pod.Name
 	return reconcile.Result{}, nil
 }
@@ -36,21 +36,21 @@ func TestByName(t *testing.T) {
 		},
 	})
 	for name, c := range map[string]struct {
-		told string
-		err  error
+		called string
+		err    error
 	}{
 		"a":      {"there: a", nil},
 		"b":      {"gone: b", nil},
 		"unread": {"", broken},
 	} {
-		var told string
-		r := manager.ByName(reader, tells{&told}, func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
-			told = "gone: " + request.Name
+		var called string
+		r := manager.ByName(reader, spy{&called}, func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
+			called = "gone: " + request.Name
 			return reconcile.Result{}, nil
 		})
 		_, err := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "n", Name: name}})
-		if told != c.told || !errors.Is(err, c.err) {
-			t.Errorf("%s: told %q, %v; want %q, %v", name, told, err, c.told, c.err)
+		if called != c.called || !errors.Is(err, c.err) {
+			t.Errorf("%s: got %q, %v; want %q, %v", name, called, err, c.called, c.err)
 		}
 	}
 }

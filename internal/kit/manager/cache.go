@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// narrowCache refuses to list and watch a kind that was not asked for. The library starts to do so on any read,
-// and even on any write by the client; for Secrets, that would take a right which we do not have, and hang.
+// narrowCache starts informers only for the configured kinds. By default, controller-runtime starts one on any read or
+// write. For Secrets that would hang, because the operator has no permission to list them.
 type narrowCache struct {
 	cache.Cache
 	scheme *runtime.Scheme

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Check asks a URL once, and wants 200. It is what a chart's test runs: the image has no other program that could ask.
+// Check sends one GET request to url and returns an error unless it gets status 200 within 10 seconds. The Helm chart
+// tests use it because the image has no other HTTP client.
 func Check(ctx context.Context, url string) error {
 	ctx, stop := context.WithTimeout(ctx, 10*time.Second)
 	defer stop()
@@ -21,7 +22,7 @@ func Check(ctx context.Context, url string) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", url, answer.Status)
+		return fmt.Errorf("%s returned %s", url, answer.Status)
 	}
 	return nil
 }

@@ -10,14 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// shownClient has later reads wait for a write only where the cache will show it. The library's own client waits for every one; that of
-// an object without the label by which the cache selects never shows, and each later read of the kind would hang on it, whatever it is about.
-type shownClient struct {
+// cacheAwareClient disables read-your-writes consistency for objects that the cache does not select. Such a write never
+// reaches the cache, so every later read of that kind would wait for it forever.
+type cacheAwareClient struct {
 	client.Client
 	selects map[reflect.Type]labels.Selector
 }
 
-func showing(cached map[client.Object]cache.ByObject) client.NewClientFunc {
+func newCacheAwareClient(cached map[client.Object]cache.ByObject) client.NewClientFunc {
 	selects := map[reflect.Type]labels.Selector{}
 	for object, by := range cached {
 		selects[reflect.TypeOf(object)] = by.Label
@@ -30,42 +30,42 @@ func showing(cached map[client.Object]cache.ByObject) client.NewClientFunc {
 		if err != nil {
 			return nil, err
 		}
-		return &shownClient{Client: c, selects: selects}, nil
+		return &cacheAwareClient{Client: c, selects: selects}, nil
 	}
 }
 
-func (c *shownClient) shows(object client.Object) bool {
+func (c *cacheAwareClient) isCached(object client.Object) bool {
 	selector, cached := c.selects[reflect.TypeOf(object)]
 	return cached && selector.Matches(labels.Set(object.GetLabels()))
 }
 
 // Create implements client.Writer.
-func (c *shownClient) Create(ctx context.Context, object client.Object, options ...client.CreateOption) error {
-	if !c.shows(object) {
+func (c *cacheAwareClient) Create(ctx context.Context, object client.Object, options ...client.CreateOption) error {
+	if !c.isCached(object) {
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}
 	return c.Client.Create(ctx, object, options...)
 }
 
 // Update implements client.Writer.
-func (c *shownClient) Update(ctx context.Context, object client.Object, options ...client.UpdateOption) error {
-	if !c.shows(object) {
+func (c *cacheAwareClient) Update(ctx context.Context, object client.Object, options ...client.UpdateOption) error {
+	if !c.isCached(object) {
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}
 	return c.Client.Update(ctx, object, options...)
 }
 
-// Patch implements client.Writer. The object has the labels that the patch leaves it with.
-func (c *shownClient) Patch(ctx context.Context, object client.Object, patch client.Patch, options ...client.PatchOption) error {
-	if !c.shows(object) {
+// Patch implements client.Writer. object must carry the labels it will have after the patch.
+func (c *cacheAwareClient) Patch(ctx context.Context, object client.Object, patch client.Patch, options ...client.PatchOption) error {
+	if !c.isCached(object) {
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}
 	return c.Client.Patch(ctx, object, patch, options...)
 }
 
 // Delete implements client.Writer.
-func (c *shownClient) Delete(ctx context.Context, object client.Object, options ...client.DeleteOption) error {
-	if !c.shows(object) {
+func (c *cacheAwareClient) Delete(ctx context.Context, object client.Object, options ...client.DeleteOption) error {
+	if !c.isCached(object) {
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}
 	return c.Client.Delete(ctx, object, options...)

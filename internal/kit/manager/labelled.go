@@ -13,13 +13,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// Cached are the kinds to cache: those of whole altogether, and of the others the objects that carry the label, whose value is the name of the
-// object that they are of. No other ConfigMap, Pod or Service of the Kubernetes cluster is ever listed.
-func Cached(label string, whole, labelled []client.Object) map[client.Object]cache.ByObject {
+// Cached returns a cache configuration with all objects of the unfiltered kinds, and only the objects that carry label
+// for the labelled kinds. This keeps unrelated ConfigMaps, Pods and Services out of memory.
+func Cached(label string, unfiltered, labelled []client.Object) map[client.Object]cache.ByObject {
 	carries, err := labels.NewRequirement(label, selection.Exists, nil)
-	runtime.Must(err) // of a constant
+	runtime.Must(err) // label is a constant
 	narrowed := map[client.Object]cache.ByObject{}
-	for _, object := range whole {
+	for _, object := range unfiltered {
 		narrowed[object] = cache.ByObject{}
 	}
 	for _, object := range labelled {
@@ -28,7 +28,8 @@ func Cached(label string, whole, labelled []client.Object) map[client.Object]cac
 	return narrowed
 }
 
-// ByLabel finds what an object is of, whoever controls it. A label without a value leads to nothing.
+// ByLabel returns a handler that enqueues the object named by the value of label, regardless of owner references. An
+// empty value enqueues nothing.
 func ByLabel(label string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
 		name := object.GetLabels()[label]

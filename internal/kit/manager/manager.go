@@ -1,7 +1,8 @@
-// Package manager starts a controller's process: flags, caches, leader election, probes, metrics, back-off.
+// Package manager sets up an operator process: flags, caches, leader election, probes, metrics and backoff.
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,34 +24,28 @@ import (
 )
 
 const (
-	// A replica that dies without notice is followed after at most leaseDuration and one retryPeriod; one that
-	// stops in order gives the Lease back and is followed after one retryPeriod.
-	leaseDuration = 10 * time.Second
-	renewDeadline = 7 * time.Second
-	retryPeriod   = 2 * time.Second
-
-	// reconcileTimeout ends a visit that hangs on somebody who does not answer.
+	// reconcileTimeout cancels a reconcile that is stuck on an unresponsive server.
 	reconcileTimeout = time.Minute
 
 	firstRetry = 250 * time.Millisecond
 	lastRetry  = time.Minute
 )
 
-// RateLimiter is the back-off for each object: 250 ms, doubled with each failure up to 60 s. The library's own
-// goes from 5 ms to 1000 s: too fast for a service that is down, too slow for one that is up again.
+// RateLimiter returns a per-object backoff that doubles from 250 ms to 60 s. The controller-runtime default of 5 ms to
+// 1000 s retries too fast during an outage and too slowly after it.
 func RateLimiter() workqueue.TypedRateLimiter[reconcile.Request] {
 	return workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](firstRetry, lastRetry)
 }
 
-// New prepares a manager. The process must end as soon as its Start returns: the Lease may be somebody else's
-// by then.
+// New creates a manager. The process must exit as soon as Start returns, because another replica may then hold the
+// Lease.
 func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 	if err := o.checkCertificate(); err != nil {
 		return nil, err
 	}
 	cluster = rest.CopyConfig(cluster)
 	cluster.UserAgent = o.FieldOwner
-	namespaces, err := o.admit(cluster)
+	namespaces, err := o.dropDeniedNamespaces(cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +55,7 @@ func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 	}
 	m, err := manager.New(cluster, settings)
 	if err != nil {
-		return nil, fmt.Errorf("preparing the manager: %w", err)
+		return nil, fmt.Errorf("creating the manager: %w", err)
 	}
 	synced := &syncedCaches{cache: m.GetCache(), kinds: o.Cached, done: make(chan struct{})}
 	return m, errors.Join(
@@ -89,11 +84,11 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 			ByObject: o.Cached, DefaultNamespaces: namespaces, ReaderFailOnMissingInformer: true,
 		},
 		NewCache:  newCache,
-		NewClient: showing(o.Cached),
+		NewClient: newCacheAwareClient(o.Cached),
 		Client: client.Options{
 			FieldOwner: o.FieldOwner,
-			// A visit sees what the visit before it wrote. The library cannot keep count over several
-			// namespaces; there, a stale read ends in a conflict and is decided again.
+			// Each reconcile sees the writes of the previous one. controller-runtime does not support this for
+			// multi-namespace caches, where a stale read causes a conflict and a retry instead.
 			Cache: &client.CacheOptions{EnableReadYourWritesConsistency: new(len(o.WatchNamespaces) <= 1)},
 		},
 		Metrics: server.Options{
@@ -106,9 +101,9 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 		LeaderElectionNamespace:       o.LeaderElectionNamespace,
 		LeaderElectionConfig:          lease,
 		LeaderElectionReleaseOnCancel: true,
-		LeaseDuration:                 new(leaseDuration),
-		RenewDeadline:                 new(renewDeadline),
-		RetryPeriod:                   new(retryPeriod),
+		LeaseDuration:                 new(cmp.Or(o.LeaseDuration, defaultLeaseDuration)),
+		RenewDeadline:                 new(cmp.Or(o.RenewDeadline, defaultRenewDeadline)),
+		RetryPeriod:                   new(cmp.Or(o.RetryPeriod, defaultRetryPeriod)),
 		Controller: config.Controller{
 			RecoverPanic:          new(true),
 			EnableWarmup:          new(true),
@@ -117,29 +112,29 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 	}, nil
 }
 
-// checkCertificate says at once what the metrics server would pass over: without the files, it would sign a
-// certificate by itself.
+// checkCertificate fails if the certificate files are missing. The metrics server would silently fall back to a
+// self-signed certificate.
 func (o *Options) checkCertificate() error {
 	if o.MetricsCertDir == "" {
 		return nil
 	}
 	for _, name := range []string{"tls.crt", "tls.key"} {
 		if _, err := os.Stat(filepath.Join(o.MetricsCertDir, name)); err != nil {
-			return fmt.Errorf("the metrics' certificate: %w", err)
+			return fmt.Errorf("reading the metrics certificate: %w", err)
 		}
 	}
 	return nil
 }
 
-// syncedCaches fills the cache of every kind on every replica, so that a replica which is not elected says
-// truthfully that it is ready, and needs no time to read when it is.
+// syncedCaches syncs all informers on every replica, so that a standby reports readiness accurately and can start
+// reconciling as soon as it is elected.
 type syncedCaches struct {
 	cache cache.Cache
 	kinds map[client.Object]cache.ByObject
 	done  chan struct{}
 }
 
-// Start returns once all caches are filled, or it is told to stop.
+// Start returns when all caches have synced or ctx is cancelled.
 func (s *syncedCaches) Start(ctx context.Context) error {
 	for kind := range s.kinds {
 		if _, err := s.cache.GetInformer(ctx, kind); err != nil && ctx.Err() == nil {
@@ -152,7 +147,7 @@ func (s *syncedCaches) Start(ctx context.Context) error {
 	return nil
 }
 
-// NeedLeaderElection lets it run on every replica.
+// NeedLeaderElection returns false, so that caches sync on every replica.
 func (s *syncedCaches) NeedLeaderElection() bool { return false }
 
 func (s *syncedCaches) check(*http.Request) error {
@@ -160,6 +155,6 @@ func (s *syncedCaches) check(*http.Request) error {
 	case <-s.done:
 		return nil
 	default:
-		return errors.New("the caches are not filled yet")
+		return errors.New("caches have not synced yet")
 	}
 }

@@ -38,13 +38,12 @@ import (
 
 func TestMain(m *testing.M) { env.Main(m) }
 
-// patience is how long a test waits for what must come, on a machine that has much else to do.
-const patience = time.Minute
+// waitTimeout is generous, to allow for busy hosts.
+const waitTimeout = time.Minute
 
 var hosts atomic.Int32
 
-// options are those of a replica with an address of its own: every process and replica has one in 127/8, so that
-// no port can be taken.
+// options gives each replica its own address in 127/8, to avoid port conflicts.
 func options(namespace string) manager.Options {
 	host := fmt.Sprintf("127.%d.%d.%d", 1+hosts.Add(1), os.Getpid()>>8&255, os.Getpid()&255)
 	return manager.Options{
@@ -80,7 +79,7 @@ func start(t *testing.T, cluster *rest.Config, o manager.Options) (m ctrlmanager
 	return m, stop
 }
 
-// status is the HTTP status of a GET, 0 for no answer.
+// status returns the HTTP status of a GET, or 0 if the request fails.
 func status(trust *x509.CertPool, url, token string) int {
 	request, err := http.NewRequest(http.MethodGet, url, nil)
 	if err != nil {
@@ -98,35 +97,38 @@ func status(trust *x509.CertPool, url, token string) int {
 	return response.StatusCode
 }
 
-// probe is the status of a probe.
 func probe(o manager.Options, path string) int { return status(nil, "http://"+o.ProbeAddress+path, "") }
 
-func TestReplicas(t *testing.T) {
+func TestLeaderHandover(t *testing.T) {
 	e := env.Start(t)
 	g := gomega.NewWithT(t)
 	namespace := e.Namespace(t)
 	first, second := options(namespace), options(namespace)
 
+	first.LeaseDuration = 42 * time.Second
 	leader, stop := start(t, e.Config, first)
-	g.Eventually(leader.Elected()).WithTimeout(patience).Should(gomega.BeClosed())
+	g.Eventually(leader.Elected()).WithTimeout(waitTimeout).Should(gomega.BeClosed())
+	var acquired coordinationv1.Lease
+	g.Expect(e.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "lease"}, &acquired)).To(gomega.Succeed())
+	g.Expect(*acquired.Spec.LeaseDurationSeconds).To(gomega.BeEquivalentTo(42))
 	follower, _ := start(t, e.Config, second)
 
 	for _, o := range []manager.Options{first, second} {
-		g.Eventually(probe).WithArguments(o, "/readyz").WithTimeout(patience).Should(gomega.Equal(200))
+		g.Eventually(probe).WithArguments(o, "/readyz").WithTimeout(waitTimeout).Should(gomega.Equal(200))
 		g.Expect(probe(o, "/healthz")).To(gomega.Equal(200))
 	}
 	g.Expect(follower.Elected()).NotTo(gomega.BeClosed())
 
-	// The first gives the Lease back when it stops, so that the second need not wait until it expires.
+	// The leader releases the Lease on shutdown, so that the standby need not wait for it to expire.
 	held := lease(t, e, namespace)
 	stop()
 	if now := lease(t, e, namespace); now == held {
 		t.Errorf("the Lease is still held by %s", now)
 	}
-	g.Eventually(follower.Elected()).WithTimeout(patience).Should(gomega.BeClosed())
+	g.Eventually(follower.Elected()).WithTimeout(waitTimeout).Should(gomega.BeClosed())
 }
 
-// lease returns who holds the Lease.
+// lease returns the holder of the Lease.
 func lease(t *testing.T, e *env.Env, namespace string) string {
 	t.Helper()
 	var lease coordinationv1.Lease
@@ -139,18 +141,18 @@ func lease(t *testing.T, e *env.Env, namespace string) string {
 	return *lease.Spec.HolderIdentity
 }
 
-// Not ready while a cache cannot be filled, here for want of a right; alive all the same.
+// Without RBAC permissions the cache cannot sync, so the replica is live but not ready.
 func TestNotReadyBeforeCachesAreFilled(t *testing.T) {
 	e := env.Start(t)
 	g := gomega.NewWithT(t)
 	o := options(e.Namespace(t))
 	o.LeaderElection = false
 	start(t, e.UserWithRole(t), o)
-	g.Eventually(probe).WithArguments(o, "/healthz").WithTimeout(patience).Should(gomega.Equal(200))
+	g.Eventually(probe).WithArguments(o, "/healthz").WithTimeout(waitTimeout).Should(gomega.Equal(200))
 	g.Expect(probe(o, "/readyz")).To(gomega.Equal(500))
 }
 
-func TestMetricsAskForARight(t *testing.T) {
+func TestMetricsRequireAuthorization(t *testing.T) {
 	e := env.Start(t)
 	g := gomega.NewWithT(t)
 	o := options(e.Namespace(t))
@@ -158,7 +160,7 @@ func TestMetricsAskForARight(t *testing.T) {
 	o.MetricsCertDir, trust = certificate(t, o.MetricsAddress)
 	start(t, e.Config, o)
 	url := "https://" + o.MetricsAddress + "/metrics"
-	g.Eventually(status).WithArguments(trust, url, "").WithTimeout(patience).Should(gomega.Equal(401))
+	g.Eventually(status).WithArguments(trust, url, "").WithTimeout(waitTimeout).Should(gomega.Equal(401))
 
 	stranger, scraper := account(t, e, "stranger"), account(t, e, "scraper")
 	role := rbacv1.ClusterRole{
@@ -173,11 +175,11 @@ func TestMetricsAskForARight(t *testing.T) {
 	g.Expect(e.Client.Create(t.Context(), &role)).To(gomega.Succeed())
 	g.Expect(e.Client.Create(t.Context(), &binding)).To(gomega.Succeed())
 	g.Expect(status(trust, url, token(t, e, stranger))).To(gomega.Equal(403))
-	// The API server's own view of roles is a cache too.
-	g.Eventually(func() int { return status(trust, url, token(t, e, scraper)) }).WithTimeout(patience).Should(gomega.Equal(200))
+	// The authorizer sees the new role with a delay.
+	g.Eventually(func() int { return status(trust, url, token(t, e, scraper)) }).WithTimeout(waitTimeout).Should(gomega.Equal(200))
 }
 
-// certificate writes a certificate for the address into a folder, and returns what trusts it.
+// certificate writes a certificate for address and returns its directory and a pool that trusts it.
 func certificate(t *testing.T, address string) (string, *x509.CertPool) {
 	t.Helper()
 	host, _, err := net.SplitHostPort(address)
@@ -220,12 +222,12 @@ func configMap(namespace, name, app string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": app}}}
 }
 
-// run starts a manager that need not be elected and waits until it is ready.
+// run starts a manager without leader election and waits until it is ready.
 func run(t *testing.T, cluster *rest.Config, o manager.Options) client.Client {
 	t.Helper()
 	o.LeaderElection = false
 	m, _ := start(t, cluster, o)
-	gomega.NewWithT(t).Eventually(probe).WithArguments(o, "/readyz").WithTimeout(patience).Should(gomega.Equal(200))
+	gomega.NewWithT(t).Eventually(probe).WithArguments(o, "/readyz").WithTimeout(waitTimeout).Should(gomega.Equal(200))
 	return m.GetClient()
 }
 
@@ -255,8 +257,8 @@ func TestReadsSeeWhatWasWritten(t *testing.T) {
 	}
 }
 
-// An object that the cache does not select never shows there, and no read may wait for what was done to it.
-func TestReadsWaitForNothingThatNeverShows(t *testing.T) {
+// Writes to objects outside the cache's selector never reach the cache, so reads must not wait for them.
+func TestReadsDoNotWaitForUncachedWrites(t *testing.T) {
 	e := env.Start(t)
 	namespace := e.Namespace(t)
 	c := run(t, e.Config, options(namespace))
@@ -276,7 +278,7 @@ func TestReadsWaitForNothingThatNeverShows(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	if err := c.List(ctx, &corev1.ConfigMapList{}); err != nil {
 		t.Error("listing afterwards:", err)
@@ -305,8 +307,8 @@ func TestCachesAreNarrow(t *testing.T) {
 	g.Expect(names).To(gomega.ConsistOf("a", "b"))
 }
 
-// A namespace that is gone has taken the Role in it along. The others are looked after all the same.
-func TestANamespaceThatIsGone(t *testing.T) {
+// A deleted namespace has no Role. The other namespaces must still be watched.
+func TestDeletedNamespaceIsSkipped(t *testing.T) {
 	e := env.Start(t)
 	g := gomega.NewWithT(t)
 	there := e.Namespace(t)
@@ -327,7 +329,7 @@ func TestANamespaceThatIsGone(t *testing.T) {
 	g.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("none of its namespaces: gone, gone-too")))
 }
 
-// A Secret that were read or written like the rest would be listed and watched in the whole cluster.
+// Caching Secrets would list and watch them cluster-wide.
 func TestOtherKindsAreNeverCached(t *testing.T) {
 	e := env.Start(t)
 	namespace := e.Namespace(t)
@@ -339,7 +341,7 @@ func TestOtherKindsAreNeverCached(t *testing.T) {
 				asked.Store(true)
 			}
 			if agent := request.UserAgent(); agent != "holdfast/test" {
-				t.Errorf("%s calls itself %s", request.URL, agent)
+				t.Errorf("%s has user agent %s", request.URL, agent)
 			}
 			return next.RoundTrip(request)
 		})
@@ -350,9 +352,9 @@ func TestOtherKindsAreNeverCached(t *testing.T) {
 	untyped.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 
 	for what, err := range map[string]error{
-		"reading a Secret":         c.Get(t.Context(), client.ObjectKeyFromObject(secret), secret),
-		"listing Secrets":          c.List(t.Context(), &corev1.SecretList{}),
-		"reading it the other way": c.Get(t.Context(), client.ObjectKeyFromObject(secret), untyped),
+		"reading a Secret":  c.Get(t.Context(), client.ObjectKeyFromObject(secret), secret),
+		"listing Secrets":   c.List(t.Context(), &corev1.SecretList{}),
+		"unstructured read": c.Get(t.Context(), client.ObjectKeyFromObject(secret), untyped),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "is not cached") {
 			t.Errorf("%s: error %v", what, err)

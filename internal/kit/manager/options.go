@@ -1,74 +1,134 @@
 package manager
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 )
 
-// Options are what a controller's process is started with. The upper fields are the program's, the lower ones
-// have flags (see Bind).
+const (
+	// The lease timings determine only how fast a standby becomes leader. Safety does not depend on them, because a
+	// stalled leader can outlast any lease (see docs/adr/0005-status-as-journal.md).
+	defaultLeaseDuration = 15 * time.Second
+	defaultRenewDeadline = 10 * time.Second
+	defaultRetryPeriod   = 2 * time.Second
+
+	// Reconciles mostly wait on the network. Several workers keep one slow cluster from delaying the others.
+	defaultMaxConcurrentReconciles = 8
+	defaultResyncPeriod            = time.Minute
+)
+
+// Options configure an operator process. The program sets Scheme, FieldOwner and Cached. Bind registers flags for the
+// other fields.
 type Options struct {
-	// Scheme knows every kind that the controller reads or writes.
+	// Scheme must include every kind that the controller reads or writes.
 	Scheme *runtime.Scheme
 	// FieldOwner is the controller's field owner and its user agent.
 	FieldOwner string
-	// Cached are the kinds that are listed and watched, and the labels that narrow them. Every other kind can
-	// only be read through the manager's API reader; a kind that is not here cannot be cached by mistake.
+	// Cached lists the kinds to watch and their label selectors. Other kinds are never cached and must be read through
+	// the manager's API reader.
 	Cached map[client.Object]cache.ByObject
 
-	// MetricsAddress is where metrics are served over HTTPS, to bearers of a token that may get /metrics.
-	// "0" serves none.
+	// MetricsAddress is the HTTPS address for metrics, or "0" to disable them. Clients need RBAC permission to get
+	// /metrics.
 	MetricsAddress string
-	// MetricsCertDir is a folder with tls.crt and tls.key; empty for a certificate signed by itself.
+	// MetricsCertDir contains tls.crt and tls.key. If empty, a self-signed certificate is used.
 	MetricsCertDir string
 	// ProbeAddress is where /healthz and /readyz are served over HTTP.
 	ProbeAddress string
-	// LeaderElection lets one of several replicas act.
+	// LeaderElection ensures that only one replica reconciles.
 	LeaderElection bool
 	// LeaderElectionID is the name of the Lease.
 	LeaderElectionID string
-	// LeaderElectionNamespace is the Lease's namespace; empty for the pod's own.
+	// LeaderElectionNamespace is the namespace of the Lease. It defaults to the Pod's namespace.
 	LeaderElectionNamespace string
-	// WatchNamespaces are the only namespaces to look at; empty for all.
+	// LeaseDuration is how long a standby waits after the last renewal before it acquires the Lease.
+	LeaseDuration time.Duration
+	// RenewDeadline is how long the leader tries to renew the Lease before it exits.
+	RenewDeadline time.Duration
+	// RetryPeriod is the interval between attempts to acquire or renew the Lease.
+	RetryPeriod time.Duration
+	// MaxConcurrentReconciles is the number of objects that each controller reconciles in parallel.
+	MaxConcurrentReconciles int
+	// ResyncPeriod is the interval between reconciles of a healthy, unchanged object.
+	ResyncPeriod time.Duration
+	// WatchNamespaces restricts the operator to these namespaces. Empty means all namespaces.
 	WatchNamespaces []string
 	// LogLevel is the lowest level that is logged.
 	LogLevel slog.Level
 }
 
-// Bind adds the flags to a flag set, and gives the fields the flags' defaults: those of "nats-operator API, 10
-// Process surface", but for leader election, which is on. leaseName is the default name of the Lease.
+// Bind registers the common flags and sets the fields to their defaults. leaseName is the default Lease name.
 func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080",
-		"address of the metrics, served over HTTPS to those who may get /metrics; 0 serves none")
+		"HTTPS address for metrics, or 0 to disable them; clients need RBAC permission to get /metrics")
 	flags.StringVar(&o.MetricsCertDir, "metrics-cert-dir", "",
-		"folder with tls.crt and tls.key of the metrics; without it, the certificate is signed by itself")
+		"directory with tls.crt and tls.key for the metrics server (default: a self-signed certificate)")
 	flags.StringVar(&o.ProbeAddress, "health-probe-bind-address", ":8081", "address of /healthz and /readyz")
-	flags.BoolVar(&o.LeaderElection, "leader-elect", true, "let one of several replicas act")
-	flags.StringVar(&o.LeaderElectionID, "leader-election-id", leaseName, "name of the Lease")
+	flags.BoolVar(&o.LeaderElection, "leader-elect", true, "enable leader election, so that only one replica reconciles")
+	flags.StringVar(&o.LeaderElectionID, "leader-election-id", leaseName, "name of the leader election Lease")
 	flags.StringVar(&o.LeaderElectionNamespace, "leader-election-namespace", "",
-		"namespace of the Lease (default the pod's own)")
-	flags.Func("watch-namespaces", "comma-separated namespaces to look at (default all)", func(list string) error {
+		"namespace of the leader election Lease (default: the Pod's namespace)")
+	flags.DurationVar(&o.LeaseDuration, "leader-elect-lease-duration", defaultLeaseDuration,
+		"how long a standby waits after the last Lease renewal before it becomes leader, in whole seconds")
+	flags.DurationVar(&o.RenewDeadline, "leader-elect-renew-deadline", defaultRenewDeadline,
+		"how long the leader tries to renew the Lease before it exits")
+	flags.DurationVar(&o.RetryPeriod, "leader-elect-retry-period", defaultRetryPeriod,
+		"interval between attempts to acquire or renew the Lease")
+	flags.IntVar(&o.MaxConcurrentReconciles, "max-concurrent-reconciles", defaultMaxConcurrentReconciles,
+		"number of clusters to reconcile in parallel")
+	flags.DurationVar(&o.ResyncPeriod, "resync-period", defaultResyncPeriod,
+		"interval between reconciles of a healthy, unchanged cluster")
+	flags.Func("watch-namespaces", "comma-separated namespaces to watch (default: all)", func(list string) error {
 		namespaces, err := parseNamespaces(list)
 		o.WatchNamespaces = namespaces
 		return err
 	})
-	flags.TextVar(&o.LogLevel, "log-level", slog.LevelInfo, "lowest level that is logged: debug, info, warn or error")
+	flags.TextVar(&o.LogLevel, "log-level", slog.LevelInfo, "minimum log level: debug, info, warn or error")
 }
 
-// parseNamespaces refuses what is no namespace: a list that ends up empty, or a wildcard, would widen the view
-// to the whole cluster, or silence it.
+// Validate returns an error if a parsed flag is out of range or the lease timings are inconsistent.
+func (o *Options) Validate() error {
+	switch {
+	case o.MaxConcurrentReconciles < 1:
+		return errors.New("--max-concurrent-reconciles must be at least 1")
+	case o.ResyncPeriod < time.Second:
+		return errors.New("--resync-period must be at least 1s")
+	case o.RetryPeriod <= 0:
+		return errors.New("--leader-elect-retry-period must be positive")
+	case float64(o.RenewDeadline) <= leaderelection.JitterFactor*float64(o.RetryPeriod):
+		return fmt.Errorf("--leader-elect-renew-deadline must exceed %g times --leader-elect-retry-period",
+			leaderelection.JitterFactor)
+	case o.LeaseDuration%time.Second != 0:
+		// The Lease stores seconds. Rounding down could make it expire before the renew deadline.
+		return errors.New("--leader-elect-lease-duration must be a whole number of seconds")
+	case o.LeaseDuration <= o.RenewDeadline:
+		return errors.New("--leader-elect-lease-duration must exceed --leader-elect-renew-deadline")
+	}
+	return nil
+}
+
+// Controller returns the worker count and backoff for one controller.
+func (o *Options) Controller() controller.Options {
+	return controller.Options{MaxConcurrentReconciles: o.MaxConcurrentReconciles, RateLimiter: RateLimiter()}
+}
+
+// parseNamespaces rejects invalid names. An empty entry would watch all namespaces, and a wildcard would watch none.
 func parseNamespaces(list string) ([]string, error) {
 	if list == "" {
 		return nil, nil

@@ -21,6 +21,8 @@ import (
 func TestBind(t *testing.T) {
 	defaults := manager.Options{
 		MetricsAddress: ":8080", ProbeAddress: ":8081", LeaderElection: true, LeaderElectionID: "cluster.example.io",
+		LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
+		MaxConcurrentReconciles: 8, ResyncPeriod: time.Minute,
 	}
 	for name, c := range map[string]struct {
 		arguments []string
@@ -33,17 +35,27 @@ func TestBind(t *testing.T) {
 				"--metrics-bind-address=:9", "--metrics-cert-dir=/certs", "--health-probe-bind-address=:10",
 				"--leader-elect=false", "--leader-election-id=mine", "--leader-election-namespace=system",
 				"--watch-namespaces=b, a,b", "--log-level=debug",
+				"--max-concurrent-reconciles=2", "--resync-period=5m",
+				"--leader-elect-lease-duration=1m", "--leader-elect-renew-deadline=40s", "--leader-elect-retry-period=5s",
 			},
 			want: func(o *manager.Options) {
 				o.MetricsAddress, o.MetricsCertDir, o.ProbeAddress = ":9", "/certs", ":10"
 				o.LeaderElection, o.LeaderElectionID, o.LeaderElectionNamespace = false, "mine", "system"
 				o.WatchNamespaces, o.LogLevel = []string{"a", "b"}, slog.LevelDebug
+				o.MaxConcurrentReconciles, o.ResyncPeriod = 2, 5*time.Minute
+				o.LeaseDuration, o.RenewDeadline, o.RetryPeriod = time.Minute, 40*time.Second, 5*time.Second
 			},
 		},
-		"no namespaces are all":     {arguments: []string{"--watch-namespaces="}, want: func(*manager.Options) {}},
-		"an empty name is none":     {arguments: []string{"--watch-namespaces=a,"}, fails: `"" is not a namespace`},
-		"a wildcard is none either": {arguments: []string{"--watch-namespaces=*"}, fails: `"*" is not a namespace`},
-		"an unknown level":          {arguments: []string{"--log-level=loud"}, fails: "log-level"},
+		"empty namespace list": {arguments: []string{"--watch-namespaces="}, want: func(*manager.Options) {}},
+		"empty namespace name": {arguments: []string{"--watch-namespaces=a,"}, fails: `"" is not a namespace`},
+		"wildcard namespace":   {arguments: []string{"--watch-namespaces=*"}, fails: `"*" is not a namespace`},
+		"an unknown level":     {arguments: []string{"--log-level=loud"}, fails: "log-level"},
+		"no workers":           {arguments: []string{"--max-concurrent-reconciles=0"}, fails: "at least 1"},
+		"no resync":            {arguments: []string{"--resync-period=0"}, fails: "at least 1s"},
+		"no retry period":      {arguments: []string{"--leader-elect-retry-period=0"}, fails: "positive"},
+		"long retry period":    {arguments: []string{"--leader-elect-retry-period=9s"}, fails: "1.2 times"},
+		"short lease":          {arguments: []string{"--leader-elect-lease-duration=10s"}, fails: "must exceed"},
+		"fractional lease":     {arguments: []string{"--leader-elect-lease-duration=10.5s"}, fails: "whole number"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got manager.Options
@@ -51,6 +63,9 @@ func TestBind(t *testing.T) {
 			flags.SetOutput(io.Discard)
 			got.Bind(flags, "cluster.example.io")
 			err := flags.Parse(c.arguments)
+			if err == nil {
+				err = got.Validate()
+			}
 			if c.fails != "" {
 				if err == nil || !strings.Contains(err.Error(), c.fails) {
 					t.Fatalf("error %v, want one with %q", err, c.fails)
@@ -81,7 +96,7 @@ func TestRateLimiter(t *testing.T) {
 	}
 }
 
-// Without a word, the metrics would be served with another certificate than the one that was asked for.
+// The metrics server would otherwise fall back to a self-signed certificate silently.
 func TestNewRefusesAMissingCertificate(t *testing.T) {
 	for missing, present := range map[string]string{"tls.crt": "tls.key", "tls.key": "tls.crt"} {
 		folder := t.TempDir()

@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/manager/signals"
 )
 
-// Main is a controller's whole program: it runs with the command line until it is told to stop, and ends the process with 1
-// after an error. With "check" and a URL it does what a chart's test asks for (Check), and nothing else.
+// Main calls run with the command-line arguments and a context that SIGTERM or SIGINT cancels. It exits with status 1
+// on error. For the arguments "check URL" it calls Check instead.
 func Main(program string, run func(ctx context.Context, args []string) error) {
 	ctx, args := signals.SetupSignalHandler(), os.Args[1:]
 	if len(args) == 2 && args[0] == "check" {
@@ -23,8 +23,12 @@ func Main(program string, run func(ctx context.Context, args []string) error) {
 	}
 }
 
-// Run has a manager of these options do what setup adds to it, until ctx is done. The API server is that of the environment.
+// Run creates a manager, calls setup and runs the manager until ctx is done. It finds the API server through the
+// kubeconfig or the in-cluster configuration.
 func Run(ctx context.Context, o Options, setup func(manager.Manager) error) error {
+	if err := o.Validate(); err != nil {
+		return err
+	}
 	o.StartLogging()
 	cluster, err := config.GetConfig()
 	if err != nil {

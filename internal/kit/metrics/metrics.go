@@ -1,5 +1,5 @@
-// Package metrics shows conditions and gates of objects as gauges (nats-operator v1 design, 9 Observability).
-// Every series carries kind, namespace and name; the other labels take few, constant values.
+// Package metrics exports conditions and blocking gates as Prometheus gauges. Every series has the labels kind,
+// namespace and name. All other labels have low cardinality.
 package metrics
 
 import (
@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A Recorder keeps the newest facts of each object and shows exactly these when it is scraped: an object has
-// one series per condition type, never a leftover of an earlier reason.
+// A Recorder exports the latest state of each object. There is one series per condition type, so a previous reason
+// never leaves a stale series.
 type Recorder struct {
 	condition, pending *prometheus.Desc
 	gate               map[Step]*prometheus.Desc
@@ -21,10 +21,10 @@ type Recorder struct {
 	objects map[object]*state
 }
 
-// A Step is what gates hold back.
+// A Step is an operation that gates can block.
 type Step string
 
-// What gates hold back; each has a metric of its own.
+// Each Step has its own gate metric.
 const (
 	Rollout Step = "rollout"
 	Drain   Step = "drain"
@@ -37,28 +37,28 @@ type object struct {
 }
 
 type state struct {
-	// conditions by type, so that a list with a type twice cannot spoil the whole scrape.
+	// conditions is keyed by type, because a duplicate series would fail the scrape.
 	conditions map[string]metav1.Condition
 	rollout    bool
 	pending    int
-	// waitingFor are the names of the gates that hold.
+	// waitingFor has the sorted names of the blocking gates.
 	waitingFor map[Step][]string
 }
 
-// New makes a Recorder whose metrics' names begin with prefix, and registers it. It panics when the registry already has one.
+// New registers and returns a Recorder whose metric names start with prefix. It panics if they are already registered.
 func New(registry prometheus.Registerer, prefix string) *Recorder {
 	describe := func(name, help string, more ...string) *prometheus.Desc {
 		return prometheus.NewDesc(prefix+"_"+name, help, append([]string{"kind", "namespace", "name"}, more...), nil)
 	}
 	r := &Recorder{
 		condition: describe("condition",
-			"The conditions of an object: 1 for the status (True, False or Unknown) and reason that each type has now.", "type", "status", "reason"),
-		pending: describe("rollout_pending_servers", "The servers that still have to be restarted or replaced."),
+			"Current status and reason of each condition type. The value is always 1.", "type", "status", "reason"),
+		pending: describe("rollout_pending_servers", "Number of servers that still need a restart or replacement."),
 		gate:    map[Step]*prometheus.Desc{},
 		objects: map[object]*state{},
 	}
-	for step, what := range map[Step]string{Rollout: "a rollout", Drain: "a drain", Layout: "a change of the layout"} {
-		r.gate[step] = describe(string(step)+"_gate", "1 for the gate that the next step of "+what+" waits for, absent when none holds.", "waiting_for")
+	for step, what := range map[Step]string{Rollout: "a rollout", Drain: "a drain", Layout: "a layout change"} {
+		r.gate[step] = describe(string(step)+"_gate", "1 for each gate that blocks "+what+".", "waiting_for")
 	}
 	registry.MustRegister(r)
 	return r
@@ -73,21 +73,26 @@ func (r *Recorder) Conditions(kind string, key types.NamespacedName, conditions 
 	r.change(kind, key, func(s *state) { s.conditions = byType })
 }
 
-// Rollout replaces how many servers an object's rollout has to go, and the names of the gates that its next step
-// waits for; "" is none.
-func (r *Recorder) Rollout(kind string, key types.NamespacedName, pending int, waitingFor ...string) {
+// Rollout sets the number of servers pending in a rollout and its blocking gates. Like Gates, it reports whether the
+// gates changed.
+func (r *Recorder) Rollout(kind string, key types.NamespacedName, pending int, waitingFor ...string) (changed bool) {
 	r.change(kind, key, func(s *state) { s.rollout, s.pending = true, pending })
-	r.Gates(kind, key, Rollout, waitingFor...)
+	return r.Gates(kind, key, Rollout, waitingFor...)
 }
 
-// Gates replaces the names of the gates that hold a step of an object back; "" is none.
-func (r *Recorder) Gates(kind string, key types.NamespacedName, step Step, waitingFor ...string) {
-	names := slices.Compact(slices.Sorted(slices.Values(waitingFor))) // a series that is there twice would spoil the whole scrape
+// Gates sets the names of the gates that block step, ignoring empty names. It reports whether the set differs from the
+// previous call, so that the caller can emit one event per change.
+func (r *Recorder) Gates(kind string, key types.NamespacedName, step Step, waitingFor ...string) (changed bool) {
+	names := slices.Compact(slices.Sorted(slices.Values(waitingFor))) // a duplicate series would fail the scrape
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
-	r.change(kind, key, func(s *state) { s.waitingFor[step] = names })
+	r.change(kind, key, func(s *state) {
+		changed = !slices.Equal(s.waitingFor[step], names)
+		s.waitingFor[step] = names
+	})
+	return changed
 }
 
-// Forget drops every series of an object that is gone.
+// Forget removes all state and series of a deleted object.
 func (r *Recorder) Forget(kind string, key types.NamespacedName) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

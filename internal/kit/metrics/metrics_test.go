@@ -17,15 +17,15 @@ var (
 	b = types.NamespacedName{Namespace: "two", Name: "b"}
 )
 
-// shows compares all series with the given ones, each in one line.
-func shows(t *testing.T, registry *prometheus.Registry, series ...string) {
+// expectSeries checks that the registry exports exactly the given series.
+func expectSeries(t *testing.T, registry *prometheus.Registry, series ...string) {
 	t.Helper()
 	help := map[string]string{
-		"nats_operator_condition":               "The conditions of an object: 1 for the status (True, False or Unknown) and reason that each type has now.",
-		"nats_operator_rollout_gate":            "1 for the gate that the next step of a rollout waits for, absent when none holds.",
-		"nats_operator_drain_gate":              "1 for the gate that the next step of a drain waits for, absent when none holds.",
-		"nats_operator_layout_gate":             "1 for the gate that the next step of a change of the layout waits for, absent when none holds.",
-		"nats_operator_rollout_pending_servers": "The servers that still have to be restarted or replaced.",
+		"nats_operator_condition":               "Current status and reason of each condition type. The value is always 1.",
+		"nats_operator_rollout_gate":            "1 for each gate that blocks a rollout.",
+		"nats_operator_drain_gate":              "1 for each gate that blocks a drain.",
+		"nats_operator_layout_gate":             "1 for each gate that blocks a layout change.",
+		"nats_operator_rollout_pending_servers": "Number of servers that still need a restart or replacement.",
 	}
 	var want strings.Builder
 	for _, line := range series {
@@ -44,7 +44,7 @@ func shows(t *testing.T, registry *prometheus.Registry, series ...string) {
 func TestRecorder(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	recorder := metrics.New(registry, "nats_operator")
-	shows(t, registry)
+	expectSeries(t, registry)
 
 	recorder.Conditions("NatsCluster", a, []metav1.Condition{
 		{Type: "Ready", Status: metav1.ConditionFalse, Reason: "QuorumUnavailable"},
@@ -53,7 +53,7 @@ func TestRecorder(t *testing.T) {
 	recorder.Conditions("NatsCluster", b, []metav1.Condition{{Type: "Ready", Status: metav1.ConditionTrue, Reason: "AllServersReady"}})
 	recorder.Rollout("NatsCluster", a, 2, "Settled")
 	recorder.Rollout("NatsCluster", b, 0, "")
-	shows(t, registry,
+	expectSeries(t, registry,
 		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="QuorumUnavailable",status="False",type="Ready"} 1`,
 		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="ObservationFailed",status="Unknown",type="Settled"} 1`,
 		`nats_operator_condition{kind="NatsCluster",name="b",namespace="two",reason="AllServersReady",status="True",type="Ready"} 1`,
@@ -62,24 +62,24 @@ func TestRecorder(t *testing.T) {
 		`nats_operator_rollout_pending_servers{kind="NatsCluster",name="b",namespace="two"} 0`,
 	)
 
-	// News replace what was; the rollout's do not touch the conditions.
+	// Updates replace earlier series. Rollout does not affect the conditions.
 	recorder.Rollout("NatsCluster", a, 1, "")
 	recorder.Conditions("NatsCluster", a, []metav1.Condition{{Type: "Ready", Status: metav1.ConditionTrue, Reason: "QuorumAvailable"}})
 	recorder.Forget("NatsCluster", b)
-	shows(t, registry,
+	expectSeries(t, registry,
 		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="QuorumAvailable",status="True",type="Ready"} 1`,
 		`nats_operator_rollout_pending_servers{kind="NatsCluster",name="a",namespace="one"} 1`,
 	)
 }
 
-// Every gate that holds is shown, each once, and by what it holds back.
+// Each blocking gate is exported once per operation.
 func TestGates(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	recorder := metrics.New(registry, "nats_operator")
 	recorder.Rollout("GarageCluster", a, 1, "StoreWhole", "PodsReady", "StoreWhole")
 	recorder.Gates("GarageCluster", a, metrics.Drain, "StoreWhole")
 	recorder.Gates("GarageCluster", a, metrics.Layout, "NoDrain")
-	shows(t, registry,
+	expectSeries(t, registry,
 		`nats_operator_drain_gate{kind="GarageCluster",name="a",namespace="one",waiting_for="StoreWhole"} 1`,
 		`nats_operator_layout_gate{kind="GarageCluster",name="a",namespace="one",waiting_for="NoDrain"} 1`,
 		`nats_operator_rollout_gate{kind="GarageCluster",name="a",namespace="one",waiting_for="PodsReady"} 1`,
@@ -89,14 +89,32 @@ func TestGates(t *testing.T) {
 	recorder.Rollout("GarageCluster", a, 0)
 	recorder.Gates("GarageCluster", a, metrics.Drain)
 	recorder.Gates("GarageCluster", a, metrics.Layout)
-	shows(t, registry, `nats_operator_rollout_pending_servers{kind="GarageCluster",name="a",namespace="one"} 0`)
+	expectSeries(t, registry, `nats_operator_rollout_pending_servers{kind="GarageCluster",name="a",namespace="one"} 0`)
 }
 
-// A condition list with a type twice is a mistake, but it must not take the scrape of all the rest with it.
-func TestRecorderSurvivesATypeTwice(t *testing.T) {
+// A duplicate condition type is a bug, but must not fail the scrape.
+func TestRecorderDeduplicatesConditionTypes(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	metrics.New(registry, "nats_operator").Conditions("NatsCluster", a, []metav1.Condition{
 		{Type: "Ready", Status: metav1.ConditionFalse, Reason: "R"}, {Type: "Ready", Status: metav1.ConditionFalse, Reason: "R"},
 	})
-	shows(t, registry, `nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="R",status="False",type="Ready"} 1`)
+	expectSeries(t, registry, `nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="R",status="False",type="Ready"} 1`)
+}
+
+func TestGatesReportsEachChangeOnce(t *testing.T) {
+	recorder := metrics.New(prometheus.NewRegistry(), "test")
+	expect := func(want bool, names ...string) {
+		t.Helper()
+		if got := recorder.Rollout("NatsCluster", a, 1, names...); got != want {
+			t.Errorf("gates %q: changed=%t, want %t", names, got, want)
+		}
+	}
+	expect(false)
+	expect(true, "A", "B")
+	expect(false, "B", "A", "A")
+	expect(true, "A")
+	recorder.Forget("NatsCluster", a)
+	expect(true, "A")
+	expect(true)
+	expect(false, "")
 }

@@ -1,4 +1,4 @@
-// Package msgfmt puts lists and what others say into messages and fields, which have a bound.
+// Package msgfmt formats lists and external text for messages and status fields of limited length.
 package msgfmt
 
 import (
@@ -7,42 +7,42 @@ import (
 )
 
 const (
-	mostNames   = 5
-	mostReasons = 3
+	maxNames   = 5
+	maxReasons = 3
 )
 
 // Names joins at most five names, and counts the rest: "a, b and 2 more".
-func Names(names []string) string { return some(names, mostNames, ", ", " ") }
+func Names(names []string) string { return joinLimited(names, maxNames, ", ", " ") }
 
 // Reasons joins at most three reasons, each a sentence without a full stop, and counts the rest: "a; b; and 2 more".
-func Reasons(reasons []string) string { return some(reasons, mostReasons, "; ", "; ") }
+func Reasons(reasons []string) string { return joinLimited(reasons, maxReasons, "; ", "; ") }
 
 // Clauses joins at most five clauses, which may have commas of their own, and counts the rest: "a; b; and 2 more".
-func Clauses(clauses []string) string { return some(clauses, mostNames, "; ", "; ") }
+func Clauses(clauses []string) string { return joinLimited(clauses, maxNames, "; ", "; ") }
 
-// Within joins as many names as fit into so many bytes, one at least, and counts the rest: "a, b and 2 more".
+// Within joins as many names as fit in the byte limit, but at least one, and counts the rest: "a, b and 2 more".
 func Within(names []string, bytes int) string {
-	most := len(names)
-	for most > 1 && len(some(names, most, ", ", " ")) > bytes {
-		most--
+	limit := len(names)
+	for limit > 1 && len(joinLimited(names, limit, ", ", " ")) > bytes {
+		limit--
 	}
-	return some(names, most, ", ", " ")
+	return joinLimited(names, limit, ", ", " ")
 }
 
-func some(list []string, most int, separator, last string) string {
-	if more := len(list) - most; more > 0 {
-		return fmt.Sprintf("%s%sand %d more", strings.Join(list[:most], separator), last, more)
+func joinLimited(list []string, limit int, separator, last string) string {
+	if more := len(list) - limit; more > 0 {
+		return fmt.Sprintf("%s%sand %d more", strings.Join(list[:limit], separator), last, more)
 	}
 	return strings.Join(list, separator)
 }
 
-// UpTo cuts what comes from somewhere else to so many bytes, at a rune's edge: a field that is too long for its schema would
-// have the whole object refused.
+// Truncate shortens text to the byte limit and drops invalid UTF-8. Use it for external text, because one oversized
+// field makes the API server reject the whole object.
 func UpTo(text string, bytes int) string {
 	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
 }
 
-// Because is what with the reason after a colon, or what alone where there is none.
+// Because returns "what: reason", or only what if reason is empty.
 func Because(what, reason string) string {
 	if reason == "" {
 		return what

@@ -1,5 +1,4 @@
-// Package outcome is the one vocabulary in which a concern tells its reconciler how it went
-// (holdfast architecture, A concern). Only Result translates it for controller-runtime.
+// Package outcome defines the result of a reconcile step and converts it to a controller-runtime result.
 package outcome
 
 import (
@@ -12,24 +11,24 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// Kind tells outcomes apart.
+// Kind classifies an Outcome.
 type Kind int
 
 // The kinds of an Outcome.
 const (
-	// KindContinue: nothing is in the way, the next concern runs.
+	// KindContinue runs the next step.
 	KindContinue Kind = iota
-	// KindWait: something else has to happen first; a watch or the periodic visit wakes the reconciler.
+	// KindWait ends the reconcile without a requeue.
 	KindWait
-	// KindRetry: look again after a time.
+	// KindRetry requeues after a delay.
 	KindRetry
-	// KindStalled: nothing will change until a person acts.
+	// KindStalled ends the reconcile because the user must act.
 	KindStalled
-	// KindFailed: an error, tried again with back-off.
+	// KindFailed retries an error with backoff.
 	KindFailed
 )
 
-// An Outcome is what became of one concern. The zero Outcome is Continue.
+// An Outcome is the result of one reconcile step. The zero Outcome is Continue.
 type Outcome struct {
 	kind  Kind
 	text  string
@@ -37,37 +36,37 @@ type Outcome struct {
 	err   error
 }
 
-// Continue lets the next concern run.
+// Continue lets the next step run.
 func Continue() Outcome { return Outcome{} }
 
-// Wait stops the list until a watch or the periodic visit wakes the reconciler. on names what is waited for.
-func Wait(on string) Outcome { return Outcome{kind: KindWait, text: "waits for " + on} }
+// Wait skips the remaining steps until the next watch event or cache resync. on names the awaited event.
+func Wait(on string) Outcome { return Outcome{kind: KindWait, text: "waiting for " + on} }
 
-// Retry stops the list and looks again after a time. why is a clause for the log.
+// Retry skips the remaining steps and requeues after the given delay. why is used in the log.
 func Retry(after time.Duration, why string) Outcome {
-	return Outcome{kind: KindRetry, text: fmt.Sprintf("looks again in %s: %s", after, why), after: after}
+	return Outcome{kind: KindRetry, text: fmt.Sprintf("requeue in %s: %s", after, why), after: after}
 }
 
-// Stalled stops the list until a person changes something. reason is a condition reason.
+// Stalled skips the remaining steps until the user changes something. reason is a condition reason.
 func Stalled(reason, message string) Outcome {
 	return Outcome{kind: KindStalled, text: fmt.Sprintf("stalled, %s: %s", reason, message)}
 }
 
-// Moved stops the list where a step was not taken, since the facts moved under it, and decides again at once.
-func Moved(why string) Outcome { return Retry(soon, why) }
+// Stale requeues after 500 ms. Use it when an action was skipped because the state changed after the decision.
+func Moved(why string) Outcome { return Retry(afterStale, why) }
 
-// Failed stops the list and tries again with back-off. err must not be nil.
+// Failed skips the remaining steps and retries with backoff. err must not be nil.
 func Failed(err error) Outcome {
 	return Outcome{kind: KindFailed, text: "failed: " + err.Error(), err: err}
 }
 
-// Kind returns which of the five it is.
+// Kind returns the kind of the outcome.
 func (o Outcome) Kind() Kind { return o.kind }
 
-// Stops says whether the concerns after this one have to wait: everything but Continue stops the list.
+// Stops reports whether the remaining steps are skipped, which is true for every kind except KindContinue.
 func (o Outcome) Stops() bool { return o.kind != KindContinue }
 
-// String is the line for the log.
+// String describes the outcome for the log.
 func (o Outcome) String() string {
 	if o.kind == KindContinue {
 		return "done"
@@ -76,27 +75,28 @@ func (o Outcome) String() string {
 }
 
 const (
-	// soonest keeps a Retry whose time has passed from being read as "never": to controller-runtime, zero
-	// means no further visit.
-	soonest = 250 * time.Millisecond
-	// soon is for what was decided on facts that have moved.
-	soon = 500 * time.Millisecond
-	// afterConflict gives the cache time to show what the write collided with.
+	// minRequeue keeps an overdue Retry positive. controller-runtime does not requeue for a zero delay.
+	minRequeue = 250 * time.Millisecond
+	afterStale = 500 * time.Millisecond
+	// afterConflict gives the cache time to receive the conflicting write.
 	afterConflict = time.Second
 )
 
-// InTurn lets concerns have their turn, up to the first that stops the list.
-func InTurn(ctx context.Context, concerns ...func(context.Context) Outcome) Outcome {
-	for _, concern := range concerns {
-		if out := concern(ctx); out.Stops() {
+// RunSteps runs steps in order and returns the first outcome that is not Continue, if any.
+func InTurn(ctx context.Context, steps ...func(context.Context) Outcome) Outcome {
+	for _, step := range steps {
+		if out := step(ctx); out.Stops() {
 			return out
 		}
 	}
 	return Continue()
 }
 
-// Told ends a pass whose concerns came to o: write tells what it came to know, and wake is after how long to look again where nothing
-// stops the list. failure is what the pass has to say of an error; one that broke off with nothing to say of it does not know what to tell.
+// Finish ends a reconcile: it calls write to update the status and converts o to a result. If o is Continue, it
+// requeues after wake().
+//
+// failure is the status message for a failed outcome. If it is empty, the error was transient and the observations are
+// incomplete, so Finish leaves the status unchanged.
 func Told(o Outcome, failure string, write func() error, wake func() time.Duration) (reconcile.Result, error) {
 	if o.Kind() == KindFailed && failure == "" {
 		return Result(o)
@@ -110,14 +110,14 @@ func Told(o Outcome, failure string, write func() error, wake func() time.Durati
 	return Result(o)
 }
 
-// Result translates an outcome for controller-runtime. A conflict, or an object that somebody else created
-// first, is no error: what was decided on had moved, and the next visit decides again a second later.
+// Result converts o for controller-runtime. Conflict and AlreadyExists errors only mean that the decision used stale
+// state, so they requeue after one second instead of returning an error.
 func Result(o Outcome) (reconcile.Result, error) {
 	switch o.kind {
 	case KindRetry:
-		return reconcile.Result{RequeueAfter: max(o.after, soonest)}, nil
+		return reconcile.Result{RequeueAfter: max(o.after, minRequeue)}, nil
 	case KindFailed:
-		if moved(o.err) {
+		if onlyConflicts(o.err) {
 			return reconcile.Result{RequeueAfter: afterConflict}, nil
 		}
 		return reconcile.Result{}, o.err
@@ -126,15 +126,14 @@ func Result(o Outcome) (reconcile.Result, error) {
 	}
 }
 
-// moved says whether err is nothing but conflicts. A refusal that was joined to a conflict must still be
-// reported, so every joined error has to be one.
-func moved(err error) bool {
+// onlyConflicts reports whether every error joined in err is a Conflict or AlreadyExists error.
+func onlyConflicts(err error) bool {
 	var joined interface{ Unwrap() []error }
 	if !errors.As(err, &joined) {
 		return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
 	}
 	for _, one := range joined.Unwrap() {
-		if !moved(one) {
+		if !onlyConflicts(one) {
 			return false
 		}
 	}

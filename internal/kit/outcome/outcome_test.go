@@ -31,9 +31,9 @@ func TestOutcome(t *testing.T) {
 	}{
 		"zero value":      {outcome.Outcome{}, outcome.KindContinue, false, reconcile.Result{}, nil, "done"},
 		"continue":        {outcome.Continue(), outcome.KindContinue, false, reconcile.Result{}, nil, "done"},
-		"wait":            {outcome.Wait("server a-2"), outcome.KindWait, true, reconcile.Result{}, nil, "waits for server a-2"},
-		"retry":           {outcome.Retry(time.Minute, "not settled"), outcome.KindRetry, true, reconcile.Result{RequeueAfter: time.Minute}, nil, "looks again in 1m0s: not settled"},
-		"retry long due":  {outcome.Retry(-time.Minute, "late"), outcome.KindRetry, true, reconcile.Result{RequeueAfter: 250 * time.Millisecond}, nil, "looks again in -1m0s: late"},
+		"wait":            {outcome.Wait("server a-2"), outcome.KindWait, true, reconcile.Result{}, nil, "waiting for server a-2"},
+		"retry":           {outcome.Retry(time.Minute, "not settled"), outcome.KindRetry, true, reconcile.Result{RequeueAfter: time.Minute}, nil, "requeue in 1m0s: not settled"},
+		"retry long due":  {outcome.Retry(-time.Minute, "late"), outcome.KindRetry, true, reconcile.Result{RequeueAfter: 250 * time.Millisecond}, nil, "requeue in -1m0s: late"},
 		"stalled":         {outcome.Stalled("UnsupportedSpec", "no"), outcome.KindStalled, true, reconcile.Result{}, nil, "stalled, UnsupportedSpec: no"},
 		"failed":          {outcome.Failed(refused), outcome.KindFailed, true, reconcile.Result{}, refused, "failed: " + refused.Error()},
 		"conflict":        {outcome.Failed(conflict), outcome.KindFailed, true, reconcile.Result{RequeueAfter: time.Second}, nil, "failed: " + conflict.Error()},
@@ -50,20 +50,20 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-func TestInTurn(t *testing.T) {
+func TestRunSteps(t *testing.T) {
 	var had []string
-	concern := func(name string, out outcome.Outcome) func(context.Context) outcome.Outcome {
+	step := func(name string, out outcome.Outcome) func(context.Context) outcome.Outcome {
 		return func(context.Context) outcome.Outcome { had = append(had, name); return out }
 	}
-	if out := outcome.InTurn(t.Context(), concern("a", outcome.Continue()), concern("b", outcome.Wait("c")), concern("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
+	if out := outcome.InTurn(t.Context(), step("a", outcome.Continue()), step("b", outcome.Wait("c")), step("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
 		t.Errorf("%s after %v", out, had)
 	}
-	if out := outcome.InTurn(t.Context(), concern("a", outcome.Continue())); out.Stops() {
+	if out := outcome.InTurn(t.Context(), step("a", outcome.Continue())); out.Stops() {
 		t.Errorf("%s", out)
 	}
 }
 
-func TestTold(t *testing.T) {
+func TestFinish(t *testing.T) {
 	broken := errors.New("broken")
 	for name, c := range map[string]struct {
 		out      outcome.Outcome
@@ -73,19 +73,19 @@ func TestTold(t *testing.T) {
 		after    time.Duration
 		err      error
 	}{
-		"nothing stops":                {out: outcome.Continue(), written: true, after: time.Minute},
-		"something is waited for":      {out: outcome.Wait("it"), written: true},
-		"something is to be told":      {out: outcome.Failed(broken), failure: "why", written: true, err: broken},
-		"it broke off":                 {out: outcome.Failed(broken), err: broken},
-		"it cannot be told":            {out: outcome.Continue(), writeErr: broken, written: true, err: broken},
-		"it cannot be told, and waits": {out: outcome.Wait("it"), writeErr: broken, written: true, err: broken},
+		"continue":                         {out: outcome.Continue(), written: true, after: time.Minute},
+		"wait":                             {out: outcome.Wait("it"), written: true},
+		"failure with a message":           {out: outcome.Failed(broken), failure: "why", written: true, err: broken},
+		"transient failure":                {out: outcome.Failed(broken), err: broken},
+		"status write fails":               {out: outcome.Continue(), writeErr: broken, written: true, err: broken},
+		"status write fails while waiting": {out: outcome.Wait("it"), writeErr: broken, written: true, err: broken},
 	} {
 		t.Run(name, func(t *testing.T) {
 			written := false
 			write := func() error { written = true; return c.writeErr }
 			wake := func() time.Duration {
 				if !written {
-					t.Error("when to look again was asked before it was told what is so")
+					t.Error("wake was called before the status was written")
 				}
 				return time.Minute
 			}

@@ -1,4 +1,4 @@
-// Package pods reads what a Pod's status says about whether it runs.
+// Package pods interprets Pod status.
 package pods
 
 import (
@@ -9,14 +9,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Ready says whether the Pod is. One that is shutting down may still be.
+// Ready reports whether the Pod's Ready condition is true. A terminating Pod can still be Ready.
 func Ready(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
 }
 
-// Container is what the kubelet says of the Pod's container of that name; nil where it says nothing, or there is no Pod.
+// Container returns the status of the named container, or nil if pod is nil or has no such status.
 func Container(pod *corev1.Pod, name string) *corev1.ContainerStatus {
 	if pod == nil {
 		return nil
@@ -29,17 +29,17 @@ func Container(pod *corev1.Pod, name string) *corev1.ContainerStatus {
 	return nil
 }
 
-// Trouble names what a person would look for first in a Pod that is not Ready; empty where nothing stands out. It names a state,
-// not times or counts, so that it stays the same for as long as the state does.
+// NotReadyReason returns the scheduling or container problem that keeps a Pod from becoming Ready, or "" if there is
+// none. The text has no times or counts, so it is stable while the problem lasts.
 func Trouble(pod *corev1.Pod) string {
 	for _, condition := range pod.Status.Conditions {
 		if condition.Type != corev1.PodScheduled || condition.Status != corev1.ConditionFalse {
 			continue
 		}
-		if strings.Contains(condition.Message, "unbound") { // the scheduler's word for claims without a volume
-			return fmt.Sprintf("its claims have no volume, as without a StorageClass: kubectl describe pvc -n %s says why", pod.Namespace)
+		if strings.Contains(condition.Message, "unbound") { // the scheduler's wording for a PVC without a volume
+			return fmt.Sprintf("its PVCs are unbound; check the StorageClass with kubectl describe pvc -n %s", pod.Namespace)
 		}
-		return fmt.Sprintf("no node for it (%s)", condition.Reason)
+		return fmt.Sprintf("not scheduled (%s)", condition.Reason)
 	}
 	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if status.State.Waiting == nil {
@@ -56,24 +56,24 @@ func Trouble(pod *corev1.Pod) string {
 	return ""
 }
 
-// Stuck says that the Pod does not come up until somebody changes something: no node takes it, or the kubelet does not start a container.
+// Stuck reports whether the Pod is unschedulable or has a container that cannot start.
 func Stuck(pod *corev1.Pod) bool {
 	return Unschedulable(pod) || slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), GivenUp)
 }
 
-// Unschedulable says that no node takes the Pod.
+// Unschedulable reports whether the scheduler found no Kubernetes node for the Pod.
 func Unschedulable(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonUnschedulable
 	})
 }
 
-// GivenUp says that the kubelet does not start the container until something is changed, or tries again ever more seldom.
+// CannotStart reports whether the container is waiting because of a crash loop or an image or configuration error.
 func GivenUp(container corev1.ContainerStatus) bool {
-	return container.State.Waiting != nil && slices.Contains(hopeless, container.State.Waiting.Reason)
+	return container.State.Waiting != nil && slices.Contains(startFailureReasons, container.State.Waiting.Reason)
 }
 
-var hopeless = []string{
+var startFailureReasons = []string{
 	"CrashLoopBackOff", "ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError",
 	"CreateContainerError", "RunContainerError",
 }

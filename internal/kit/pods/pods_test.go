@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
-func TestReadyAndTrouble(t *testing.T) {
+func TestReadyAndNotReadyReason(t *testing.T) {
 	waiting := func(name, reason string) corev1.ContainerStatus {
 		return corev1.ContainerStatus{Name: name, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}}
 	}
@@ -21,17 +21,17 @@ func TestReadyAndTrouble(t *testing.T) {
 		ready   bool
 		trouble string
 	}{
-		"nothing said": {corev1.PodStatus{}, false, ""},
+		"empty status": {corev1.PodStatus{}, false, ""},
 		"ready":        {corev1.PodStatus{Conditions: condition(corev1.PodReady, corev1.ConditionTrue, "")}, true, ""},
 		"not ready":    {corev1.PodStatus{Conditions: condition(corev1.PodReady, corev1.ConditionFalse, "")}, false, ""},
-		"no node":      {corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionFalse, "Unschedulable")}, false, "no node for it (Unschedulable)"},
+		"no node":      {corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionFalse, "Unschedulable")}, false, "not scheduled (Unschedulable)"},
 		"no volume": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",
 			Message: "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims. preemption: 0/3 nodes are available"}}},
-			false, "its claims have no volume, as without a StorageClass: kubectl describe pvc -n ns says why"},
+			false, "its PVCs are unbound; check the StorageClass with kubectl describe pvc -n ns"},
 		"has a node":        {corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionTrue, "")}, false, ""},
-		"being made":        {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "ContainerCreating")}}, false, ""},
+		"creating":          {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "ContainerCreating")}}, false, ""},
 		"no image":          {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "side"}, waiting("main", "ErrImagePull")}}, false, "container main, ImagePullBackOff"},
-		"it crashes":        {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "CrashLoopBackOff")}}, false, "container main, CrashLoopBackOff"},
+		"crash loop":        {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "CrashLoopBackOff")}}, false, "container main, CrashLoopBackOff"},
 		"an init container": {corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{waiting("init", "CrashLoopBackOff")}}, false, "container init, CrashLoopBackOff"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -54,12 +54,12 @@ func TestStuck(t *testing.T) {
 		status corev1.PodStatus
 		want   bool
 	}{
-		"nothing said":           {corev1.PodStatus{}, false},
-		"being made":             {corev1.PodStatus{ContainerStatuses: waiting("ContainerCreating")}, false},
+		"empty status":           {corev1.PodStatus{}, false},
+		"creating":               {corev1.PodStatus{ContainerStatuses: waiting("ContainerCreating")}, false},
 		"no image":               {corev1.PodStatus{ContainerStatuses: waiting("ImagePullBackOff")}, true},
 		"an init container":      {corev1.PodStatus{InitContainerStatuses: waiting("CrashLoopBackOff")}, true},
 		"no node":                {scheduled(corev1.ConditionFalse, corev1.PodReasonUnschedulable), true},
-		"somebody's gate":        {scheduled(corev1.ConditionFalse, corev1.PodReasonSchedulingGated), false},
+		"scheduling gate":        {scheduled(corev1.ConditionFalse, corev1.PodReasonSchedulingGated), false},
 		"has a node":             {scheduled(corev1.ConditionTrue, ""), false},
 		"not ready, but started": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}}, false},
 	} {
@@ -75,6 +75,6 @@ func TestContainer(t *testing.T) {
 		t.Errorf("found %v", found)
 	}
 	if pods.Container(pod, "c") != nil || pods.Container(nil, "a") != nil {
-		t.Error("found what is not there")
+		t.Error("got a status for a missing container or Pod")
 	}
 }

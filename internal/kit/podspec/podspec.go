@@ -1,4 +1,5 @@
-// Package podspec is what the rendering of every service's Pods shares: what goes over what, and the checks of what the API server would refuse only in the Pod, where nobody looks.
+// Package podspec has helpers for rendering Pod templates. It also validates fields that the API server would otherwise
+// reject only at Pod creation, where the error is easy to miss.
 package podspec
 
 import (
@@ -15,7 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Overlay is base with over's entries put on top; nil when there are none.
+// Overlay returns a copy of base with the entries of over added or replaced, or nil if both are empty.
 func Overlay(base, over map[string]string) map[string]string {
 	if len(base)+len(over) == 0 {
 		return nil
@@ -26,8 +27,8 @@ func Overlay(base, over map[string]string) map[string]string {
 	return out
 }
 
-// Unprivileged is the security context of a Pod that runs as one user and writes to its claims. To change the owner of millions of
-// files at each start would take hours, so that is done only where the root of a claim has another.
+// Unprivileged returns a non-root Pod security context that can write to its PVCs. Volume ownership is changed only on
+// a root mismatch, because changing millions of files on every start would take hours.
 func Unprivileged(user int64) *corev1.PodSecurityContext {
 	return &corev1.PodSecurityContext{
 		RunAsUser: &user, RunAsGroup: &user, RunAsNonRoot: new(true),
@@ -36,7 +37,7 @@ func Unprivileged(user int64) *corev1.PodSecurityContext {
 	}
 }
 
-// Restricted is what the restricted Pod Security Standard asks of a container.
+// Restricted returns a container security context for the restricted Pod Security Standard.
 func Restricted() *corev1.SecurityContext {
 	return &corev1.SecurityContext{
 		AllowPrivilegeEscalation: new(false),
@@ -45,7 +46,7 @@ func Restricted() *corev1.SecurityContext {
 	}
 }
 
-// Apart prefers a machine of its own for each of the Pods with those labels, and takes a shared one where there are too few.
+// PreferSeparateNodes returns a soft anti-affinity that spreads Pods with these labels across Kubernetes nodes.
 func Apart(labels map[string]string) *corev1.Affinity {
 	return &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{
@@ -58,8 +59,8 @@ func Apart(labels map[string]string) *corev1.Affinity {
 	}}
 }
 
-// CheckResources names the first entry of resources, which are at path, that a container cannot have, and says why; empty where all are
-// well.
+// CheckResources returns the field path and reason of the first invalid request or limit, or empty strings if all are
+// valid. path is the field path of resources.
 func CheckResources(path string, resources corev1.ResourceRequirements) (at, why string) {
 	for _, part := range []struct {
 		name string
@@ -79,14 +80,15 @@ func CheckResources(path string, resources corev1.ResourceRequirements) (at, why
 	return "", ""
 }
 
-// CheckMetadata names the first label or annotation that an object cannot have, and says why; empty where all are well.
+// CheckMetadata returns the field path and reason of the first invalid label or annotation, or empty strings if all are
+// valid.
 func CheckMetadata(labelsPath, annotationsPath string, labels, annotations map[string]string) (at, why string) {
 	errs := metav1validation.ValidateLabels(labels, field.NewPath(labelsPath))
 	errs = append(errs, apivalidation.ValidateAnnotations(annotations, field.NewPath(annotationsPath))...)
 	if len(errs) == 0 {
 		return "", ""
 	}
-	// Several keys may be wrong, and they come in the order of a map.
+	// The errors come in map order, so choose one deterministically.
 	first := slices.MinFunc(errs, func(a, b *field.Error) int { return strings.Compare(a.Error(), b.Error()) })
 	return first.Field, first.ErrorBody()
 }

@@ -25,7 +25,7 @@ func condition(kind string, status metav1.ConditionStatus, reason string, genera
 	}
 }
 
-// want is a condition as a concern asks for it: without times and generation.
+// want returns a condition without a time or generation.
 func want(kind string, status metav1.ConditionStatus, reason string) metav1.Condition {
 	return metav1.Condition{Type: kind, Status: status, Reason: reason, Message: "as " + reason}
 }
@@ -47,7 +47,7 @@ func TestSet(t *testing.T) {
 			wanted: []metav1.Condition{want("Ready", metav1.ConditionUnknown, "New")},
 			want:   []metav1.Condition{condition("Ready", metav1.ConditionUnknown, "New", 1, now)},
 		},
-		"no news": {
+		"unchanged": {
 			previous: previous, generation: 1, now: now,
 			wanted: []metav1.Condition{want("Ready", metav1.ConditionTrue, "All"), want("Settled", metav1.ConditionTrue, "Current")},
 			want:   previous,
@@ -72,7 +72,7 @@ func TestSet(t *testing.T) {
 				condition("Settled", metav1.ConditionTrue, "Current", 2, before.Add(time.Minute)),
 			},
 		},
-		"the wanted order counts, and what is not wanted goes": {
+		"keeps the wanted order and drops other conditions": {
 			previous: previous, generation: 1, now: now,
 			wanted: []metav1.Condition{want("Settled", metav1.ConditionTrue, "Current"), want("Progressing", metav1.ConditionFalse, "UpToDate")},
 			want: []metav1.Condition{
@@ -91,29 +91,29 @@ func TestSet(t *testing.T) {
 	}
 }
 
-func TestStanding(t *testing.T) {
-	said := []metav1.Condition{condition("Ready", metav1.ConditionFalse, "Failed", 2, before)}
+func TestCurrentMessage(t *testing.T) {
+	existing := []metav1.Condition{condition("Ready", metav1.ConditionFalse, "Failed", 2, before)}
 	for name, c := range map[string]struct {
 		generation         int64
 		kind, reason, want string
 	}{
-		"it is tried again":   {2, "Ready", "Failed", "as Failed"},
-		"the spec is another": {3, "Ready", "Failed", ""},
-		"it was no failure":   {2, "Ready", "Few", ""},
-		"nothing was said":    {2, "Settled", "Failed", ""},
+		"same generation and reason": {2, "Ready", "Failed", "as Failed"},
+		"different generation":       {3, "Ready", "Failed", ""},
+		"different reason":           {2, "Ready", "Few", ""},
+		"missing condition":          {2, "Settled", "Failed", ""},
 	} {
-		if got := kitstatus.Standing(said, c.generation, c.kind, c.reason); got != c.want {
+		if got := kitstatus.Standing(existing, c.generation, c.kind, c.reason); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
 
-// What failed before is said for as long as nobody knows whether it works now.
+// The previous failure is reported until the action has been retried.
 func TestFailure(t *testing.T) {
 	for name, c := range map[string]struct{ failure, during, untried kitstatus.Failure }{
-		"nothing fails":      {},
-		"it failed before":   {kitstatus.Failure{Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}},
-		"something else now": {kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"}},
+		"nothing fails":    {},
+		"previous failure": {kitstatus.Failure{Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}},
+		"new failure":      {kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"}},
 	} {
 		failure := c.failure
 		var during kitstatus.Failure

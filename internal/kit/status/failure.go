@@ -5,15 +5,16 @@ import (
 	"context"
 )
 
-// A Failure is what stands in the way of a pass.
+// A Failure tracks the reconcile error shown in the status.
 type Failure struct {
-	// Text is what the status says of it; empty when nothing stands in the way.
+	// Text is the message to report, or "" if this reconcile has not failed.
 	Text string
-	// Before is what the status said of one when the pass began: see Standing.
+	// Before is the message that the status had when the reconcile started. See CurrentMessage.
 	Before string
 }
 
-// Journal writes a status before something is done. Whether that works is not known yet, so what failed before is said in it, too.
+// Journal calls write to record an action in the status before it runs. The action has not succeeded yet, so the
+// previous failure is kept for that write.
 func (f *Failure) Journal(ctx context.Context, write func(context.Context) error) error {
 	was := f.Text
 	defer func() { f.Text = was }()
@@ -21,5 +22,6 @@ func (f *Failure) Journal(ctx context.Context, write func(context.Context) error
 	return write(ctx)
 }
 
-// Untried is for a pass that did not try its step, since the facts had moved: whether what failed before works now is still to be seen.
+// KeepPrevious reports the previous failure again unless there is a new one. Call it when the failed action was not
+// retried.
 func (f *Failure) Untried() { f.Text = cmp.Or(f.Text, f.Before) }

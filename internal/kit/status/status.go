@@ -1,4 +1,4 @@
-// Package status writes the status of an object at the end of a pass, and tells of the conditions that changed with it.
+// Package status builds conditions, writes an object's status and reports the resulting transitions.
 package status
 
 import (
@@ -12,17 +12,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
 
-// A Kind is what all objects of one kind have in common. S is the type of their status.
+// A Kind describes how to write the status of one resource kind. S is the status type.
 type Kind[S any] struct {
-	// Conditions are those in a status.
+	// Conditions returns the conditions of a status.
 	Conditions func(S) []metav1.Condition
-	// Told says which changes of them are events.
+	// EventRules selects the transitions that are reported as events.
 	Told events.Rules
 }
 
-// Write has the object's status, at which current points, be next, and sends events of the conditions that changed. What is so already
-// is not written. It is written with the resourceVersion that the pass was decided on: of two controllers that decided on the same
-// object, one fails here. Where it fails, the object has the status that it had.
+// Write updates the status of object to next, unless it is unchanged, and reports the condition transitions. current
+// must point to the object's status field and is restored on error.
+//
+// The update uses the resourceVersion that the reconcile read, so only one of two concurrent controllers succeeds.
 func (k Kind[S]) Write(ctx context.Context, api client.StatusClient, recorder events.Recorder, object client.Object, current *S, next S) error {
 	if equality.Semantic.DeepEqual(*current, next) {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
 
-// The conditions of a claim stand for those of our kinds.
+// A PVC stands in for a custom resource with conditions.
 var kind = Kind[corev1.PersistentVolumeClaimStatus]{
 	Conditions: func(s corev1.PersistentVolumeClaimStatus) []metav1.Condition {
 		var found []metav1.Condition
@@ -33,17 +33,17 @@ func resizing(reason string) corev1.PersistentVolumeClaimStatus {
 }
 
 func TestWrite(t *testing.T) {
-	broken := errors.New("the API server is away")
+	broken := errors.New("API server unavailable")
 	for name, c := range map[string]struct {
-		next   corev1.PersistentVolumeClaimStatus
-		fails  error
-		writes int
-		after  string
-		told   []string
+		next    corev1.PersistentVolumeClaimStatus
+		fails   error
+		writes  int
+		after   string
+		emitted []string
 	}{
-		"nothing changed":      {next: resizing("Begun"), after: "Begun"},
-		"something changed":    {next: resizing("Ended"), writes: 1, after: "Ended", told: []string{"Normal Ended "}},
-		"it cannot be written": {next: resizing("Ended"), fails: broken, writes: 1, after: "Begun"},
+		"nothing changed":   {next: resizing("Begun"), after: "Begun"},
+		"something changed": {next: resizing("Ended"), writes: 1, after: "Ended", emitted: []string{"Normal Ended "}},
+		"write fails":       {next: resizing("Ended"), fails: broken, writes: 1, after: "Begun"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "c"}, Status: resizing("Begun")}
@@ -63,12 +63,12 @@ func TestWrite(t *testing.T) {
 			sent := recorders.NewFakeRecorder(4)
 			err := kind.Write(t.Context(), api, events.Recorder{Events: sent}, claim, &claim.Status, c.next)
 			close(sent.Events)
-			var told []string
+			var emitted []string
 			for event := range sent.Events {
-				told = append(told, event)
+				emitted = append(emitted, event)
 			}
-			if !errors.Is(err, c.fails) || writes != c.writes || claim.Status.Conditions[0].Reason != c.after || !slices.Equal(told, c.told) {
-				t.Errorf("error %v, %d writes, then %q, told %q; want %v, %d, %q, %q", err, writes, claim.Status.Conditions[0].Reason, told, c.fails, c.writes, c.after, c.told)
+			if !errors.Is(err, c.fails) || writes != c.writes || claim.Status.Conditions[0].Reason != c.after || !slices.Equal(emitted, c.emitted) {
+				t.Errorf("error %v, %d writes, reason %q, events %q; want %v, %d, %q, %q", err, writes, claim.Status.Conditions[0].Reason, emitted, c.fails, c.writes, c.after, c.emitted)
 			}
 		})
 	}

@@ -45,6 +45,8 @@ type Reconciler struct {
 	Metrics *metrics.Recorder
 	// Clock is the time.
 	Clock clock.PassiveClock
+	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
+	ResyncPeriod time.Duration
 	// Whole remembers since when stores are whole.
 	Whole health.Memory
 	// Caught remembers what members were told to send.

@@ -73,7 +73,7 @@ func (p *pass) wakeWithout() time.Duration {
 	case rolling != nil && rolling.Journal != nil:
 		return p.restful()
 	case p.cluster.Status.Phase == v1beta2.PhaseRunning:
-		return whenSettled
+		return cmp.Or(p.ResyncPeriod, whenSettled)
 	}
 	return whenUnsettled
 }

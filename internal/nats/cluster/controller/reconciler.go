@@ -72,6 +72,8 @@ type Reconciler struct {
 	Metrics *metrics.Recorder
 	// Clock is the time.
 	Clock clock.PassiveClock
+	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
+	ResyncPeriod time.Duration
 	// Namespace is where the controller runs, empty outside a Pod: the NetworkPolicy admits it.
 	Namespace string
 	// Exporter is the exporter's image where a NatsCluster names none.

@@ -46,7 +46,7 @@ func (p *pass) wake() time.Duration {
 	case p.report.Rollout != nil && p.report.Rollout.Journal != nil:
 		return p.whenRolling()
 	case p.report.Settled.Settled && len(p.report.Settled.Apart("")) == 0 && p.report.Hold == nil && p.report.Deletion.Reason == "":
-		return whenSettled
+		return cmp.Or(p.ResyncPeriod, whenSettled)
 	}
 	return whenUnsettled
 }

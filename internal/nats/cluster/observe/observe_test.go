@@ -207,7 +207,7 @@ func TestNotReady(t *testing.T) {
 		"no node": {func(s *Server) {
 			unready(s)
 			s.Pod.Status.Conditions[0] = corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable"}
-		}, "Pod demo-1-0 is not Ready: no node for it (Unschedulable)"},
+		}, "Pod demo-1-0 is not Ready: not scheduled (Unschedulable)"},
 		"creating says nothing": {func(s *Server) {
 			unready(s)
 			s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{waiting("nats", "ContainerCreating")}

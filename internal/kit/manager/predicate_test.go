@@ -8,7 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 )
 
-func TestNews(t *testing.T) {
+func TestIgnoreStatusUpdates(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*appsv1.StatefulSet)
@@ -28,10 +28,10 @@ func TestNews(t *testing.T) {
 				Name: "one", Generation: 1, ResourceVersion: "7", OwnerReferences: []metav1.OwnerReference{{Name: "owner"}},
 			}}
 			after := before.DeepCopy()
-			after.ResourceVersion, after.ManagedFields = "8", []metav1.ManagedFieldsEntry{{Manager: "somebody"}}
+			after.ResourceVersion, after.ManagedFields = "8", []metav1.ManagedFieldsEntry{{Manager: "other"}}
 			c.change(after)
 			if got := News.Update(event.UpdateEvent{ObjectOld: before, ObjectNew: after}); got != c.want {
-				t.Errorf("it is news: %t, want %t", got, c.want)
+				t.Errorf("Update returned %t, want %t", got, c.want)
 			}
 		})
 	}

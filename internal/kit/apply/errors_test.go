@@ -1,0 +1,78 @@
+package apply_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+func TestForeignUnwrapsErrors(t *testing.T) {
+	one, two := &apply.ForeignError{Kind: "Service", Name: "a"}, &apply.ForeignError{Kind: "Secret", Name: "b"}
+	other := errors.New("refused")
+	for name, c := range map[string]struct {
+		err  error
+		want []*apply.ForeignError
+	}{
+		"nil":     {nil, nil},
+		"other":   {other, nil},
+		"itself":  {one, []*apply.ForeignError{one}},
+		"wrapped": {fmt.Errorf("a: %w", one), []*apply.ForeignError{one}},
+		"joined":  {fmt.Errorf("a: %w", errors.Join(other, fmt.Errorf("b: %w", one), errors.Join(two))), []*apply.ForeignError{one, two}},
+		"two %w":  {fmt.Errorf("%w, %w", two, one), []*apply.ForeignError{two, one}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if diff := cmp.Diff(c.want, apply.Foreign(c.err)); diff != "" {
+				t.Error(diff)
+			}
+		})
+	}
+}
+
+func TestClassifyError(t *testing.T) {
+	gone := schema.GroupResource{Resource: "configmaps"}
+	forbidden := apierrors.NewForbidden(gone, "a", errors.New("no role"))
+	for name, c := range map[string]struct {
+		err     error
+		want    string
+		foreign bool
+	}{
+		"an error":          {err: errors.New("no disk"), want: "no disk"},
+		"a conflict":        {err: fmt.Errorf("x: %w", apierrors.NewConflict(gone, "a", errors.New("moved")))},
+		"a busy API server": {err: apierrors.NewTooManyRequests("slowly", 1)},
+		"deadline exceeded": {err: fmt.Errorf("x: %w", context.DeadlineExceeded)},
+		"cancelled":         {err: context.Canceled},
+		"forbidden":         {err: forbidden, want: forbidden.Error()},
+		"a webhook that is down": {
+			err:  apierrors.NewInternalError(errors.New(`failed calling webhook "policy": connection refused`)),
+			want: `Internal error occurred: failed calling webhook "policy": connection refused`,
+		},
+		"etcd leader change": {err: apierrors.NewInternalError(errors.New("etcdserver: leader changed"))},
+		"foreign objects": {
+			err:     errors.Join(&apply.ForeignError{Kind: "ConfigMap", Name: "a"}, fmt.Errorf("x: %w", &apply.ForeignError{Kind: "Service", Name: "b"})),
+			foreign: true,
+			want: "Name conflict with existing objects that this Thing does not control: ConfigMap a, Service b. " +
+				"Delete or rename them, or rename the Thing",
+		},
+		"a Secret from a backup": {
+			err: &apply.ForeignError{Kind: "Secret", Namespace: "n", Name: "a"}, foreign: true,
+			want: "Name conflict with existing objects that this Thing does not control: Secret a. " +
+				"Delete or rename them, or rename the Thing. To adopt a Secret restored from a backup of this Thing, run: " +
+				`kubectl patch secret a -n n --type merge -p '{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Thing","name":"one","uid":"u","controller":true}]}}'`,
+		},
+	} {
+		got, out := apply.Stopped(c.err, metav1.OwnerReference{APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true)}, time.Minute)
+		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want || out.Kind() != kind {
+			t.Errorf("%s: %q, %v", name, got, out)
+		}
+	}
+}
