@@ -19,7 +19,7 @@ export GOPROXY := $(firstword $(subst |, ,$(subst $(comma), ,$(proxies))))|$(pro
 dev := go -C tools/dev run .
 test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value SHOW)') $(if $(FULL),-full)
 
-.PHONY: help demo up down test verify generate tidy lint bench mutate images chart clean
+.PHONY: help demo up down test verify generate tidy lint bench mutate images deploy undeploy dist clean
 .PHONY: test-unit test-integration test-e2e test-full test-env
 
 help: ## List the targets
@@ -73,8 +73,17 @@ mutate: ## Run mutation testing on the decision code in PACKAGE
 images: ## the images as OCI archives, in out/images
 	@go -C test/cluster run ./cmd/images $(if $(SYSTEM),--system $(SYSTEM)) $(ARGS)
 
-chart: ## check the charts and pack them into out/charts
-	@$(dev) chart
+release_flags = -system '$(SYSTEM)' -namespace '$(NAMESPACE)'
+image_flags = -registry '$(REGISTRY)' -platforms '$(PLATFORMS)' -version '$(VERSION)'
+
+deploy: ## Push the images to REGISTRY or kind and install into the current context (see docs/install.md)
+	@$(dev) deploy $(release_flags) $(image_flags) -values '$(VALUES)'
+
+undeploy: ## Uninstall the operators from the current context, keeping CRDs and data
+	@$(dev) undeploy $(release_flags) $(if $(FORCE),-force=$(FORCE))
+
+dist: ## Write the charts and install.yaml files to out/dist; PUSH=1 also pushes the images to REGISTRY
+	@$(dev) dist $(release_flags) $(image_flags) $(if $(PUSH),-push=$(PUSH)) $(if $(DIST),-out '$(abspath $(DIST))')
 
 clean: ## Remove out/; CLEAN_CACHE=1 also removes the cached tools
 	@$(dev) clean $(if $(CLEAN_CACHE),-cache)

@@ -26,7 +26,9 @@ var verbs = map[string]verb{
 	"verify":   verifyVerb,
 	"mutate":   mutateVerb,
 	"bench":    benchVerb,
-	"chart":    chartVerb,
+	"deploy":   deploy,
+	"undeploy": undeploy,
+	"dist":     dist,
 	"clean":    cleanVerb,
 }
 

@@ -22,6 +22,7 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 		{"generate", func(ctx context.Context) error { return generateVerb(ctx, r, nil) }},
 		{"format", r.format},
 		{"lint", func(ctx context.Context) error { return r.lint(ctx, false, "") }},
+		{"workflows", r.lintWorkflows},
 		{"tidy", r.tidy},
 		{"tree", r.cleanTree},
 	}

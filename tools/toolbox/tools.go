@@ -127,7 +127,16 @@ func developerTools() []Tool {
 	goTool := func(name, importPath string, prebuilt *Conda) Tool {
 		return Tool{Name: name, Conda: prebuilt, Programs: map[string]string{name: importPath}}
 	}
+	// A tool pinned in a version directory keeps the dependencies it was released with: "make tidy" skips it.
+	released := func(version string, tool Tool) Tool {
+		tool.Source = tool.Name + "/" + version
+		return tool
+	}
+	const actionlint = "github.com/rhysd/actionlint/cmd/actionlint"
 	return []Tool{
+		released("1.7.12", goTool("actionlint", actionlint, conda("actionlint=1.7.12"))),
+		released("0.3.0", goTool("crd-ref-docs", "github.com/elastic/crd-ref-docs", nil)),
+		released("0.18.1", goTool("ko", "github.com/google/ko", conda("ko=0.18.1"))),
 		goTool("controller-gen", "sigs.k8s.io/controller-tools/cmd/controller-gen", nil),
 		// The conda-forge build lacks the Kubernetes API linter plugin.
 		goTool("golangci-lint", ".", nil),

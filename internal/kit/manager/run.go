@@ -14,6 +14,10 @@ import (
 // on error. For the arguments "check URL" it calls Check instead.
 func Main(program string, run func(ctx context.Context, args []string) error) {
 	ctx, args := signals.SetupSignalHandler(), os.Args[1:]
+	if len(args) == 1 && (args[0] == "--version" || args[0] == "-version") {
+		fmt.Fprintln(os.Stdout, versionLine(program))
+		return
+	}
 	if len(args) == 2 && args[0] == "check" {
 		run = func(ctx context.Context, args []string) error { return Check(ctx, args[1]) }
 	}

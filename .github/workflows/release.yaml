@@ -1,0 +1,46 @@
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yaml
+
+  release:
+    needs: ci
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Push the images and write the charts and manifests
+        env:
+          GITHUB_TOKEN: ${{ github.token }} # ko uses it for ghcr.io
+        run: make dist PUSH=1 "REGISTRY=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" "VERSION=$GITHUB_REF_NAME"
+      - name: Create a draft release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          mkdir out/assets
+          cp out/dist/*/*.tgz out/assets
+          for file in out/dist/*/*.yaml; do
+            name=${file#out/dist/}
+            cp "$file" "out/assets/${name/\//-}"
+          done
+          cd out/assets
+          sha256sum -- *.tgz *.yaml >SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes ./*

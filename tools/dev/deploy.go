@@ -1,0 +1,180 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// kubeContext is the cluster to install into. Every command names the context explicitly, so switching contexts
+// during a long image build cannot redirect the installation.
+type kubeContext struct {
+	repo                      *repo
+	name, namespace, helmPath string
+}
+
+func (r *repo) currentContext(ctx context.Context, namespace string) (kubeContext, error) {
+	if _, err := exec.LookPath("kubectl"); err != nil {
+		return kubeContext{}, fmt.Errorf("%w; install it from https://kubernetes.io/docs/tasks/tools/", err)
+	}
+	k := kubeContext{repo: r, namespace: namespace}
+	var err error
+	if k.name, err = k.query(ctx, "kubectl", "config", "current-context"); err != nil {
+		return k, err
+	}
+	fmt.Fprintf(r.out, "Using context %s, namespace %s.\n", k.name, namespace)
+	k.helmPath, err = r.box.Program(ctx, "helm", "helm")
+	return k, err
+}
+
+// query runs in the repository root, where make was started, so that a relative KUBECONFIG resolves.
+func (k kubeContext) query(ctx context.Context, program string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = k.repo.path()
+	return stdoutOf(cmd)
+}
+
+func (k kubeContext) get(ctx context.Context, args ...string) (string, error) {
+	return k.query(ctx, "kubectl", append([]string{"get", "--context", k.name}, args...)...)
+}
+
+// helm runs an installing or uninstalling command and waits for it to take effect.
+func (k kubeContext) helm(ctx context.Context, command string, args ...string) error {
+	common := []string{command, "--kube-context", k.name, "--namespace", k.namespace, "--wait", "--timeout=5m"}
+	return k.repo.run(ctx, ".", k.helmPath, append(common, args...)...)
+}
+
+// nodePlatforms returns the platforms of the cluster's nodes, separated by commas.
+func (k kubeContext) nodePlatforms(ctx context.Context) (string, error) {
+	out, err := k.get(ctx, "nodes", `-o=jsonpath={range .items[*]}linux/{.status.nodeInfo.architecture}{"\n"}{end}`)
+	if err != nil || out == "" {
+		return releasePlatforms, err
+	}
+	return strings.Join(slices.Compact(slices.Sorted(strings.FieldsSeq(out))), ","), nil
+}
+
+// imageDestination returns ko's repository and additional environment. Without a registry, ko loads the images
+// directly into the nodes of a kind cluster.
+func imageDestination(registry, contextName string) (string, []string, error) {
+	if registry != "" {
+		return registry, nil, nil
+	}
+	if name, ok := strings.CutPrefix(contextName, "kind-"); ok {
+		return "kind.local", []string{"KIND_CLUSTER_NAME=" + name}, nil
+	}
+	return "", nil, fmt.Errorf("context %s is not a kind cluster, so its nodes need a registry to pull from: "+
+		"make deploy REGISTRY=%s", contextName, placeholderRegistry)
+}
+
+// deploy builds and publishes the images, then installs or upgrades the charts in the current kubeconfig context.
+func deploy(ctx context.Context, r *repo, args []string) error {
+	set := flag.NewFlagSet("deploy", flag.ContinueOnError)
+	values := set.String("values", "", "file with chart values")
+	o, err := parseRelease(set, args)
+	if err != nil {
+		return err
+	}
+	k, err := r.currentContext(ctx, o.namespace)
+	if err != nil {
+		return err
+	}
+	var env []string
+	if o.registry, env, err = imageDestination(o.registry, k.name); err != nil {
+		return err
+	}
+	if o.platforms == "" {
+		if o.platforms, err = k.nodePlatforms(ctx); err != nil {
+			return err
+		}
+	}
+	for _, op := range o.operators {
+		image, err := r.publishImage(ctx, op, o, env...)
+		if err != nil {
+			return err
+		}
+		upgrade := []string{
+			"--install", op.chart(), r.path("charts", op.chart()),
+			"--create-namespace", "--reset-then-reuse-values", image.helmFlag(op),
+		}
+		if *values != "" {
+			upgrade = append(upgrade, "--values", *values)
+		}
+		if err := k.helm(ctx, "upgrade", upgrade...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// undeploy uninstalls the charts. It never deletes CRDs, custom resources, PVCs or the namespace.
+func undeploy(ctx context.Context, r *repo, args []string) error {
+	set := flag.NewFlagSet("undeploy", flag.ContinueOnError)
+	force := set.Bool("force", false, "uninstall even if custom resources remain")
+	o, err := parseRelease(set, args)
+	if err != nil {
+		return err
+	}
+	k, err := r.currentContext(ctx, o.namespace)
+	if err != nil {
+		return err
+	}
+	installed, err := k.installed(ctx, o.operators)
+	if err != nil {
+		return err
+	}
+	if !*force {
+		if err := k.checkUnused(ctx, installed); err != nil {
+			return err
+		}
+	}
+	for _, op := range installed {
+		if err := k.helm(ctx, "uninstall", op.chart()); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(r.out, "CRDs, PVCs and the namespace are kept. To remove them, see docs/install.md.")
+	return nil
+}
+
+// installed returns the operators that have a Helm release in the namespace.
+func (k kubeContext) installed(ctx context.Context, wanted []operator) ([]operator, error) {
+	releases, err := k.query(ctx, k.helmPath, "list", "--short", "--kube-context", k.name, "--namespace", k.namespace)
+	if err != nil {
+		return nil, err
+	}
+	var found []operator
+	for _, op := range wanted {
+		if slices.Contains(strings.Fields(releases), op.chart()) {
+			found = append(found, op)
+		} else {
+			fmt.Fprintf(k.repo.out, "Helm release %s is not installed.\n", op.chart())
+		}
+	}
+	return found, nil
+}
+
+// checkUnused returns an error if custom resources remain. Only the operator removes their finalizers, so deleting
+// them or their namespace would hang after the uninstall.
+func (k kubeContext) checkUnused(ctx context.Context, ops []operator) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	args := []string{"crd", "--ignore-not-found", "-o=custom-columns=:metadata.name", "--no-headers"}
+	for _, op := range ops {
+		args = append(args, op.managedCRDs...)
+	}
+	crds, err := k.get(ctx, args...)
+	if err != nil || crds == "" {
+		return err
+	}
+	objects, err := k.get(ctx, strings.Join(strings.Fields(crds), ","), "--all-namespaces",
+		`-o=jsonpath={range .items[*]}{.kind} {.metadata.namespace}/{.metadata.name}{"\n"}{end}`)
+	if err != nil || objects == "" {
+		return err
+	}
+	return fmt.Errorf("nothing was uninstalled, because these objects still need their operator:\n%s\n"+
+		"Delete the clusters first, or leave them running unmanaged with: make undeploy FORCE=1", objects)
+}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+const (
+	releasePlatforms    = "linux/amd64,linux/arm64"
+	placeholderRegistry = "registry.example.com/holdfast"
+)
+
+// dist writes each system's packaged chart and plain manifests to out/dist/<system>.
+func dist(ctx context.Context, r *repo, args []string) error {
+	set := flag.NewFlagSet("dist", flag.ContinueOnError)
+	push := set.Bool("push", false, "also build and push the images, and pin their digests in the manifests")
+	out := set.String("out", r.path("out", "dist"), "absolute path of the output directory")
+	o, err := parseRelease(set, args)
+	if err != nil {
+		return err
+	}
+	if *push && o.registry == "" {
+		return errors.New("PUSH=1 needs a registry: make dist PUSH=1 REGISTRY=" + placeholderRegistry)
+	}
+	o.registry, o.platforms = cmp.Or(o.registry, placeholderRegistry), cmp.Or(o.platforms, releasePlatforms)
+	for _, op := range o.operators {
+		image := imageRef{repository: o.registry + "/" + op.binary, tag: o.version}
+		if *push {
+			if image, err = r.publishImage(ctx, op, o); err != nil {
+				return err
+			}
+		}
+		if err := r.writeDist(ctx, filepath.Join(*out, op.system), op, o, image); err != nil {
+			return err
+		}
+	}
+	if !*push {
+		fmt.Fprintf(r.out, "The files refer to images in %s, which this run did not push. "+
+			"To push them: make dist PUSH=1 REGISTRY=<your registry>\n", o.registry)
+	}
+	return nil
+}
+
+func (r *repo) writeDist(ctx context.Context, dir string, op operator, o releaseOptions, image imageRef) error {
+	helm, err := r.box.Program(ctx, "helm", "helm")
+	if err != nil {
+		return err
+	}
+	staged, err := os.MkdirTemp("", "holdfast-chart-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staged)
+	if err := stageChart(r.path("charts", op.chart()), staged, image.repository); err != nil {
+		return err
+	}
+	if err := r.run(ctx, ".", helm, "lint", "--strict", "--quiet", staged); err != nil {
+		return err
+	}
+	err = r.run(ctx, ".", helm, "package", staged, "-d", dir, "--version", o.version, "--app-version", o.version)
+	if err != nil {
+		return err
+	}
+	archive := filepath.Join(dir, op.chart()+"-"+o.version+".tgz")
+	for _, m := range plainManifests(o.namespace) {
+		text, err := stdoutOf(exec.CommandContext(ctx, helm, "template", op.chart(), archive,
+			"--namespace", o.namespace, "--kube-version=1.34.0", "--no-hooks", "--set", m.value, image.helmFlag(op)))
+		if err != nil {
+			return err
+		}
+		file := filepath.Join(dir, m.file)
+		if err := os.WriteFile(file, []byte(m.header+helmLines.ReplaceAllString(text+"\n", "")), 0o644); err != nil {
+			return err
+		}
+		fmt.Fprintln(r.out, "Wrote", file)
+	}
+	return nil
+}
+
+// stageChart copies a chart and sets its default image repository, so that the package installs without values.
+func stageChart(from, to, repository string) error {
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		return err
+	}
+	file := filepath.Join(to, "values.yaml")
+	values, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	const unset = `repository: ""`
+	if n := strings.Count(string(values), unset); n != 1 {
+		return fmt.Errorf("%s/values.yaml has %d empty image repositories, want 1", from, n)
+	}
+	edited := strings.Replace(string(values), unset, fmt.Sprintf("repository: %q", repository), 1)
+	return os.WriteFile(file, []byte(edited), 0o644)
+}
+
+// helmLines matches the comments and labels that would wrongly attribute a plain manifest to Helm.
+var helmLines = regexp.MustCompile(
+	`(?m)^(# Source: .*| +helm\.sh/chart: .*| +app\.kubernetes\.io/managed-by: "?Helm"?)\n`)
+
+// A plainManifest is a chart rendered with one value set, for use with kubectl.
+type plainManifest struct{ file, value, header string }
+
+func plainManifests(namespace string) []plainManifest {
+	install := fmt.Sprintf(`# Do not pass this file to kubectl delete: deleting the CRDs deletes every cluster they define.
+# Use uninstall.yaml instead.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: %q
+`, namespace)
+	return []plainManifest{
+		{"install.yaml", "policies.install=true", "# For Kubernetes 1.30 and later.\n" + install},
+		{
+			"install-no-policies.yaml", "policies.install=false",
+			"# For Kubernetes before 1.30, which does not serve ValidatingAdmissionPolicy.\n" + install,
+		},
+		{
+			"uninstall.yaml", "crds.install=false",
+			"# For kubectl delete -f. Removes the operator and keeps the namespace, the CRDs and all data.\n",
+		},
+	}
+}

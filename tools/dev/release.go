@@ -1,0 +1,132 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// An operator is one installable system: a chart and the binary that it runs.
+type operator struct {
+	system string
+	// binary is the directory under cmd/ and the name of the image.
+	binary string
+	// valuesKey is the key of the operator's settings in the chart values.
+	valuesKey string
+	// managedCRDs are the kinds whose objects depend on a running operator.
+	managedCRDs []string
+}
+
+var operators = []operator{
+	{
+		system: "garage", binary: "garage-operator", valuesKey: "operator",
+		managedCRDs: []string{"garageclusters.garage.rajsingh.info", "garagenodes.garage.rajsingh.info"},
+	},
+	{
+		system: "nats", binary: "nats-cluster-controller", valuesKey: "cluster",
+		managedCRDs: []string{"natsclusters.cluster.nats.mikluko.io"},
+	},
+}
+
+// chart returns the name of the chart, which is also the name of the Helm release.
+func (o operator) chart() string { return "holdfast-" + o.system }
+
+// releaseOptions are the settings shared by deploy, undeploy and dist.
+type releaseOptions struct {
+	operators                               []operator
+	namespace, registry, platforms, version string
+}
+
+// releaseVersion matches versions that are valid as a chart version, an image tag and a label value.
+var releaseVersion = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]*[0-9A-Za-z])?$`)
+
+// parseRelease adds the shared flags to set and parses args. An empty flag selects its default.
+func parseRelease(set *flag.FlagSet, args []string) (releaseOptions, error) {
+	var o releaseOptions
+	system := set.String("system", "", "garage or nats (default both)")
+	set.StringVar(&o.namespace, "namespace", "", "namespace of the operators (default holdfast)")
+	set.StringVar(&o.registry, "registry", "", "prefix of the image names")
+	set.StringVar(&o.platforms, "platforms", "", "comma-separated image platforms")
+	set.StringVar(&o.version, "version", "", "version of the binaries, images and packaged charts")
+	if err := parse(set, args); err != nil {
+		return o, err
+	}
+	o.namespace = cmp.Or(o.namespace, "holdfast")
+	o.registry = strings.TrimSuffix(o.registry, "/")
+	o.version = cmp.Or(strings.TrimPrefix(o.version, "v"), "0.0.0-dev")
+	if !releaseVersion.MatchString(o.version) {
+		return o, fmt.Errorf("invalid VERSION %q: use a semantic version such as 1.2.3 or 1.2.3-rc.1", o.version)
+	}
+	for _, op := range operators {
+		if *system == "" || *system == op.system {
+			o.operators = append(o.operators, op)
+		}
+	}
+	if len(o.operators) == 0 {
+		return o, fmt.Errorf("unknown SYSTEM %q: use garage or nats", *system)
+	}
+	return o, nil
+}
+
+// imageRef is an image reference, split as in the chart values. The digest is optional.
+type imageRef struct{ repository, tag, digest string }
+
+// parseImageRef parses "repository:tag" or "repository:tag@digest".
+func parseImageRef(ref string) (imageRef, error) {
+	name, digest, _ := strings.Cut(ref, "@")
+	colon := strings.LastIndex(name, ":")
+	if colon <= strings.LastIndex(name, "/") {
+		return imageRef{}, fmt.Errorf("image reference %q has no tag", ref)
+	}
+	return imageRef{name[:colon], name[colon+1:], digest}, nil
+}
+
+// helmFlag returns the flag that selects the image. It always sets the digest, to clear that of an earlier release.
+func (i imageRef) helmFlag(op operator) string {
+	return fmt.Sprintf("--set-string=%[1]s.repository=%[2]s,%[1]s.tag=%[3]s,%[1]s.digest=%[4]s",
+		op.valuesKey+".image", i.repository, i.tag, i.digest)
+}
+
+// publishImage builds the operator's image with ko and pushes it. env is added to ko's environment.
+func (r *repo) publishImage(ctx context.Context, op operator, o releaseOptions, env ...string) (imageRef, error) {
+	ko, err := r.box.Program(ctx, "ko", "ko")
+	if err != nil {
+		return imageRef{}, err
+	}
+	// The charts set runAsNonRoot, which needs a numeric user whichever base image is used.
+	cmd := exec.CommandContext(ctx, ko, "build", "./cmd/"+op.binary, "--base-import-paths", "--image-user=65532:65532",
+		"--platform="+o.platforms, "--tags="+o.version, "--image-label=org.opencontainers.image.version="+o.version)
+	cmd.Dir = r.path()
+	cmd.Env = append(append(cmd.Environ(), env...), "KO_DOCKER_REPO="+o.registry, "HOLDFAST_VERSION="+o.version)
+	ref, err := stdoutOf(cmd)
+	if err != nil {
+		return imageRef{}, err
+	}
+	return parseImageRef(ref)
+}
+
+// stdoutOf runs cmd and returns its trimmed standard output. Standard error is passed through.
+func stdoutOf(cmd *exec.Cmd) (string, error) {
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w", filepath.Base(cmd.Path), strings.Join(cmd.Args[1:], " "), err)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// lintWorkflows checks the GitHub workflows with actionlint. Its optional external linters are disabled, so that
+// the result does not depend on what the host has installed.
+func (r *repo) lintWorkflows(ctx context.Context) error {
+	actionlint, err := r.box.Program(ctx, "actionlint", "actionlint")
+	if err != nil {
+		return err
+	}
+	return r.run(ctx, ".", actionlint, "-shellcheck=", "-pyflakes=")
+}

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"flag"
+	"slices"
+	"testing"
+)
+
+func TestParseImageRef(t *testing.T) {
+	for ref, want := range map[string]imageRef{
+		"localhost:5000/a/b:1.2.3@sha256:ab": {"localhost:5000/a/b", "1.2.3", "sha256:ab"},
+		"kind.local/b:ab12":                  {"kind.local/b", "ab12", ""},
+		"localhost:5000/b@sha256:ab":         {},
+		"":                                   {},
+	} {
+		if got, err := parseImageRef(ref); got != want || (err != nil) != (want == imageRef{}) {
+			t.Errorf("parseImageRef(%q) = %v, %v; want %v", ref, got, err, want)
+		}
+	}
+}
+
+func TestImageDestination(t *testing.T) {
+	for _, tc := range []struct {
+		registry, context, want string
+		env                     []string
+	}{
+		{"", "kind-dev", "kind.local", []string{"KIND_CLUSTER_NAME=dev"}},
+		{"example.com/a", "kind-dev", "example.com/a", nil},
+		{"", "production", "", nil},
+	} {
+		got, env, err := imageDestination(tc.registry, tc.context)
+		if got != tc.want || !slices.Equal(env, tc.env) || (err != nil) != (tc.want == "") {
+			t.Errorf("%+v: got %q, %q, %v", tc, got, env, err)
+		}
+	}
+}
+
+func TestParseReleaseValidatesFlags(t *testing.T) {
+	for arg, valid := range map[string]bool{
+		"-version=": true, "-version=v1.2.3-rc.1": true, "-version=latest": false, "-version=1.2.3+build": false,
+		"-system=nats": true, "-system=redis": false,
+	} {
+		if _, err := parseRelease(flag.NewFlagSet("", flag.ContinueOnError), []string{arg}); (err == nil) != valid {
+			t.Errorf("%s: error %v, want valid=%t", arg, err, valid)
+		}
+	}
+}
