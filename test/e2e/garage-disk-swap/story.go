@@ -29,7 +29,7 @@ func Tell(s *garagelab.Story) {
 	swap(s, victim)
 	s.Until(3*time.Minute, "with another disk", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		ready := meta.FindStatusCondition(s.Nodes()[victim].Status.Conditions, v1beta1.ConditionReady)
-		return ready.Reason == v1beta1.ReasonReconcileFailed && strings.HasPrefix(ready.Message, "its disk is another one"),
+		return ready.Reason == v1beta1.ReasonReconcileFailed && strings.HasPrefix(ready.Message, "its metadata volume has changed"),
 			fmt.Sprintf("%s: %s; %s", victim, ready.Message, garagelab.Summary(cluster))
 	})
 	s.GoesOn(book)

@@ -39,7 +39,7 @@ func TestADiskThatComesBackEmpty(t *testing.T) {
 		ready := meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
 		g.Expect(ready.Reason).To(gomega.Equal(v1beta1.ReasonReconcileFailed))
-		g.Expect(ready.Message).To(gomega.HavePrefix("its disk is another one"))
+		g.Expect(ready.Message).To(gomega.HavePrefix("its metadata volume has changed"))
 		g.Expect(node.Status.NodeID).To(gomega.Equal(before.Status.NodeID))
 	}).Should(gomega.Succeed())
 	var pod corev1.Pod

@@ -1,10 +1,9 @@
-// Package health is the verdict that a Garage store has everything: every node of the layout is up, and every one of them says
-// so itself (holdfast decisions, Garage: health is asked of every member; the drain proof, "Whole").
+// Package health decides whether a Garage cluster is healthy enough to disrupt one node.
 //
-// One member's "healthy" is stale for about a second after a neighbour died, which is long enough to take the next one away and
-// lose the quorum. So every member is asked at its own address, each has to see every other one, all have to agree on the
-// layout, and whoever acts on the verdict asks for it twice, some seconds apart. A member that does not answer is unknown, and
-// then the store is not whole. The verdict is pure; Unknown is a value.
+// A member keeps reporting "healthy" for about a second after a peer dies, which is long enough to restart a second
+// node and lose quorum. Every member is therefore queried directly, must see every node of the layout, and must agree
+// on the layout. Callers require two healthy observations a few seconds apart. An unreachable member makes the cluster
+// unhealthy.
 package health
 
 import (
@@ -22,22 +21,22 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Apart is how far apart the two readings of somebody who acts have to be: longer than a member may go on calling a dead
-// neighbour up (Garage lab, Health right after a restart lies).
+// StablePeriod is the minimum time between the two healthy observations that a disruptive action requires. It exceeds
+// the time for which a member keeps reporting a dead peer as up.
 const Apart = 3 * time.Second
 
-// A Member is a node that can be asked, or that has to be seen.
+// Member is one node in the health check.
 type Member struct {
-	// Name is the GarageNode's.
+	// Name is the name of the GarageNode.
 	Name string
 	ID   adminapi.NodeID
-	// External says that it cannot be asked: the others have to see it.
+	// External reports whether the node is unmanaged. It is not queried, but the other members must see it as up.
 	External bool
-	// Says is what it says of the store. Unknown also when what answered is not ID.
+	// Report is the node's view of the cluster. It is unknown if the node is unreachable or replied with another ID.
 	Says fact.Fact[Says]
 }
 
-// Says is how one member sees the store.
+// Report is one member's view of the cluster.
 type Says struct {
 	Health  adminapi.ClusterHealth
 	Status  adminapi.ClusterStatus
@@ -45,9 +44,9 @@ type Says struct {
 	History adminapi.LayoutHistory
 }
 
-// Why says what the store lacks to be whole and at rest; empty when it is both. without is the name of a member whose own
-// state does not count, since it is already away by our hand; empty for none. While one is looked away from, the others still
-// have to answer, agree and see each other.
+// Why returns why the cluster is unhealthy or its layout is unsettled, or "" if neither applies. without optionally
+// names a member to ignore, such as one that the operator is restarting. The remaining members must still respond,
+// agree on the layout and see each other.
 func Why(members []Member, without string) string {
 	var why []string
 	var first *Member
@@ -61,7 +60,7 @@ func Why(members []Member, without string) string {
 			continue
 		}
 		if !known {
-			why = append(why, member.Name+" does not say: "+member.Says.Why())
+			why = append(why, member.Name+" did not report its status: "+member.Says.Why())
 			continue
 		}
 		if first == nil {
@@ -70,12 +69,13 @@ func Why(members []Member, without string) string {
 		why = append(why, lacks(members, *member, says, *first, without)...)
 	}
 	if first == nil && len(why) == 0 {
-		why = append(why, "nobody says how the store is")
+		why = append(why, "cluster health is unknown: no node reported its status")
 	}
 	return msgfmt.Reasons(why)
 }
 
-// Counts says that the member answers, or may have a role. One that is silent and has none any more may be lost for good, and nothing waits for it.
+// Counts reports whether a member affects cluster health, which it does if it responds or may have a role. An
+// unreachable member without a role may be permanently lost and is ignored.
 func Counts(members []Member, one Member) bool {
 	if _, answers := one.Says.Get(); answers || one.ID == "" {
 		return true
@@ -89,7 +89,7 @@ func Counts(members []Member, one Member) bool {
 	return layout.MayHave(shown, one.ID)
 }
 
-// lacks is what is missing by the word of one member.
+// problems lists the health problems in one member's report, comparing its layout with that of first.
 func lacks(members []Member, member Member, says Says, first Member, without string) []string {
 	var why []string
 	other, _ := first.Says.Get()
@@ -97,17 +97,17 @@ func lacks(members []Member, member Member, says Says, first Member, without str
 	case says.Layout.Version == 0:
 		why = append(why, member.Name+" has no layout")
 	case says.Layout.Version != other.Layout.Version:
-		why = append(why, fmt.Sprintf("%s shows version %d of the layout and %s version %d", member.Name, says.Layout.Version, first.Name, other.Layout.Version))
+		why = append(why, fmt.Sprintf("%s reports layout version %d, but %s reports version %d", member.Name, says.Layout.Version, first.Name, other.Layout.Version))
 	case !layout.SameRoles(says.Layout, other.Layout):
-		why = append(why, fmt.Sprintf("%s shows other roles in version %d of the layout than %s", member.Name, says.Layout.Version, first.Name))
+		why = append(why, fmt.Sprintf("%s reports different roles in layout version %d than %s", member.Name, says.Layout.Version, first.Name))
 	case !layout.Settled(says.History):
-		why = append(why, fmt.Sprintf("%s sees version %d of the layout still being taken over", member.Name, says.Layout.Version))
+		why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", member.Name, says.Layout.Version))
 	}
 	if missing := unseen(members, says, without); len(missing) > 0 {
 		why = append(why, fmt.Sprintf("%s does not see %s", member.Name, msgfmt.Names(missing)))
 	}
 	if without == "" && !healthy(says.Health) {
-		why = append(why, fmt.Sprintf("%s says %s: %d of %d storage nodes, %d of %d partitions", member.Name, says.Health.Status,
+		why = append(why, fmt.Sprintf("%s reports %s: %d of %d storage nodes up, %d of %d partitions fully available", member.Name, says.Health.Status,
 			says.Health.StorageNodesUp, says.Health.StorageNodes, says.Health.PartitionsAllOK, says.Health.Partitions))
 	}
 	return why
@@ -118,7 +118,7 @@ func healthy(h adminapi.ClusterHealth) bool {
 		h.Partitions > 0 && h.PartitionsAllOK == h.Partitions && h.PartitionsQuorum == h.Partitions
 }
 
-// unseen are the nodes of the layout that the member is not connected to, by what to call them.
+// unseen returns the display names of the layout's nodes that the report does not list as up.
 func unseen(members []Member, says Says, without string) []string {
 	wanted := map[adminapi.NodeID]string{}
 	for _, role := range says.Layout.Roles {
@@ -140,21 +140,21 @@ func unseen(members []Member, says Says, without string) []string {
 	return slices.Sorted(maps.Values(wanted))
 }
 
-// Memory is since when each look at a store has found it whole. It outlives no controller: after a restart a store has to be
-// looked at twice again. The zero Memory is ready for use.
+// Memory tracks how long each cluster has been continuously healthy. It is lost when the operator restarts, after which
+// two observations are needed again. The zero value is ready to use.
 type Memory struct {
 	mu    sync.Mutex
 	found map[types.UID]run
 }
 
-// run is an unbroken run of looks at the same processes that found the store whole.
+// run is an unbroken series of healthy observations of the same processes.
 type run struct {
 	lives string
 	since time.Time
 }
 
-// Look notes a look at the store of that GarageCluster and returns when the run began that it belongs to; zero while the store
-// is not whole. lives are the processes that were asked: with another one the run begins anew.
+// Observe records an observation and returns the time since which the cluster has been healthy, or zero if it is
+// unhealthy. processes is a fingerprint of the running Garage processes; a change resets the time.
 func (m *Memory) Look(cluster types.UID, lives string, isWhole bool, now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 
 func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
 
-// store are so many members that see each other, in version 2.
+// healthyCluster returns n connected members at layout version 2, applying change to each report.
 func store(n int, change func(i int, says *Says)) []Member {
 	var members []Member
 	for i := range n {
@@ -54,48 +54,48 @@ func TestWhy(t *testing.T) {
 		without string
 		want    string
 	}{
-		"whole":              {members: store(3, nil)},
-		"nobody":             {want: "nobody says how the store is"},
-		"only external ones": {members: []Member{{Name: "x", External: true}}, want: "nobody says how the store is"},
-		"one is silent":      {members: silence(store(3, nil), 0), want: "g-0 does not say: no answer"},
-		"one that has no role any more is silent, and so is one after it": {
-			members: silence(silence(store(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }), 0), 1), want: "g-1 does not say: no answer",
+		"healthy":               {members: store(3, nil)},
+		"no members":            {want: "cluster health is unknown: no node reported its status"},
+		"only external members": {members: []Member{{Name: "x", External: true}}, want: "cluster health is unknown: no node reported its status"},
+		"member unreachable":    {members: silence(store(3, nil), 0), want: "g-0 did not report its status: no answer"},
+		"unreachable members with and without a role": {
+			members: silence(silence(store(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }), 0), 1), want: "g-1 did not report its status: no answer",
 		},
-		"one is looked away from, and one after it is silent": {members: silence(store(3, nil), 1), without: "g-0", want: "g-1 does not say: no answer"},
-		"one is silent, and has no role any more": {
+		"ignored member and unreachable member": {members: silence(store(3, nil), 1), without: "g-0", want: "g-1 did not report its status: no answer"},
+		"unreachable member without a role": {
 			members: silence(store(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[:3] }), 3),
 		},
-		"one is silent, of which nobody knows who it is": {
-			members: append(store(3, nil), Member{Name: "g-3", Says: fact.Unknown[Says]("no answer")}), want: "g-3 does not say: no answer",
+		"unreachable member without an ID": {
+			members: append(store(3, nil), Member{Name: "g-3", Says: fact.Unknown[Says]("no answer")}), want: "g-3 did not report its status: no answer",
 		},
-		"one is silent, and there is no layout yet": {
-			members: silence(store(2, func(_ int, s *Says) { s.Layout = adminapi.Layout{} }), 0), want: "g-0 does not say: no answer; g-1 has no layout",
+		"unreachable member before the first layout": {
+			members: silence(store(2, func(_ int, s *Says) { s.Layout = adminapi.Layout{} }), 0), want: "g-0 did not report its status: no answer; g-1 has no layout",
 		},
-		"one has no layout": {members: second(func(s *Says) { s.Layout = adminapi.Layout{} }), want: "g-1 has no layout"},
-		"one is a version behind": {
-			members: second(func(s *Says) { s.Layout.Version = 1 }), want: "g-1 shows version 1 of the layout and g-0 version 2",
+		"member without layout": {members: second(func(s *Says) { s.Layout = adminapi.Layout{} }), want: "g-1 has no layout"},
+		"layout versions differ": {
+			members: second(func(s *Says) { s.Layout.Version = 1 }), want: "g-1 reports layout version 1, but g-0 reports version 2",
 		},
-		"one shows other roles": {
-			members: second(func(s *Says) { s.Layout.Roles = s.Layout.Roles[:2] }), want: "g-1 shows other roles in version 2 of the layout than g-0",
+		"roles differ": {
+			members: second(func(s *Says) { s.Layout.Roles = s.Layout.Roles[:2] }), want: "g-1 reports different roles in layout version 2 than g-0",
 		},
-		"one still takes over": {
+		"layout still syncing": {
 			members: second(func(s *Says) {
 				s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}}
 			}),
-			want: "g-1 sees version 2 of the layout still being taken over",
+			want: "g-1 reports that layout version 2 is still syncing",
 		},
-		"one does not see another":     {members: second(away), want: "g-1 does not see g-2"},
-		"one has never heard of it":    {members: second(func(s *Says) { s.Status.Nodes = s.Status.Nodes[:2] }), want: "g-1 does not see g-2"},
-		"one says that it is degraded": {members: second(func(s *Says) { s.Health.Status = adminapi.Degraded }), want: "g-1 says degraded: 3 of 3 storage nodes, 256 of 256 partitions"},
-		"one storage node is missing":  {members: second(func(s *Says) { s.Health.StorageNodesUp = 2 }), want: "g-1 says healthy: 2 of 3 storage nodes, 256 of 256 partitions"},
-		"there are no storage nodes":   {members: second(func(s *Says) { s.Health.StorageNodes, s.Health.StorageNodesUp = 0, 0 }), want: "g-1 says healthy: 0 of 0 storage nodes, 256 of 256 partitions"},
-		"a partition is not complete":  {members: second(func(s *Says) { s.Health.PartitionsAllOK = 255 }), want: "g-1 says healthy: 3 of 3 storage nodes, 255 of 256 partitions"},
-		"a partition has no quorum":    {members: second(func(s *Says) { s.Health.PartitionsQuorum = 255 }), want: "g-1 says healthy: 3 of 3 storage nodes, 256 of 256 partitions"},
+		"peer down":                     {members: second(away), want: "g-1 does not see g-2"},
+		"peer unknown":                  {members: second(func(s *Says) { s.Status.Nodes = s.Status.Nodes[:2] }), want: "g-1 does not see g-2"},
+		"degraded":                      {members: second(func(s *Says) { s.Health.Status = adminapi.Degraded }), want: "g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available"},
+		"one storage node is missing":   {members: second(func(s *Says) { s.Health.StorageNodesUp = 2 }), want: "g-1 reports healthy: 2 of 3 storage nodes up, 256 of 256 partitions fully available"},
+		"there are no storage nodes":    {members: second(func(s *Says) { s.Health.StorageNodes, s.Health.StorageNodesUp = 0, 0 }), want: "g-1 reports healthy: 0 of 0 storage nodes up, 256 of 256 partitions fully available"},
+		"partition not fully available": {members: second(func(s *Says) { s.Health.PartitionsAllOK = 255 }), want: "g-1 reports healthy: 3 of 3 storage nodes up, 255 of 256 partitions fully available"},
+		"a partition has no quorum":     {members: second(func(s *Says) { s.Health.PartitionsQuorum = 255 }), want: "g-1 reports healthy: 3 of 3 storage nodes up, 256 of 256 partitions fully available"},
 		"there are no partitions": {
 			members: second(func(s *Says) { s.Health.Partitions, s.Health.PartitionsAllOK, s.Health.PartitionsQuorum = 0, 0, 0 }),
-			want:    "g-1 says healthy: 3 of 3 storage nodes, 0 of 0 partitions",
+			want:    "g-1 reports healthy: 3 of 3 storage nodes up, 0 of 0 partitions fully available",
 		},
-		"an external one has to be seen": {
+		"external member down": {
 			members: func() []Member {
 				members := second(away)
 				members[2].External = true
@@ -103,29 +103,29 @@ func TestWhy(t *testing.T) {
 			}(),
 			want: "g-1 does not see g-2",
 		},
-		"a node of somebody else has to be seen": {
+		"unmanaged node in the layout down": {
 			members: second(func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(8)}) }),
-			want:    "g-1 shows other roles in version 2 of the layout than g-0; g-1 does not see node 0909090909090909",
+			want:    "g-1 reports different roles in layout version 2 than g-0; g-1 does not see node 0909090909090909",
 		},
-		"the one that is away does not count": {
+		"ignored member down": {
 			members: silence(store(3, func(_ int, s *Says) { away(s); s.Health.Status = adminapi.Degraded }), 2), without: "g-2",
 		},
-		"but the others do": {
+		"ignored member and peer down": {
 			members: silence(second(func(s *Says) { s.Status.Nodes[0].Up = false }), 2), without: "g-2", want: "g-1 does not see g-0",
 		},
-		"one is silent, and another says that it is degraded": {
+		"unreachable and degraded members": {
 			members: silence(second(func(s *Says) { s.Health.Status = adminapi.Degraded }), 0),
-			want:    "g-0 does not say: no answer; g-1 says degraded: 3 of 3 storage nodes, 256 of 256 partitions",
+			want:    "g-0 did not report its status: no answer; g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available",
 		},
-		"one is external, and another says that it is degraded": {
+		"external and degraded members": {
 			members: func() []Member {
 				members := second(func(s *Says) { s.Health.Status = adminapi.Degraded })
 				members[0].External = true
 				return members
 			}(),
-			want: "g-1 says degraded: 3 of 3 storage nodes, 256 of 256 partitions",
+			want: "g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available",
 		},
-		"alone and away": {members: silence(store(1, nil), 0), without: "g-0", want: "nobody says how the store is"},
+		"only member is ignored": {members: silence(store(1, nil), 0), without: "g-0", want: "cluster health is unknown: no node reported its status"},
 	} {
 		if got := Why(c.members, c.without); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)

@@ -20,27 +20,27 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// Out is for how long a Pod is out of the S3 Service before it is told to stop: until every proxy has heard of it. A Garage that
-// is stopping still takes connections for up to ten seconds, and lets them wait (Garage lab, Stopping).
+// EndpointRemovalDelay is the time between removing a Pod from the S3 Service and deleting it, so that proxies stop
+// routing to it. A terminating Garage process accepts connections for up to ten seconds without serving them.
 const Out = 2 * time.Second
 
-// An Actor replaces Pods.
+// Actor executes rollout plans.
 type Actor struct {
-	// Applier writes.
+	// Applier writes to the API server.
 	Applier *apply.Applier
-	// Reread makes the World afresh, with the nodes that it is of: objects from the API server, new answers of every process.
+	// Reread observes the cluster again, bypassing the cache and querying every node.
 	Reread func(ctx context.Context) (World, observe.Nodes)
-	// Now is the time, and Pause waits.
+	// Now returns the current time, and Pause sleeps.
 	Now   func() time.Time
 	Pause func(ctx context.Context, d time.Duration) error
 }
 
-// Act carries out the action if the facts, read once more, still call for it. The journal must have been written before. The
-// error is a refusal of the API server.
+// Act executes the plan's action if a fresh observation leads to the same decision. The caller must write the journal
+// first. Act returns an error if the API server rejects a request.
 func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendered render.Node, plan Plan) (outcome.Outcome, error) {
 	node, same := a.again(ctx, *plan.Action)
 	if !same {
-		return outcome.Moved(fmt.Sprintf("the facts moved before %s of %s", plan.Action.Kind, plan.Action.Node)), nil
+		return outcome.Moved(fmt.Sprintf("cluster state changed before action %s on %s", plan.Action.Kind, plan.Action.Node)), nil
 	}
 	var err error
 	out := outcome.Continue()
@@ -58,14 +58,14 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendere
 	}
 	switch {
 	case apierrors.IsConflict(err):
-		return outcome.Moved(plan.Action.Node + " was written by somebody else"), nil
+		return outcome.Moved(plan.Action.Node + " was modified concurrently"), nil
 	case err != nil:
-		return outcome.Continue(), fmt.Errorf("%s of %s: %w", plan.Action.Kind, plan.Action.Node, err)
+		return outcome.Continue(), fmt.Errorf("rollout action %s on %s: %w", plan.Action.Kind, plan.Action.Node, err)
 	}
 	return out, nil
 }
 
-// again decides once more on new facts.
+// again repeats the decision on a fresh observation and reports whether it yields the same action.
 func (a *Actor) again(ctx context.Context, action Action) (observe.Node, bool) {
 	world, nodes := a.Reread(ctx)
 	plan := Decide(world, a.Now())
@@ -73,12 +73,12 @@ func (a *Actor) again(ctx context.Context, action Action) (observe.Node, bool) {
 	return node, plan.Action != nil && *plan.Action == action && (exists || action.Kind == Release)
 }
 
-// correct writes the StatefulSet. Its claims' templates cannot change: sizes grow on the claims themselves.
+// correct updates the workload. PVC templates are immutable and are kept; expansion resizes the PVCs directly.
 func (a *Actor) correct(ctx context.Context, node observe.Node, rendered render.Node) error {
 	return a.Applier.ApplyAt(ctx, node.GarageNode, render.WithClaimsOf(rendered.StatefulSet, node.StatefulSet), apply.At(node.StatefulSet))
 }
 
-// replace writes what the new Pod is made from, and then deletes the old one.
+// replace writes the new configuration and template, then deletes the old Pod.
 func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, plan Plan) (outcome.Outcome, error) {
 	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil || node.Pod == nil {
 		return outcome.Continue(), err
@@ -91,17 +91,17 @@ func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 			return outcome.Continue(), err
 		}
 	}
-	// Time has passed, and another node may have gone meanwhile: what is about to be destroyed is decided on once more.
+	// Another node may have failed in the meantime, so decide again before deleting the Pod.
 	node, same := a.again(ctx, *plan.Action)
 	if !same || node.Pod == nil || node.Pod.DeletionTimestamp != nil {
-		return outcome.Moved("the facts moved before the Pod of " + plan.Action.Node + " was deleted"), nil
+		return outcome.Moved("cluster state changed before the Pod of " + plan.Action.Node + " was deleted"), nil
 	}
 	return outcome.Continue(), a.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
 }
 
-// prepare writes the configuration, keeps the claims, and writes the template last.
+// prepare writes the configuration, protects the PVCs, and writes the template last.
 func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, journal *v1beta2.StorageRollout) error {
-	// A template that is refused must leave everything as it is.
+	// Dry-run first, so that a rejected template changes nothing.
 	if err := a.Applier.Try(ctx, node.GarageNode, render.WithClaimsOf(rendered.StatefulSet, node.StatefulSet)); err != nil {
 		return err
 	}
@@ -120,10 +120,10 @@ func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 	return a.correct(ctx, node, rendered)
 }
 
-// mark changes the Pod's resourceVersion: an order to delete it that an earlier leader has sent carries the one from before.
+// fence changes the Pod's resourceVersion, so that a delete still in flight from a previous leader fails.
 func (a *Actor) mark(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod) error {
 	if pod == nil {
-		return nil // an order for it fails anyway
+		return nil // an in-flight delete fails anyway
 	}
 	_, err := apply.Patch(ctx, a.Applier.Client, pod, func(pod *corev1.Pod) {
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, v1beta2.AnnotationRolloutFence, cluster.ResourceVersion)
@@ -131,7 +131,8 @@ func (a *Actor) mark(ctx context.Context, cluster *v1beta2.GarageCluster, pod *c
 	return err
 }
 
-// hold puts the finalizer on the claims, or takes it off. A claim of the name that is another one is nobody's to hold.
+// setPVCFinalizer adds or removes the rollout finalizer. It never modifies a PVC that was recreated under the same
+// name.
 func (a *Actor) hold(ctx context.Context, namespace string, claims []v1beta2.KeptClaim, on bool) error {
 	for _, kept := range claims {
 		var claim corev1.PersistentVolumeClaim
@@ -142,7 +143,7 @@ func (a *Actor) hold(ctx context.Context, namespace string, claims []v1beta2.Kep
 		case err != nil:
 			return err
 		case claim.UID != kept.UID:
-			return fmt.Errorf("claim %s is another one by now", kept.Name)
+			return fmt.Errorf("PVC %s was recreated during the rollout step", kept.Name)
 		case slices.Contains(claim.Finalizers, v1beta2.FinalizerStorageRollout) == on:
 			continue
 		}
@@ -153,7 +154,7 @@ func (a *Actor) hold(ctx context.Context, namespace string, claims []v1beta2.Kep
 				controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout)
 			}
 		}); err != nil {
-			return fmt.Errorf("holding claim %s: %w", kept.Name, err)
+			return fmt.Errorf("updating the rollout finalizer on PVC %s: %w", kept.Name, err)
 		}
 	}
 	return nil

@@ -11,53 +11,53 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// A Kind is what is done to one node.
+// Kind is the type of a rollout action.
 type Kind string
 
 const (
 	// Replace writes the template and deletes the Pod, if there is one.
 	Replace Kind = "Replace"
-	// Correct writes the StatefulSet, and restarts nothing: the Pod is what is rendered, or never was anybody.
+	// Correct updates the workload without a restart: the Pod is up to date, or the node has never had an ID.
 	Correct Kind = "Correct"
-	// TakeBack marks the Pod that was to go and is to stay.
-	TakeBack Kind = "TakeBack"
-	// Release lets go of the claims, after which the step is over.
+	// Cancel abandons a step whose Pod still exists, and fences the Pod against a delete that is already in flight.
+	TakeBack Kind = "Cancel"
+	// Release removes the rollout finalizer from the node's PVCs, which ends the step.
 	Release Kind = "Release"
 )
 
-// An Action is one thing done to one node.
+// Action is one operation on one node.
 type Action struct {
 	Kind Kind
 	Node string
 }
 
-// Plan is what to do now, or what it waits for.
+// Plan is the next rollout action, or the reason for waiting.
 type Plan struct {
 	Action *Action
-	// Journal is what the status has to say before the action is taken; nil outside a step.
+	// Journal must be written to status before the action is taken. It is nil when no step is in progress.
 	Journal *v1beta2.StorageRollout
-	// Behind are the nodes that do not run what is rendered.
+	// Behind lists the nodes that do not run the desired revision.
 	Behind []string
-	// Next is the node that is being replaced, or would be next; empty when none is to be.
+	// Next is the node being replaced or next in line, if any.
 	Next string
-	// Gates hold the replacement of a Pod back, in order.
+	// Gates are the gates that block the Pod replacement, in evaluation order.
 	Gates []gates.Gate
-	// Back says what the new Pod has still to show; empty outside a step, and before the old Pod is gone.
+	// WaitingFor explains why the step cannot proceed when no gate blocks it, such as a new Pod that is not ready.
 	Back string
-	// Lags says that nothing is missing but what was written while the node was away.
+	// CatchingUp reports whether the step waits only for the node to receive the writes that it missed.
 	Lags bool
-	// Over says that the action ends the step: the status is to forget it afterwards.
+	// EndsStep reports whether the action ends the step, after which the caller clears the journal.
 	Over bool
-	// Ahead is the node for whose turn the step ends before its own node is back; empty otherwise.
+	// YieldsTo names the node for which the step ends early, if any.
 	Ahead string
-	// Wake is when time alone may open a gate; 0 for never.
+	// Wake is the delay after which a gate may open with no other change, or 0 if there is none.
 	Wake time.Duration
 }
 
-// MaxRetired is how many StatefulSets of one node a step outlives (Additive node-local pools, Parent-controlled workload rollout).
+// MaxRetired is how many times a node's workload may be recreated during one step.
 const MaxRetired = 32
 
-// Decide says which Pod to replace.
+// Decide returns the next rollout action, or the reason why the rollout must wait.
 func Decide(w World, now time.Time) Plan {
 	plan := Plan{}
 	for _, node := range w.Nodes {
@@ -80,14 +80,15 @@ func Decide(w World, now time.Time) Plan {
 	return w.replace(plan, node, w.begin(node), now)
 }
 
-// strayed says that the StatefulSet may be written without a restart of anybody. Without a Pod it makes one, and with that the claims
-// that are not there: only one that never was anybody may begin with those.
+// drifted reports whether the workload needs an update that restarts nothing. Updating a workload without a Pod creates
+// the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs.
 func (n Node) strayed() bool {
 	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered && (n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.Claims == ""))
 }
 
-// candidate is the node to replace next: one that never was anybody, one that is down, one that is not ready, for which the others
-// would wait, one that runs too old a version, the first by name. One that is suspended, or that its machine cannot run, lets all others go first.
+// candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
+// (the others would wait for it) or was downgraded, and then the first by name. Suspended nodes and nodes that fail
+// with a proven revision come last.
 func (w World) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(w.Nodes), func(n Node) bool { return !n.behind() })
 	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool { return n.Suspended != "" || n.Blameless }); len(free) > 0 {
@@ -102,10 +103,10 @@ func (w World) candidate() (Node, bool) {
 	return Node{}, false
 }
 
-// begin is the journal of a new step.
+// newJournal returns the journal for a new step, or nil if the step needs none.
 func (w World) begin(node Node) *v1beta2.StorageRollout {
 	if node.fresh() {
-		return nil // there is nothing that a step would have to keep
+		return nil // the node has no identity or data to protect
 	}
 	journal := &v1beta2.StorageRollout{
 		GarageNodeName: node.Name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod,
@@ -121,13 +122,13 @@ func (w World) begin(node Node) *v1beta2.StorageRollout {
 	return journal
 }
 
-// NoPod stands in the journal for the Pod of a node that had none when its step began.
+// NoPod is journalled in place of the Pod UID if the node had no Pod when its step began.
 const NoPod = "none"
 
-// replace is the plan to replace the node's Pod, unless a gate holds it.
+// replace plans the replacement of the node's Pod, unless a gate blocks it.
 func (w World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
 	if node.Workload == nil {
-		plan.Back = "its StatefulSet does not exist yet, or has lost its labels"
+		plan.Back = "its workload does not exist yet, or has lost its labels"
 		return plan
 	}
 	v := w.as(node, now)
@@ -140,13 +141,13 @@ func (w World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, no
 	return plan
 }
 
-// goOn is the plan within a step.
+// continueStep plans the next action of the journalled step.
 func (w World) goOn(plan Plan, now time.Time) Plan {
 	journal := w.Journal.DeepCopy()
 	plan.Journal, plan.Next = journal, journal.GarageNodeName
 	at := slices.IndexFunc(w.Nodes, func(n Node) bool { return n.UID == journal.GarageNodeUID })
 	if at < 0 {
-		plan.Action, plan.Over = &Action{Kind: Release, Node: journal.GarageNodeName}, true // it was let go by who guards its deletion
+		plan.Action, plan.Over = &Action{Kind: Release, Node: journal.GarageNodeName}, true // the GarageNode was deleted
 		return plan
 	}
 	node := w.Nodes[at]
@@ -157,13 +158,13 @@ func (w World) goOn(plan Plan, now time.Time) Plan {
 	}
 	switch {
 	case node.Workload == nil:
-		plan.Back = "its StatefulSet does not exist, or has lost its labels"
+		plan.Back = "its workload does not exist, or has lost its labels"
 	case node.Pod == nil && !node.Workload.Rendered && node.Suspended != "":
 		plan.Back = node.Suspended
 	case node.Pod == nil && !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Replace, Node: node.Name}
 	case node.Pod == nil:
-		plan.Back = "its StatefulSet has not made the new Pod yet"
+		plan.Back = "its new Pod has not been created yet"
 	case node.Pod.Leaving:
 		plan.Back = "its Pod is stopping"
 	case node.Pod.UID == journal.PreviousPodUID:
@@ -174,25 +175,25 @@ func (w World) goOn(plan Plan, now time.Time) Plan {
 	return plan
 }
 
-// retire keeps the UID of a StatefulSet that was replaced. It says why that is not possible any more.
+// retire journals the UID of a workload that was recreated. It returns a reason if the journal is full.
 func retire(journal *v1beta2.StorageRollout, node Node) string {
 	if node.Workload == nil || node.Workload.UID == journal.WorkloadUID {
 		return ""
 	}
 	if len(journal.RetiredWorkloadUIDs) >= MaxRetired {
-		return fmt.Sprintf("its StatefulSet was replaced %d times in one step, and more are not kept apart", MaxRetired)
+		return fmt.Sprintf("its workload was recreated more than %d times in one step, which exceeds the tracking limit", MaxRetired)
 	}
 	journal.RetiredWorkloadUIDs = append(journal.RetiredWorkloadUIDs, string(journal.WorkloadUID))
 	journal.WorkloadUID = node.Workload.UID
 	return ""
 }
 
-// before is the plan while the Pod that is to go is there.
+// planForOldPod plans the step while the Pod to be replaced still exists.
 func (w World) before(plan Plan, node Node, now time.Time) Plan {
 	switch {
-	case node.Suspended != "": // its Pod stays, and the others have their turn
+	case node.Suspended != "": // keep the Pod and let the other nodes proceed
 		plan.Action, plan.Over = &Action{Kind: TakeBack, Node: node.Name}, true
-	case node.behind(), node.down(): // one that is down is no less so with a new Pod, which a person may have asked for
+	case node.behind(), node.down(): // replacing a down Pod is harmless, and the user may have requested it
 		return w.held(w.replace(plan, node, plan.Journal, now), node, TakeBack)
 	case !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Correct, Node: node.Name}
@@ -202,7 +203,7 @@ func (w World) before(plan Plan, node Node, now time.Time) Plan {
 	return plan
 }
 
-// after is the plan when another Pod is there.
+// planForNewPod plans the step once a replacement Pod exists.
 func (w World) after(plan Plan, node Node, now time.Time) Plan {
 	if node.behind() || w.recovers(node) {
 		journal := plan.Journal.DeepCopy()
@@ -219,8 +220,8 @@ func (w World) after(plan Plan, node Node, now time.Time) Plan {
 	return plan
 }
 
-// held keeps the journal as it was where a gate is closed: what was not done is not written down. Where that gate waits for a node
-// which itself waits for its turn, end is how the step makes way.
+// yieldIfBlocked leaves the journal unchanged when a gate blocks the plan. If the gate waits for a node that itself
+// waits for its rollout step, the current step ends with the action end to avoid a deadlock.
 func (w World) held(plan Plan, node Node, end Kind) Plan {
 	if plan.Action != nil {
 		return plan
@@ -232,36 +233,36 @@ func (w World) held(plan Plan, node Node, end Kind) Plan {
 	return plan
 }
 
-// recovers says that a person wants the Pod that does not come up made once more.
+// recoveryRequested reports whether the user has made a new request to recreate the Pod of a node that is down.
 func (w World) recovers(node Node) bool {
 	return w.Recover != "" && w.Recover != w.Journal.RecoveryRequest && node.down()
 }
 
-// missing says what the new Pod has still to show; empty for nothing.
+// waitReason returns why the new Pod does not complete the step yet, or "" if it does.
 func (w World) missing(node Node, journal *v1beta2.StorageRollout) string {
 	pod := node.Pod
 	switch {
 	case slices.Contains(journal.RetiredWorkloadUIDs, string(pod.Owner)):
-		return "its Pod is that of a StatefulSet that is gone"
+		return "its Pod belongs to a deleted workload"
 	case node.Held != "":
 		return node.Held
 	case !pod.Ready:
 		return msgfmt.Because("its new Pod is not ready", pod.Why)
 	case !node.Answers, !node.Current:
-		return "its new Pod has not said who it is"
+		return "its new Pod has not reported its node ID"
 	case w.older(node) != "":
 		return w.older(node)
 	case !node.Workload.Rendered:
-		return "its StatefulSet is not as it is to be"
+		return "its workload differs from the desired state"
 	case w.ahead(node) != "":
-		return "" // the store is not whole before that one is back, and its turn has to come
+		return "" // the cluster cannot become healthy until that node has had its step
 	case w.unmade():
 		return "" // the first layout waits for the end of the step
 	}
 	return health.Why(w.Members, "")
 }
 
-// unmade says that there is no layout yet, by the word of all that say something.
+// noLayoutReported reports whether at least one member responds and none of them has a layout.
 func (w World) unmade() bool {
 	answers := 0
 	for _, member := range w.Members {
@@ -276,7 +277,7 @@ func (w World) unmade() bool {
 	return answers > 0
 }
 
-// ahead is another node that does not serve and waits for what is rendered; empty for none.
+// yieldTarget returns the name of another node that is unready and waiting for its rollout step, or "".
 func (w World) ahead(node Node) string {
 	for _, other := range w.Nodes {
 		if other.Name != node.Name && other.ID != "" && other.unready() && other.behind() && other.Suspended == "" {

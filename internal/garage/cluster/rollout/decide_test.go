@@ -22,7 +22,7 @@ var (
 
 func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
 
-// three are nodes a, b and c that all run what is rendered and see each other.
+// three returns a healthy, up-to-date cluster with nodes a, b and c.
 func three() *World {
 	w := &World{WholeSince: now.Add(-health.Apart)}
 	says := health.Says{
@@ -48,7 +48,7 @@ func three() *World {
 
 func (w *World) node(name string) *Node { return &w.Nodes[strings.Index("abc", name)] }
 
-// outdate has nodes run what was rendered before.
+// outdate puts the nodes on the previous revision.
 func (w *World) outdate(names ...string) {
 	for _, name := range names {
 		node := w.node(name)
@@ -56,7 +56,7 @@ func (w *World) outdate(names ...string) {
 	}
 }
 
-// fail has a node's process end: nobody hears of it.
+// fail makes a node unready and unreachable.
 func (w *World) fail(name string) {
 	node := w.node(name)
 	node.Answers, node.Seen, node.Current = false, false, false
@@ -66,29 +66,27 @@ func (w *World) fail(name string) {
 	w.Members[strings.Index("abc", name)].Says = fact.Unknown[health.Says]("no answer")
 }
 
-// suspend has a person keep a node as it is.
 func (w *World) suspend(name string) { w.node(name).Suspended = "suspended" }
 
-// add has one more node, which never was anybody.
+// add appends node d, which has no ID.
 func (w *World) add(node Node) {
 	node.Name, node.Rendered, node.Workload = "d", after, &Workload{Revision: after, Rendered: true}
 	w.Nodes = append(w.Nodes, node)
 }
 
-// unlay has nodes know of no layout.
 func (w *World) unlay(names ...string) {
 	for _, name := range names {
 		w.Members[strings.Index("abc", name)].Says = fact.Known(health.Says{})
 	}
 }
 
-// choke has a node's process say nothing, although its port is open.
+// hang makes a node unresponsive while its Pod stays ready.
 func (w *World) choke(name string) {
 	w.fail(name)
 	w.node(name).Pod.Ready, w.WholeSince = true, time.Time{}
 }
 
-// begun has the step for a node be written down.
+// begun journals a step for the node.
 func (w *World) begun(name string) {
 	node := w.node(name)
 	w.Journal = &v1beta2.StorageRollout{
@@ -100,7 +98,7 @@ func (w *World) begun(name string) {
 	}
 }
 
-// replaced has the step's old Pod be gone, and another one be there from the new template.
+// replaced journals a step for the node and gives it a new Pod.
 func (w *World) replaced(name string) {
 	w.begun(name)
 	w.node(name).Pod.UID = "new"
@@ -109,157 +107,156 @@ func (w *World) replaced(name string) {
 func TestDecide(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*World)
-		// want is "kind node", with "over" where that ends the step, or the names of gates, or what the new Pod has to show, or
-		// nothing.
+		// want is "<kind> <node>" (plus "over" if the step ends), the blocking gates, or the wait reason.
 		want string
-		// journal is what the status is to say of the Pod that goes; empty for no journal.
+		// journal is the expected previousPodUID, or empty for no journal.
 		journal string
 	}{
-		"all run it":                      {func(*World) {}, "", ""},
-		"the first by name":               {func(w *World) { w.outdate("b", "c") }, "Replace b", "pod-b"},
-		"a StatefulSet alone":             {func(w *World) { w.node("b").Workload.Rendered = false }, "Correct b", ""},
-		"of the first node":               {func(w *World) { w.node("a").Workload.Rendered = false }, "Correct a", ""},
-		"but not of one that is behind":   {func(w *World) { w.outdate("a"); w.node("b").Workload.Rendered = false }, "Correct b", ""},
-		"one that was told to run no Pod": {func(w *World) { w.fail("b"); w.node("b").Pod, w.node("b").Workload.Rendered = nil, false }, "Correct b", ""},
-		"and whose claim is gone": {func(w *World) {
+		"up to date":                     {func(*World) {}, "", ""},
+		"first outdated node by name":    {func(w *World) { w.outdate("b", "c") }, "Replace b", "pod-b"},
+		"workload drift":                 {func(w *World) { w.node("b").Workload.Rendered = false }, "Correct b", ""},
+		"workload drift on first node":   {func(w *World) { w.node("a").Workload.Rendered = false }, "Correct a", ""},
+		"drift corrected before rollout": {func(w *World) { w.outdate("a"); w.node("b").Workload.Rendered = false }, "Correct b", ""},
+		"workload scaled to zero":        {func(w *World) { w.fail("b"); w.node("b").Pod, w.node("b").Workload.Rendered = nil, false }, "Correct b", ""},
+		"scaled to zero with missing PVC": {func(w *World) {
 			w.fail("b")
 			w.node("b").Pod, w.node("b").Workload.Rendered, w.node("b").Claims = nil, false, "gone"
 		}, "", ""},
-		"a StatefulSet is missing": {func(w *World) { w.outdate("b"); w.node("b").Workload = nil }, "its StatefulSet does not exist yet", ""},
-		"nothing runs it":          {func(w *World) { w.node("b").Workload, w.node("b").Pod = nil, nil }, "", ""},
+		"workload missing":   {func(w *World) { w.outdate("b"); w.node("b").Workload = nil }, "its workload does not exist yet", ""},
+		"no workload or Pod": {func(w *World) { w.node("b").Workload, w.node("b").Pod = nil, nil }, "", ""},
 
-		"a layout comes first":          {func(w *World) { w.outdate("b"); w.Layout = "first" }, GateLayout, ""},
-		"or one that is not ours":       {func(w *World) { w.outdate("b"); w.Foreign = "staged" }, GateLayout, ""},
-		"a claim would go":              {func(w *World) { w.outdate("b"); w.node("b").Claims = "gone" }, GateClaims, ""},
-		"another one's claim":           {func(w *World) { w.outdate("b"); w.node("a").Claims = "gone" }, "Replace b", "pod-b"},
-		"one is somebody else":          {func(w *World) { w.outdate("b"); w.node("c").Held = "another" }, GateIdentified, ""},
-		"one has not said who it is":    {func(w *World) { w.outdate("b"); w.node("c").Current = false }, GateIdentified, ""},
-		"nor the one itself":            {func(w *World) { w.outdate("b"); w.node("b").Current = false }, GateIdentified, ""},
-		"a Pod is missing":              {func(w *World) { w.outdate("b"); w.node("c").Pod = nil }, GatePods, ""},
-		"one that no machine has taken": {func(w *World) { w.outdate("b"); w.add(Node{Aside: true}) }, "Replace b", "pod-b"},
-		"one that its machine cannot run goes last": {func(w *World) {
+		"pending layout change":        {func(w *World) { w.outdate("b"); w.Layout = "first" }, GateLayout, ""},
+		"foreign staged changes":       {func(w *World) { w.outdate("b"); w.Foreign = "staged" }, GateLayout, ""},
+		"own PVC at risk":              {func(w *World) { w.outdate("b"); w.node("b").Claims = "gone" }, GateClaims, ""},
+		"peer PVC at risk":             {func(w *World) { w.outdate("b"); w.node("a").Claims = "gone" }, "Replace b", "pod-b"},
+		"peer identity conflict":       {func(w *World) { w.outdate("b"); w.node("c").Held = "another" }, GateIdentified, ""},
+		"peer ID unconfirmed":          {func(w *World) { w.outdate("b"); w.node("c").Current = false }, GateIdentified, ""},
+		"own ID unconfirmed":           {func(w *World) { w.outdate("b"); w.node("b").Current = false }, GateIdentified, ""},
+		"peer Pod missing":             {func(w *World) { w.outdate("b"); w.node("c").Pod = nil }, GatePods, ""},
+		"ignored new node without Pod": {func(w *World) { w.outdate("b"); w.add(Node{Aside: true}) }, "Replace b", "pod-b"},
+		"failing node with proven revision is last": {func(w *World) {
 			w.outdate("b")
 			w.add(Node{Aside: true, Blameless: true, Workload: &Workload{Revision: before}, Pod: &Pod{Revision: before}})
 		}, "Replace b", "pod-b"},
-		"or whose Pod waits for one": {func(w *World) { w.outdate("b"); w.add(Node{Aside: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b"},
-		"but one that a machine has": {func(w *World) { w.outdate("b"); w.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, ""},
-		"before there is a layout":   {func(w *World) { w.outdate("b"); w.unlay("a", "b", "c"); w.Layout = "first"; w.fail("a") }, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateWhole, ""},
-		"and nobody else ever was anybody": {func(w *World) {
+		"ignored new node with Pod":  {func(w *World) { w.outdate("b"); w.add(Node{Aside: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b"},
+		"scheduled new node blocks":  {func(w *World) { w.outdate("b"); w.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, ""},
+		"no layout, known node down": {func(w *World) { w.outdate("b"); w.unlay("a", "b", "c"); w.Layout = "first"; w.fail("a") }, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateWhole, ""},
+		"no layout, new node down": {func(w *World) {
 			w.outdate("b")
 			w.unlay("a", "b", "c")
 			w.Layout = "first"
 			w.fail("a")
 			w.node("a").ID, w.Members[0].ID = "", ""
 		}, "Replace b", "pod-b"},
-		"before there is a layout a claim would go": {func(w *World) { w.outdate("b"); w.unlay("a", "b", "c"); w.node("b").Claims = "gone" }, GateClaims, ""},
-		"a Pod is leaving":                          {func(w *World) { w.outdate("b"); w.node("c").Pod.Leaving = true }, GatePods, ""},
-		"a Pod is not ready":                        {func(w *World) { w.outdate("b"); w.node("c").Pod.Ready = false }, GatePods, ""},
-		"one does not say":                          {func(w *World) { w.outdate("b"); w.Members[2].Says = fact.Unknown[health.Says]("no answer") }, GateWhole, ""},
-		"nor one that only seems to run":            {func(w *World) { w.outdate("b"); w.choke("b") }, GateIdentified + " " + GateWhole, ""},
-		"nor the one itself, of all":                {func(w *World) { w.outdate("b"); w.Members[1].Says = fact.Unknown[health.Says]("no answer") }, GateWhole, ""},
-		"looked at once":                            {func(w *World) { w.outdate("b"); w.WholeSince = time.Time{} }, GateWhole, ""},
-		"looked at twice, too soon":                 {func(w *World) { w.outdate("b"); w.WholeSince = now.Add(time.Millisecond - health.Apart) }, GateWhole, ""},
-		"one is down, and not behind":               {func(w *World) { w.outdate("b"); w.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
+		"no layout, PVC at risk":      {func(w *World) { w.outdate("b"); w.unlay("a", "b", "c"); w.node("b").Claims = "gone" }, GateClaims, ""},
+		"peer Pod terminating":        {func(w *World) { w.outdate("b"); w.node("c").Pod.Leaving = true }, GatePods, ""},
+		"peer Pod unready":            {func(w *World) { w.outdate("b"); w.node("c").Pod.Ready = false }, GatePods, ""},
+		"peer health unknown":         {func(w *World) { w.outdate("b"); w.Members[2].Says = fact.Unknown[health.Says]("no answer") }, GateWhole, ""},
+		"node ready but unresponsive": {func(w *World) { w.outdate("b"); w.choke("b") }, GateIdentified + " " + GateWhole, ""},
+		"own health unknown":          {func(w *World) { w.outdate("b"); w.Members[1].Says = fact.Unknown[health.Says]("no answer") }, GateWhole, ""},
+		"one healthy observation":     {func(w *World) { w.outdate("b"); w.WholeSince = time.Time{} }, GateWhole, ""},
+		"healthy too briefly":         {func(w *World) { w.outdate("b"); w.WholeSince = now.Add(time.Millisecond - health.Apart) }, GateWhole, ""},
+		"up-to-date peer down":        {func(w *World) { w.outdate("b"); w.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
 
-		"one that is down goes first":           {func(w *World) { w.outdate("a", "b", "c"); w.fail("c") }, "Replace c", "pod-c"},
-		"however many are":                      {func(w *World) { w.outdate("a", "b", "c"); w.fail("b"); w.fail("c"); w.Layout = "first" }, "Replace b", "pod-b"},
-		"if its claims stay":                    {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Claims = "gone" }, GateClaims, ""},
-		"one that another sees is not down":     {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Seen, w.Layout = true, "first" }, GateLayout, ""},
-		"nor one that answers":                  {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Answers, w.Layout = true, "first" }, GateLayout, ""},
-		"nor one that is ready":                 {func(w *World) { w.outdate("a", "c"); w.fail("c"); w.node("c").Pod.Ready = true }, GateIdentified + " " + GateWhole, ""},
-		"also during a drain":                   {func(w *World) { w.outdate("a", "b", "c"); w.fail("c"); w.Drained = "one is being taken away" }, "Replace c", "pod-c"},
-		"in which nobody that is up has a turn": {func(w *World) { w.outdate("b"); w.Drained = "one is being taken away" }, GateLayout, ""},
-		"one without a Pod is down":             {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Pod = nil }, "Replace c", NoPod},
-		"one that is not ready goes first":      {func(w *World) { w.outdate("a", "b"); w.node("b").Pod.Ready = false }, "Replace b", "pod-b"},
-		"one not ready waits for others":        {func(w *World) { w.outdate("a"); w.node("a").Pod.Ready = false; w.WholeSince = time.Time{} }, "Replace a", "pod-a"},
-		"and not for itself":                    {func(w *World) { w.outdate("a"); w.fail("a"); w.node("a").Seen = true }, "Replace a", "pod-a"},
-		"but for all others":                    {func(w *World) { w.outdate("a"); w.node("a").Pod.Ready = false; w.fail("b") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
-		"one that never was anybody is first": {func(w *World) {
+		"down node first":                  {func(w *World) { w.outdate("a", "b", "c"); w.fail("c") }, "Replace c", "pod-c"},
+		"several nodes down":               {func(w *World) { w.outdate("a", "b", "c"); w.fail("b"); w.fail("c"); w.Layout = "first" }, "Replace b", "pod-b"},
+		"down node with PVC at risk":       {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Claims = "gone" }, GateClaims, ""},
+		"node seen by peer is not down":    {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Seen, w.Layout = true, "first" }, GateLayout, ""},
+		"reachable node is not down":       {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Answers, w.Layout = true, "first" }, GateLayout, ""},
+		"ready node is not down":           {func(w *World) { w.outdate("a", "c"); w.fail("c"); w.node("c").Pod.Ready = true }, GateIdentified + " " + GateWhole, ""},
+		"down node replaced during drain":  {func(w *World) { w.outdate("a", "b", "c"); w.fail("c"); w.Drained = "draining" }, "Replace c", "pod-c"},
+		"drain blocks serving node":        {func(w *World) { w.outdate("b"); w.Drained = "draining" }, GateLayout, ""},
+		"node without Pod is down":         {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Pod = nil }, "Replace c", NoPod},
+		"unready node first":               {func(w *World) { w.outdate("a", "b"); w.node("b").Pod.Ready = false }, "Replace b", "pod-b"},
+		"unready node skips stable period": {func(w *World) { w.outdate("a"); w.node("a").Pod.Ready = false; w.WholeSince = time.Time{} }, "Replace a", "pod-a"},
+		"unready node ignores own health":  {func(w *World) { w.outdate("a"); w.fail("a"); w.node("a").Seen = true }, "Replace a", "pod-a"},
+		"unready node waits for peers":     {func(w *World) { w.outdate("a"); w.node("a").Pod.Ready = false; w.fail("b") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
+		"new node first": {func(w *World) {
 			w.outdate("a", "b", "c")
 			w.fail("a")
 			w.fail("b")
 			w.node("b").ID = ""
 			w.node("b").Claims = "gone"
 		}, "Replace b", ""},
-		"without a Pod it is written":  {func(w *World) { w.outdate("b"); w.fail("b"); w.node("b").ID = ""; w.node("b").Pod = nil }, "Correct b", ""},
-		"one that just says who it is": {func(w *World) { w.outdate("a"); w.node("a").ID = ""; w.node("a").Current = false }, GateIdentified, ""},
+		"new node without Pod":      {func(w *World) { w.outdate("b"); w.fail("b"); w.node("b").ID = ""; w.node("b").Pod = nil }, "Correct b", ""},
+		"reachable node without ID": {func(w *World) { w.outdate("a"); w.node("a").ID = ""; w.node("a").Current = false }, GateIdentified, ""},
 
-		"the one is suspended":             {func(w *World) { w.outdate("b"); w.suspend("b") }, GateSuspended, ""},
-		"which holds no other":             {func(w *World) { w.outdate("a", "b"); w.suspend("a") }, "Replace b", "pod-b"},
-		"but by what it lacks":             {func(w *World) { w.outdate("a", "b"); w.suspend("a"); w.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
-		"nor is it new while it is down":   {func(w *World) { w.outdate("b"); w.suspend("b"); w.fail("b") }, GateSuspended, ""},
-		"nor when it never was anybody":    {func(w *World) { w.outdate("b"); w.suspend("b"); w.fail("b"); w.node("b").ID = "" }, GateSuspended, ""},
-		"nor is its StatefulSet written":   {func(w *World) { w.node("b").Workload.Rendered = false; w.suspend("b") }, "", ""},
-		"suspended before its Pod is gone": {func(w *World) { w.outdate("a", "b"); w.begun("b"); w.suspend("b") }, "TakeBack b over", "pod-b"},
-		"and after the spec was put back":  {func(w *World) { w.begun("b"); w.node("b").Workload.Rendered = false; w.suspend("b") }, "TakeBack b over", "pod-b"},
-		"suspended when it is back":        {func(w *World) { w.replaced("b"); w.suspend("b") }, "Release b over", "pod-b"},
-		"with a new Pod that is behind":    {func(w *World) { w.replaced("b"); w.outdate("b"); w.suspend("b") }, GateSuspended, "pod-b"},
-		"with no Pod, and no template":     {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod = nil; w.suspend("b") }, "suspended", "pod-b"},
-		"with no Pod, and a template":      {func(w *World) { w.begun("b"); w.fail("b"); w.node("b").Pod = nil; w.suspend("b") }, "its StatefulSet has not made the new Pod yet", "pod-b"},
-		"nobody waits for its turn":        {func(w *World) { w.replaced("b"); w.outdate("c"); w.fail("c"); w.suspend("c") }, "c does not say: no answer", "pod-b"},
+		"suspended node":                  {func(w *World) { w.outdate("b"); w.suspend("b") }, GateSuspended, ""},
+		"suspended peer skipped":          {func(w *World) { w.outdate("a", "b"); w.suspend("a") }, "Replace b", "pod-b"},
+		"suspended peer down":             {func(w *World) { w.outdate("a", "b"); w.suspend("a"); w.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
+		"suspended and down":              {func(w *World) { w.outdate("b"); w.suspend("b"); w.fail("b") }, GateSuspended, ""},
+		"suspended new node":              {func(w *World) { w.outdate("b"); w.suspend("b"); w.fail("b"); w.node("b").ID = "" }, GateSuspended, ""},
+		"suspended with drift":            {func(w *World) { w.node("b").Workload.Rendered = false; w.suspend("b") }, "", ""},
+		"suspended before Pod deletion":   {func(w *World) { w.outdate("a", "b"); w.begun("b"); w.suspend("b") }, "Cancel b over", "pod-b"},
+		"suspended after spec revert":     {func(w *World) { w.begun("b"); w.node("b").Workload.Rendered = false; w.suspend("b") }, "Cancel b over", "pod-b"},
+		"suspended after replacement":     {func(w *World) { w.replaced("b"); w.suspend("b") }, "Release b over", "pod-b"},
+		"suspended with outdated new Pod": {func(w *World) { w.replaced("b"); w.outdate("b"); w.suspend("b") }, GateSuspended, "pod-b"},
+		"suspended, no Pod, old template": {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod = nil; w.suspend("b") }, "suspended", "pod-b"},
+		"suspended, no Pod, new template": {func(w *World) { w.begun("b"); w.fail("b"); w.node("b").Pod = nil; w.suspend("b") }, "its new Pod has not been created yet", "pod-b"},
+		"no yield to suspended peer":      {func(w *World) { w.replaced("b"); w.outdate("c"); w.fail("c"); w.suspend("c") }, "c did not report its status: no answer", "pod-b"},
 
-		"it goes on with the one":               {func(w *World) { w.outdate("a", "b"); w.begun("b") }, "Replace b", "pod-b"},
-		"when a gate is open":                   {func(w *World) { w.outdate("b"); w.begun("b"); w.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
-		"the layout waits for it":               {func(w *World) { w.outdate("b"); w.begun("b"); w.Layout = "first" }, "Replace b", "pod-b"},
-		"but not what is staged already":        {func(w *World) { w.outdate("b"); w.begun("b"); w.Foreign = "staged" }, GateLayout, "pod-b"},
-		"it stops":                              {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod.Leaving = true }, "its Pod is stopping", "pod-b"},
-		"it has stopped":                        {func(w *World) { w.begun("b"); w.fail("b"); w.node("b").Pod = nil }, "its StatefulSet has not made the new Pod yet", "pod-b"},
-		"the template was not written":          {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod = nil }, "Replace b", "pod-b"},
-		"its StatefulSet is gone":               {func(w *World) { w.begun("b"); w.node("b").Workload = nil }, "its StatefulSet does not exist", "pod-b"},
-		"the GarageNode is gone":                {func(w *World) { w.begun("b"); w.node("b").UID = "other" }, "Release b over", "pod-b"},
-		"the spec was put back":                 {func(w *World) { w.begun("b") }, "TakeBack b over", "pod-b"},
-		"after the template was written":        {func(w *World) { w.begun("b"); w.node("b").Workload.Rendered = false }, "Correct b", "pod-b"},
-		"which a drain waits for":               {func(w *World) { w.begun("b"); w.fail("b"); w.Drained = "one is to be taken away" }, "Replace b", "pod-b"},
-		"with a Pod that is down":               {func(w *World) { w.begun("b"); w.fail("b") }, "Replace b", "pod-b"},
-		"it is back":                            {func(w *World) { w.replaced("b") }, "Release b over", "pod-b"},
-		"it is not ready":                       {func(w *World) { w.replaced("b"); w.node("b").Pod.Ready, w.node("b").Pod.Why = false, "no image" }, "its new Pod is not ready: no image", "pod-b"},
-		"it does not answer":                    {func(w *World) { w.replaced("b"); w.node("b").Answers = false }, "its new Pod has not said who it is", "pod-b"},
-		"it has not said who it is":             {func(w *World) { w.replaced("b"); w.node("b").Current = false }, "its new Pod has not said who it is", "pod-b"},
-		"it is somebody else":                   {func(w *World) { w.replaced("b"); w.node("b").Held = "its disk is another one" }, "its disk is another one", "pod-b"},
-		"the store is not whole":                {func(w *World) { w.replaced("b"); w.fail("c") }, "c does not say: no answer", "pod-b"},
-		"it was not sent what it missed":        {func(w *World) { w.replaced("b"); w.Missed = "a is sending what it missed" }, "a is sending what it missed", "pod-b"},
-		"which is waited for by itself alone":   {func(w *World) { w.replaced("b"); w.outdate("b"); w.Missed = "a is sending" }, "Replace b", "new"},
-		"and not while another has to come":     {func(w *World) { w.replaced("b"); w.outdate("c"); w.fail("c"); w.Missed = "a is sending" }, "Release b over", "pod-b"},
-		"nor before there is a layout":          {func(w *World) { w.replaced("b"); w.unlay("a", "b", "c"); w.Missed = "a is sending" }, "Release b over", "pod-b"},
-		"nor by the next one":                   {func(w *World) { w.outdate("b"); w.Missed = "a is sending" }, "Replace b", "pod-b"},
-		"there is no layout yet":                {func(w *World) { w.replaced("b"); w.unlay("a", "b", "c") }, "Release b over", "pod-b"},
-		"by the word of some":                   {func(w *World) { w.replaced("b"); w.unlay("a", "b") }, "a has no layout", "pod-b"},
-		"others are down, and behind":           {func(w *World) { w.replaced("b"); w.outdate("c"); w.fail("c") }, "Release b over", "pod-b"},
-		"others are behind":                     {func(w *World) { w.outdate("c"); w.replaced("b") }, "Release b over", "pod-b"},
-		"its StatefulSet was edited":            {func(w *World) { w.replaced("b"); w.node("b").Workload.Rendered = false }, "its StatefulSet is not as it is to be", "pod-b"},
-		"a corrected spec":                      {func(w *World) { w.replaced("b"); w.outdate("b"); w.fail("b") }, "Replace b", "new"},
-		"while it runs":                         {func(w *World) { w.replaced("b"); w.outdate("b") }, "Replace b", "new"},
-		"while it runs, and others do not":      {func(w *World) { w.replaced("b"); w.outdate("b"); w.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
-		"and the layout waits for it":           {func(w *World) { w.replaced("b"); w.outdate("b"); w.Layout = "first" }, "Replace b", "new"},
-		"while it is ready and does not answer": {func(w *World) { w.replaced("b"); w.outdate("b"); w.choke("b") }, "Replace b", "new"},
-		"as was written down":                   {func(w *World) { w.begun("b"); w.outdate("b"); w.choke("b") }, "Replace b", "pod-b"},
-		"but not while another does not either": {func(w *World) { w.replaced("b"); w.outdate("b"); w.choke("b"); w.choke("c") }, GateIdentified + " " + GateWhole, "pod-b"},
-		"and they wait for it":                  {func(w *World) { w.replaced("b"); w.outdate("a", "b"); w.fail("a") }, "Release b over", "pod-b"},
-		"before its Pod is gone":                {func(w *World) { w.begun("b"); w.outdate("a", "b"); w.fail("a") }, "TakeBack b over", "pod-b"},
-		"not while it is down itself":           {func(w *World) { w.replaced("b"); w.outdate("a", "b"); w.fail("a"); w.fail("b") }, "Replace b", "new"},
-		"it is to be made once more":            {func(w *World) { w.replaced("b"); w.fail("b"); w.Recover = "1" }, "Replace b", "new"},
-		"but not for the same order":            {func(w *World) { w.replaced("b"); w.fail("b"); w.Recover = "1"; w.Journal.RecoveryRequest = "1" }, "its new Pod is not ready", "pod-b"},
-		"nor while it runs":                     {func(w *World) { w.replaced("b"); w.Recover = "1" }, "Release b over", "pod-b"},
-		"its StatefulSet was replaced":          {func(w *World) { w.replaced("b"); w.node("b").Workload.UID, w.node("b").Pod.Owner = "other", "other" }, "Release b over", "pod-b"},
-		"and its Pod is that of the one before": {func(w *World) { w.replaced("b"); w.node("b").Workload.UID = "other" }, "its Pod is that of a StatefulSet that is gone", "pod-b"},
-		"it runs an earlier minor version": {func(w *World) { w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); w.replaced("b") },
+		"journalled step resumes":             {func(w *World) { w.outdate("a", "b"); w.begun("b") }, "Replace b", "pod-b"},
+		"resumed step checks gates":           {func(w *World) { w.outdate("b"); w.begun("b"); w.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
+		"layout change waits for step":        {func(w *World) { w.outdate("b"); w.begun("b"); w.Layout = "first" }, "Replace b", "pod-b"},
+		"foreign staging blocks step":         {func(w *World) { w.outdate("b"); w.begun("b"); w.Foreign = "staged" }, GateLayout, "pod-b"},
+		"old Pod terminating":                 {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod.Leaving = true }, "its Pod is stopping", "pod-b"},
+		"old Pod deleted":                     {func(w *World) { w.begun("b"); w.fail("b"); w.node("b").Pod = nil }, "its new Pod has not been created yet", "pod-b"},
+		"Pod deleted before template write":   {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod = nil }, "Replace b", "pod-b"},
+		"workload deleted during step":        {func(w *World) { w.begun("b"); w.node("b").Workload = nil }, "its workload does not exist", "pod-b"},
+		"GarageNode deleted during step":      {func(w *World) { w.begun("b"); w.node("b").UID = "other" }, "Release b over", "pod-b"},
+		"spec reverted":                       {func(w *World) { w.begun("b") }, "Cancel b over", "pod-b"},
+		"spec reverted after template write":  {func(w *World) { w.begun("b"); w.node("b").Workload.Rendered = false }, "Correct b", "pod-b"},
+		"drain waits for step":                {func(w *World) { w.begun("b"); w.fail("b"); w.Drained = "drain requested" }, "Replace b", "pod-b"},
+		"spec reverted, node down":            {func(w *World) { w.begun("b"); w.fail("b") }, "Replace b", "pod-b"},
+		"new Pod healthy":                     {func(w *World) { w.replaced("b") }, "Release b over", "pod-b"},
+		"new Pod unready":                     {func(w *World) { w.replaced("b"); w.node("b").Pod.Ready, w.node("b").Pod.Why = false, "no image" }, "its new Pod is not ready: no image", "pod-b"},
+		"new Pod unreachable":                 {func(w *World) { w.replaced("b"); w.node("b").Answers = false }, "its new Pod has not reported its node ID", "pod-b"},
+		"new Pod ID unconfirmed":              {func(w *World) { w.replaced("b"); w.node("b").Current = false }, "its new Pod has not reported its node ID", "pod-b"},
+		"new Pod identity conflict":           {func(w *World) { w.replaced("b"); w.node("b").Held = "its metadata volume has changed" }, "its metadata volume has changed", "pod-b"},
+		"unhealthy after replacement":         {func(w *World) { w.replaced("b"); w.fail("c") }, "c did not report its status: no answer", "pod-b"},
+		"catch-up pending":                    {func(w *World) { w.replaced("b"); w.Missed = "a is syncing tables" }, "a is syncing tables", "pod-b"},
+		"outdated new Pod skips catch-up":     {func(w *World) { w.replaced("b"); w.outdate("b"); w.Missed = "a is sending" }, "Replace b", "new"},
+		"yielding skips catch-up":             {func(w *World) { w.replaced("b"); w.outdate("c"); w.fail("c"); w.Missed = "a is sending" }, "Release b over", "pod-b"},
+		"no layout skips catch-up":            {func(w *World) { w.replaced("b"); w.unlay("a", "b", "c"); w.Missed = "a is sending" }, "Release b over", "pod-b"},
+		"catch-up ignored outside step":       {func(w *World) { w.outdate("b"); w.Missed = "a is sending" }, "Replace b", "pod-b"},
+		"step ends without layout":            {func(w *World) { w.replaced("b"); w.unlay("a", "b", "c") }, "Release b over", "pod-b"},
+		"some nodes lack layout":              {func(w *World) { w.replaced("b"); w.unlay("a", "b") }, "a has no layout", "pod-b"},
+		"yields to outdated down peer":        {func(w *World) { w.replaced("b"); w.outdate("c"); w.fail("c") }, "Release b over", "pod-b"},
+		"step ends with outdated peers":       {func(w *World) { w.outdate("c"); w.replaced("b") }, "Release b over", "pod-b"},
+		"workload edited during step":         {func(w *World) { w.replaced("b"); w.node("b").Workload.Rendered = false }, "its workload differs from the desired state", "pod-b"},
+		"corrected spec, node down":           {func(w *World) { w.replaced("b"); w.outdate("b"); w.fail("b") }, "Replace b", "new"},
+		"corrected spec, node up":             {func(w *World) { w.replaced("b"); w.outdate("b") }, "Replace b", "new"},
+		"corrected spec, peer down":           {func(w *World) { w.replaced("b"); w.outdate("b"); w.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
+		"corrected spec, layout pending":      {func(w *World) { w.replaced("b"); w.outdate("b"); w.Layout = "first" }, "Replace b", "new"},
+		"corrected spec, node unresponsive":   {func(w *World) { w.replaced("b"); w.outdate("b"); w.choke("b") }, "Replace b", "new"},
+		"resumed step, node unresponsive":     {func(w *World) { w.begun("b"); w.outdate("b"); w.choke("b") }, "Replace b", "pod-b"},
+		"node and peer unresponsive":          {func(w *World) { w.replaced("b"); w.outdate("b"); w.choke("b"); w.choke("c") }, GateIdentified + " " + GateWhole, "pod-b"},
+		"blocked step yields":                 {func(w *World) { w.replaced("b"); w.outdate("a", "b"); w.fail("a") }, "Release b over", "pod-b"},
+		"blocked step yields before deletion": {func(w *World) { w.begun("b"); w.outdate("a", "b"); w.fail("a") }, "Cancel b over", "pod-b"},
+		"down node does not yield":            {func(w *World) { w.replaced("b"); w.outdate("a", "b"); w.fail("a"); w.fail("b") }, "Replace b", "new"},
+		"recovery requested":                  {func(w *World) { w.replaced("b"); w.fail("b"); w.Recover = "1" }, "Replace b", "new"},
+		"recovery already handled":            {func(w *World) { w.replaced("b"); w.fail("b"); w.Recover = "1"; w.Journal.RecoveryRequest = "1" }, "its new Pod is not ready", "pod-b"},
+		"recovery ignored for healthy node":   {func(w *World) { w.replaced("b"); w.Recover = "1" }, "Release b over", "pod-b"},
+		"workload recreated":                  {func(w *World) { w.replaced("b"); w.node("b").Workload.UID, w.node("b").Pod.Owner = "other", "other" }, "Release b over", "pod-b"},
+		"Pod of retired workload":             {func(w *World) { w.replaced("b"); w.node("b").Workload.UID = "other" }, "its Pod belongs to a deleted workload", "pod-b"},
+		"downgrade blocks step": {func(w *World) { w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); w.replaced("b") },
 			"it runs Garage 2.3.0, after 2.4.1 (a runs 2.4.1, c runs 2.4.1): a store cannot go back", "pod-b"},
-		"which nobody who is down makes good": {func(w *World) {
+		"downgraded node does not yield": {func(w *World) {
 			w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1")
 			w.replaced("b")
 			w.outdate("c")
 			w.fail("c")
 		}, "it runs Garage 2.3.0, after 2.4.1", "pod-b"},
-		"and a corrected image does":     {func(w *World) { w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); w.replaced("b"); w.outdate("b") }, "Replace b", "new"},
-		"it runs a later minor version":  {func(w *World) { w.runs("2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0"); w.replaced("b") }, "Release b over", "pod-b"},
-		"it runs an earlier one at last": {func(w *World) { w.outdate("a", "b"); w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1") }, "Replace b", "pod-b"},
-		"too often": {func(w *World) {
+		"downgrade corrected":   {func(w *World) { w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); w.replaced("b"); w.outdate("b") }, "Replace b", "new"},
+		"minor upgrade":         {func(w *World) { w.runs("2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0"); w.replaced("b") }, "Release b over", "pod-b"},
+		"downgraded node first": {func(w *World) { w.outdate("a", "b"); w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1") }, "Replace b", "pod-b"},
+		"workload recreated too often": {func(w *World) {
 			w.replaced("b")
 			w.node("b").Workload.UID = "other"
 			for i := range MaxRetired {
 				w.Journal.RetiredWorkloadUIDs = append(w.Journal.RetiredWorkloadUIDs, fmt.Sprint(i))
 			}
-		}, "its StatefulSet was replaced 32 times in one step, and more are not kept apart", "pod-b"},
+		}, "its workload was recreated more than 32 times in one step, which exceeds the tracking limit", "pod-b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := three()
@@ -276,7 +273,7 @@ func TestDecide(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 			if lags := c.want != "" && c.want == w.Missed; plan.Lags != lags {
-				t.Errorf("lags %t, want %t", plan.Lags, lags)
+				t.Errorf("catching up = %t, want %t", plan.Lags, lags)
 			}
 			journal := ""
 			if plan.Journal != nil {
@@ -289,7 +286,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// runs has the nodes run these versions, and have these on record; "-" is none.
+// runs sets the running and recorded versions of the nodes; "-" means unknown.
 func (w *World) runs(now, record string) {
 	of := func(words string, i int) fact.Fact[adminapi.Version] {
 		return adminapi.ParseVersion(strings.Fields(words)[i])
@@ -299,7 +296,7 @@ func (w *World) runs(now, record string) {
 	}
 }
 
-// Only what goes back is older; what has always been so, or is new, is not.
+// A node counts as downgraded only if its version decreased, not if other nodes were upgraded first.
 func TestOlder(t *testing.T) {
 	for name, c := range map[string]struct{ now, record, want string }{
 		"nothing is known":                 {"- - -", "- - -", ""},
@@ -323,12 +320,12 @@ func TestOlder(t *testing.T) {
 		}
 		w.Nodes[0].Answers = false
 		if got := w.older(w.Nodes[0]); got != "" {
-			t.Errorf("%s, and it does not answer: %q", name, got)
+			t.Errorf("%s, node unreachable: got %q, want no reason", name, got)
 		}
 	}
 }
 
-// The journal says all that a person or a second controller has to know of the step.
+// The journal must contain everything that another leader needs to resume the step.
 func TestJournal(t *testing.T) {
 	w := three()
 	w.outdate("a", "b", "c")
@@ -345,7 +342,7 @@ func TestJournal(t *testing.T) {
 	if diff := cmp.Diff([]string{"a", "b", "c"}, plan.Behind); diff != "" || plan.Next != "a" {
 		t.Errorf("next is %q, behind (-want +got):\n%s", plan.Next, diff)
 	}
-	// A corrected spec, another StatefulSet and an order are written down with the Pod that goes for them.
+	// A corrected spec, a recreated workload and a recovery request are journalled with the Pod to be replaced.
 	w.replaced("a")
 	w.outdate("a")
 	w.fail("a")
@@ -357,21 +354,21 @@ func TestJournal(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(as, w.Journal); diff != "" {
-		t.Errorf("the World was changed: %s", diff)
+		t.Errorf("Decide modified its input: %s", diff)
 	}
 }
 
-// Time alone is waited for only where nothing else has to come first.
+// A timed requeue is requested only while the cluster is healthy but not yet stable.
 func TestWake(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*World)
 		want   time.Duration
 	}{
-		"nothing to do":     {func(*World) {}, 0},
-		"not looked at yet": {func(w *World) { w.outdate("a"); w.WholeSince = time.Time{} }, health.Apart},
-		"a second ago":      {func(w *World) { w.outdate("a"); w.WholeSince = now.Add(-time.Second) }, health.Apart - time.Second},
-		"long ago":          {func(w *World) { w.outdate("a"); w.Layout = "first"; w.WholeSince = now.Add(-time.Hour) }, 0},
-		"not whole":         {func(w *World) { w.outdate("a"); w.fail("b"); w.WholeSince = time.Time{} }, 0},
+		"up to date":           {func(*World) {}, 0},
+		"not yet observed":     {func(w *World) { w.outdate("a"); w.WholeSince = time.Time{} }, health.Apart},
+		"healthy for a second": {func(w *World) { w.outdate("a"); w.WholeSince = now.Add(-time.Second) }, health.Apart - time.Second},
+		"already stable":       {func(w *World) { w.outdate("a"); w.Layout = "first"; w.WholeSince = now.Add(-time.Hour) }, 0},
+		"unhealthy":            {func(w *World) { w.outdate("a"); w.fail("b"); w.WholeSince = time.Time{} }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := three()
@@ -383,17 +380,16 @@ func TestWake(t *testing.T) {
 	}
 }
 
-// TestUnmade holds when the first layout is known not to be there: somebody says so, and nobody says otherwise.
 func TestUnmade(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*World)
 		want   bool
 	}{
-		"there is one":                  {func(*World) {}, false},
-		"nobody knows of one":           {func(w *World) { w.unlay("a", "b", "c") }, true},
-		"one knows of one":              {func(w *World) { w.unlay("a", "b") }, false},
-		"one says that, others nothing": {func(w *World) { w.unlay("a"); w.fail("b"); w.fail("c") }, true},
-		"nobody says anything":          {func(w *World) { w.fail("a"); w.fail("b"); w.fail("c") }, false},
+		"all have a layout":            {func(*World) {}, false},
+		"none has a layout":            {func(w *World) { w.unlay("a", "b", "c") }, true},
+		"one has a layout":             {func(w *World) { w.unlay("a", "b") }, false},
+		"only reachable node has none": {func(w *World) { w.unlay("a"); w.fail("b"); w.fail("c") }, true},
+		"all unreachable":              {func(w *World) { w.fail("a"); w.fail("b"); w.fail("c") }, false},
 	} {
 		w := three()
 		c.change(w)
@@ -403,23 +399,22 @@ func TestUnmade(t *testing.T) {
 	}
 }
 
-// TestAhead holds for whom a step does not wait: one that is known, does not serve, and waits for its own.
 func TestAhead(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*World)
 		want   string
 	}{
-		"all serve": {func(*World) {}, ""},
-		"one does not serve, with what is rendered": {func(w *World) { w.fail("b") }, ""},
-		"one serves, with what was before":          {func(w *World) { w.outdate("b") }, ""},
-		"one does not serve, with what was before":  {func(w *World) { w.outdate("b"); w.fail("b") }, "b"},
-		"it never was anybody":                      {func(w *World) { w.outdate("b"); w.fail("b"); w.node("b").ID = "" }, ""},
-		"it is the node itself":                     {func(w *World) { w.outdate("a"); w.fail("a") }, ""},
+		"all healthy":                  {func(*World) {}, ""},
+		"peer down and up to date":     {func(w *World) { w.fail("b") }, ""},
+		"peer ready and outdated":      {func(w *World) { w.outdate("b") }, ""},
+		"peer down and outdated":       {func(w *World) { w.outdate("b"); w.fail("b") }, "b"},
+		"peer without ID":              {func(w *World) { w.outdate("b"); w.fail("b"); w.node("b").ID = "" }, ""},
+		"only the node itself is down": {func(w *World) { w.outdate("a"); w.fail("a") }, ""},
 	} {
 		w := three()
 		c.change(w)
 		if got := w.ahead(*w.node("a")); got != c.want {
-			t.Errorf("%s: %q is ahead, want %q", name, got, c.want)
+			t.Errorf("%s: yield target = %q, want %q", name, got, c.want)
 		}
 	}
 }

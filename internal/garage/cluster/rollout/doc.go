@@ -1,44 +1,49 @@
-// Package rollout brings nodes to what is rendered, one identity at a time over the whole GarageCluster ("Additive node-local
-// pools", Parent-controlled workload rollout; garage-operator behaviour, 8 Storage rollout). A step writes one node's
-// StatefulSet, takes its Pod out of the S3 Service, and deletes that Pod; the StatefulSet makes the next one from the new
-// template. Pods do not restart by themselves when a template changes (OnDelete).
+// Package rollout updates the nodes of a GarageCluster to the desired revision, one node at a time. A step updates one
+// node's workload, removes its Pod from the S3 Service and deletes the Pod. The workload then creates a Pod from the
+// new template. Workloads use the OnDelete strategy, so a template change alone restarts nothing.
 //
-// # What it promises
+// # Guarantees
 //
-// A Pod that serves is taken away only while every node of the layout is up by the word of every one, twice, some seconds
-// apart, no change of the layout is under way, or was wanted when the step began, every node is who is recorded, and the claims of that
-// Pod are there and are to stay. Unknown blocks; nothing proceeds by time. The next identity follows when the new Pod has itself said that
-// it is the recorded one, is ready and has its role, the store is whole again, and the others have sent the node what it missed (package
-// catchup). A revision that cannot start stops at one identity, and a corrected one goes on with that identity, if only all others are
-// up: whatever is wrong with the node itself is what is to be corrected.
+// A serving Pod is deleted only when:
+//   - every member reports every node of the layout as up, in two observations a few seconds apart;
+//   - no layout change is in progress, and none was pending when the step began;
+//   - every node has confirmed its recorded node ID;
+//   - the Pod's PVCs exist and will outlive it.
 //
-// A new Pod whose process says that it is of an earlier minor version of Garage than the node has run is not back: nobody promises that it
-// reads what the later one has written. So an older image whose tag does not tell, such as one by its digest, stops at one identity, too.
+// Unknown state blocks, and no gate times out. The next step begins when the new Pod is ready, has confirmed its node
+// ID and has its role, the cluster is healthy again, and the node has received the writes that it missed (package
+// catchup). A broken revision therefore stops at one node. A corrected revision resumes with that node and requires
+// only the other nodes to be healthy.
 //
-// A process that is down serves nobody, and a new template takes nothing away by it: it waits for no other, or a mistyped
-// image could not be corrected once it is on a node. Down is what has no ready Pod, does not answer us, and is seen by no
-// member that does. It is still one identity at a time. A node that never had an identity has nothing to lose, and gets its
-// new template at once, and while no machine has taken its Pod nobody waits for it. A step whose node waits for one that does not serve, and
-// which waits for its own new template, ends for that one.
+// A new Pod that reports an earlier Garage minor version than the node ran before does not complete its step, because
+// it may be unable to read the newer data. This also stops a downgrade that the image reference does not reveal, such
+// as a digest.
 //
-// While a node is being taken away no step begins, so that the drain can be called off at any time, but for a node that is down once the
-// role is gone: from there the drain needs it, and so does the way back.
+// A node is down if it has no ready Pod, does not respond, and is not seen by any member that does. Replacing it costs
+// no availability, so it does not wait for other nodes; otherwise a mistyped image could never be corrected. Steps
+// still run one at a time. A node that never had an ID has no data and gets its new template immediately, and the gates
+// ignore it while its Pod is unscheduled. A step ends early if it is waiting for an unready node that needs its own
+// step.
 //
-// # Why that holds
+// No step begins during a drain, so that the drain can always be cancelled. The exception is a node that is down after
+// the role was removed: both finishing and cancelling the drain need that node.
 //
-// Crash: which identity was chosen, and the UID of the Pod that is to go, are written to status.storageRollout before
-// anything is touched; everything else is read from the objects. The template is written before the Pod is deleted, so
-// whenever the Pod goes, the next one is made from the new template. The claims carry a finalizer from before the deletion
-// until the new Pod is back: a claim that somebody deletes in between is not gone, and no empty one takes its place.
+// # Crash safety
 //
-// Stale cache: a step is decided on the cache, and again on objects from the API server and new answers of every process,
-// both before the first write and before the deletion, and goes on only if both say the same. One answer may come late, and make all
-// others old: the objects are read once more after the last one, and a process that has gone since has said nothing.
+// Crash: the chosen node and the UID of its Pod are journalled in status.storageRollout before any other write.
+// Everything else is derived from observed state. The template is written before the Pod is deleted, so the next Pod
+// always uses the new template. The PVCs carry a finalizer for the whole step, so a PVC that is deleted meanwhile is
+// not replaced by an empty one.
 //
-// Second leader: the status is written with the resourceVersion that was decided on, so of two leaders one fails there. One
-// that stalls later holds a Pod's UID and resourceVersion: nobody goes on to another identity before that Pod is gone, or, if
-// the step is taken back, before it is marked and so has another resourceVersion.
+// Stale cache: the decision is repeated on objects from the API server and fresh replies from every node, before the
+// first write and again before the deletion. The step proceeds only if the decisions agree. One slow reply can make the
+// others stale, so the objects are read again after the last reply, and replies from processes that have since exited
+// are discarded.
 //
-// A StatefulSet that somebody replaces in between is another one by its UID, which is recorded: a Pod of the one that is gone
-// does not end the step. At most 32 such UIDs are kept, and none is forgotten; with more than that nothing goes on.
+// Second leader: the status write has a resourceVersion precondition, so only one leader begins a step. The delete
+// request of a stalled leader carries the Pod's UID and resourceVersion. No other step begins until that Pod is gone
+// or, if the step is cancelled, has been annotated to change its resourceVersion.
+//
+// Recreated workload: the journal records the UID of each replaced workload, and their Pods do not complete the step.
+// It holds at most 32 UIDs and drops none; beyond that the rollout blocks.
 package rollout

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates, in their order.
+// Gate names, in evaluation order.
 const (
 	GateSuspended  = "NotSuspended"
 	GateLayout     = "LayoutSettled"
@@ -19,19 +19,19 @@ const (
 	GateWhole      = "StoreWhole"
 )
 
-// view is the World as seen for one node.
+// view is the input for evaluating the gates of one node.
 type view struct {
 	World
 	node Node
 	now  time.Time
-	// lacks is what the store lacks to be whole; empty when it is.
+	// unhealthy explains why the cluster is unhealthy, if it is.
 	lacks string
-	// without is the node when it is not ready, or when its step waits for nothing but itself; nobody otherwise. That a Pod is ready
-	// says only that a port is open, and a template that makes a process too slow to answer could not be corrected.
+	// without names the node if the gates must ignore its own state: it is unready, or the cluster is unhealthy during
+	// its step. Readiness only shows that a port is open, so a template that makes Garage unresponsive could otherwise
+	// never be corrected.
 	without string
 }
 
-// as is the World as seen for the node.
 func (w World) as(node Node, now time.Time) view {
 	v := view{World: w, node: node, now: now, lacks: health.Why(w.Members, "")}
 	if node.unready() || w.Journal != nil && v.lacks != "" {
@@ -40,10 +40,9 @@ func (w World) as(node Node, now time.Time) view {
 	return v
 }
 
-// checks are the gates for the node, and each waits for the person who has suspended it. Besides, one that never was anybody waits for
-// nothing. One that is down waits for its own claims, also while another is taken away, which waits for it in turn; and so does each before
-// there is a layout. One that is not ready, or has not come back in its step, waits for all the others, but not for itself: its own state is
-// what the step is to change.
+// checks returns the gates that apply to the node. Suspension always applies, and is the only gate for a node without
+// an ID. If the node is down or no layout exists, only its PVCs are checked in addition. That includes during a drain,
+// which would otherwise deadlock with the rollout. In all other cases every gate applies.
 func (v view) checks() []gates.Check[view] {
 	switch {
 	case v.node.fresh():
@@ -61,8 +60,8 @@ func (v view) checks() []gates.Check[view] {
 	}
 }
 
-// unlaid says that there is no layout, by the word of every node that ever was anybody: nothing is stored, and the first one may wait for what is
-// rendered now.
+// noLayoutConfirmed reports whether every node with an ID confirms that no layout exists. No data is stored yet, and
+// the first layout may be waiting for this rollout.
 func (v view) unlaid() bool {
 	for _, member := range v.Members {
 		if says, known := member.Says.Get(); !known && member.ID != "" || says.Layout.Version > 0 {
@@ -72,11 +71,11 @@ func (v view) unlaid() bool {
 	return len(v.Members) > 0
 }
 
-// suspended blocks while the node is to stay as it is on a person's order.
+// suspended blocks while the user has suspended the node.
 func suspended(v view) (string, bool) { return v.node.Suspended, v.node.Suspended != "" }
 
-// layoutFirst blocks while a node is being taken away, and while a change of the layout is staged by somebody else, or is wanted. Within a
-// step the one that is wanted waits: each would wait for the other.
+// layoutFirst blocks during a drain, a pending layout change, or staged changes that the operator did not make. Only
+// the last blocks a step in progress, because the other two wait for the step.
 func layoutFirst(v view) (string, bool) {
 	if v.Foreign != "" || v.Journal != nil {
 		return v.Foreign, v.Foreign != ""
@@ -87,10 +86,10 @@ func layoutFirst(v view) (string, bool) {
 	return v.Layout, v.Layout != ""
 }
 
-// claims block while what the Pod has on its disks would not be there for the next one.
+// pvcsRetained blocks if the node's PVCs would not outlive its Pod.
 func claims(v view) (string, bool) { return v.node.Claims, v.node.Claims != "" }
 
-// identified blocks while some node is not who is recorded, or has not said so.
+// identified blocks while any node has an identity conflict or has not confirmed its node ID.
 func identified(v view) (string, bool) {
 	var why []string
 	for _, node := range v.Nodes {
@@ -99,13 +98,13 @@ func identified(v view) (string, bool) {
 			why = append(why, node.Name+": "+node.Held)
 		case node.Name == v.without, node.Aside:
 		case !node.Current:
-			why = append(why, node.Name+": its present Pod has not said that it is who is recorded")
+			why = append(why, node.Name+": its current Pod has not confirmed the recorded node ID")
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// pods block while one is not ready or is leaving.
+// podsReady blocks while any Pod is missing, terminating or unready.
 func pods(v view) (string, bool) {
 	var why []string
 	for _, node := range v.Nodes {
@@ -122,8 +121,8 @@ func pods(v view) (string, bool) {
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// wholeTwice blocks until two looks, some seconds apart, have found the store whole. Where the node itself is not ready one look
-// at the others is enough: by that they are not asked to do without anybody who is there now.
+// healthyTwice blocks until two observations a few seconds apart have found the cluster healthy. If the node itself is
+// already unavailable, one observation of the others is enough, because replacing it removes no working replica.
 func wholeTwice(v view) (string, bool) {
 	why := v.lacks
 	if v.without != "" {
@@ -133,12 +132,12 @@ func wholeTwice(v view) (string, bool) {
 		return why, true
 	}
 	if v.without == "" && (v.WholeSince.IsZero() || v.now.Sub(v.WholeSince) < health.Apart) {
-		return fmt.Sprintf("the store is whole, and has to be so for %s", health.Apart), true
+		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", health.Apart), true
 	}
 	return "", false
 }
 
-// opens is when time alone opens the last gate; 0 when something else has to come first.
+// timeUntilStable returns how much longer the cluster must stay healthy, or 0 if it is unhealthy.
 func (v view) opens() time.Duration {
 	switch {
 	case v.lacks != "":

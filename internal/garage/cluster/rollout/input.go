@@ -11,100 +11,103 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Nodes are those that run here, by name.
+	// Nodes are the managed (not external) nodes, sorted by name.
 	Nodes []Node
-	// Members are all nodes of the GarageCluster as the verdict on the whole store sees them.
+	// Members are all nodes of the GarageCluster, in the form that the health check needs.
 	Members []health.Member
-	// WholeSince is since when every look at the same processes has found the store whole; zero while it is not, or was not
-	// looked at before.
+	// HealthySince is when the current run of healthy observations of the same processes began. It is zero while the
+	// cluster is unhealthy or has not been observed yet.
 	WholeSince time.Time
-	// Layout says that a change of the layout is wanted, which comes first and waits for a step that is under way; empty for none.
+	// Layout describes a pending layout change, if any. The change takes priority over a new rollout step but waits for
+	// a step in progress.
 	Layout string
-	// Drained says that a node is being taken away, during which no Pod that serves is replaced; empty for none.
+	// Drained describes the drain in progress, if any. No serving Pod is replaced during a drain.
 	Drained string
-	// Foreign says that somebody else has staged one; empty for nobody.
+	// Foreign describes staged layout changes that the operator did not make, if any.
 	Foreign string
-	// Missed says that the one that was away has not been sent all that it missed; empty when every one has.
+	// Missed explains why the restarted node has not caught up on missed writes. It is empty once it has.
 	Missed string
-	// Recover is the value of the annotation recover-storage-rollout; empty without it.
+	// Recover is the value of the recover-storage-rollout annotation, if set.
 	Recover string
-	// Journal is status.storageRollout; nil outside a step.
+	// Journal is status.storageRollout. It is nil when no step is in progress.
 	Journal *v1beta2.StorageRollout
 }
 
-// Revision is what a Pod is made from: digests of its configuration and of everything else.
+// Revision identifies a Pod template by the hashes of its Garage configuration and its Pod spec.
 type Revision struct{ Config, PodSpec string }
 
-// A Node is one GarageNode with what runs it.
+// Node is a GarageNode together with its workload and Pod.
 type Node struct {
 	Name string
 	UID  types.UID
-	// ID is the recorded identity; empty while there is none.
+	// ID is the recorded Garage node ID, or empty if none is recorded yet.
 	ID adminapi.NodeID
-	// Rendered is what it is to run from.
+	// Rendered is the desired revision.
 	Rendered Revision
-	// Workload is its StatefulSet; nil while it has none.
+	// Workload is the object that creates the node's Pod, or nil if it does not exist.
 	Workload *Workload
-	// Pod is nil while it has none.
+	// Pod is the node's Pod, or nil if it does not exist.
 	Pod *Pod
-	// Aside says that it was never anybody, and that nobody waits for it: no machine has taken its Pod, or it does not start there although another
-	// node runs the same, or is to get another one. Where no node runs the same, what is rendered may be the cause.
+	// Ignored reports whether the gates skip this node. It has never had a node ID, and its Pod is either unscheduled
+	// or fails to start with a revision that is outdated or works on another node. A Pod that fails with an untried
+	// revision is not ignored, because the revision may be the cause.
 	Aside bool
-	// Blameless says that what its Pod does not start with runs on another node: the others need not see whether it does here.
+	// RevisionProven reports whether the revision that this Pod fails to start with works on another node. The other
+	// nodes then need not wait for this one.
 	Blameless bool
-	// Suspended says why the node is to stay as it is on a person's order; empty when it is not.
+	// Suspended explains why the user has suspended changes to the node. It is empty if not suspended.
 	Suspended string
-	// Held says why its process is not who is recorded; empty while it is, or says nothing.
+	// IdentityConflict explains why the node failed the identity check, if it did.
 	Held string
-	// Current says that its present Pod has said that it is who is recorded.
+	// Current reports whether the current Pod has confirmed the recorded node ID.
 	Current bool
-	// Answers says that its process answers.
+	// Reachable reports whether the node's Admin API responds.
 	Answers bool
-	// Seen says that some other member that answers calls it up.
+	// Seen reports whether another reachable member sees this node as up.
 	Seen bool
-	// Runs is the version of Garage that its process says it is, and Ran the newest on record from before its Pod was replaced.
+	// Runs is the Garage version that the process reports. Ran is the newest version recorded before its Pod was
+	// replaced.
 	Runs, Ran fact.Fact[adminapi.Version]
-	// Claims says why its claims would not outlast the Pod; empty when they would.
+	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.
 	Claims string
-	// Kept are its claims.
+	// PVCs are the node's PVCs, which a step protects with a finalizer.
 	Kept []v1beta2.KeptClaim
 }
 
-// A Workload is a StatefulSet.
+// Workload is the object that creates a node's Pod.
 type Workload struct {
 	UID types.UID
-	// Revision is that of its template.
+	// Revision is the revision of its Pod template.
 	Revision Revision
-	// Rendered says that it is in every way as it is to be.
+	// Rendered reports whether the workload matches the desired state in every field.
 	Rendered bool
 }
 
-// A Pod is one Pod.
+// Pod is the observed state of a node's Pod.
 type Pod struct {
 	UID types.UID
-	// Owner is the UID of its StatefulSet.
+	// Owner is the UID of the workload that created the Pod.
 	Owner    types.UID
 	Revision Revision
-	// Ready says that it is, and is to stay.
+	// Ready reports whether the Pod is ready and not terminating.
 	Ready bool
-	// Leaving says that it is being deleted.
+	// Terminating reports whether the Pod is being deleted.
 	Leaving bool
-	// Why says what it waits for while it is not ready; empty when that is not known.
+	// Why explains why the Pod is not ready, if known.
 	Why string
 }
 
-// unready says that it has no Pod that is ready.
 func (n Node) unready() bool { return n.Pod == nil || !n.Pod.Ready }
 
-// down says that nothing is taken away from anybody by a new Pod.
+// down reports whether the node serves neither clients nor peers, so that replacing its Pod costs no availability.
 func (n Node) down() bool { return n.unready() && !n.Answers && !n.Seen }
 
-// fresh says that it never was anybody.
+// fresh reports whether the node has never had a Garage node ID.
 func (n Node) fresh() bool { return n.ID == "" && !n.Answers }
 
-// behind says that what runs, or would run next, is not what is rendered.
+// behind reports whether the Pod, or the template if there is no Pod, differs from the desired revision.
 func (n Node) behind() bool {
 	switch {
 	case n.Pod != nil:

@@ -226,11 +226,11 @@ func TestConditions(t *testing.T) {
 		"a restart waits": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1"}, Next: "g-storage-0", Gates: []gates.Gate{
-					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateWhole, Why: "g-storage-2 does not say: no answer"}}}
+					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateWhole, Why: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
-				ready:  "False StorageRolloutNotReady: still to be replaced: 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 does not say: no answer)",
-				rolled: "False Waiting: still to be replaced: 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 does not say: no answer)",
+				ready:  "False StorageRolloutNotReady: still to be replaced: 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
+				rolled: "False Waiting: still to be replaced: 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
 			},
 		},
 		"a step is taken": {

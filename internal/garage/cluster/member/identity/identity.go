@@ -1,23 +1,24 @@
-// Package identity finds out which Garage identity each GarageNode has, and keeps an identity that is not the recorded one
-// away from the layout ("Additive node-local pools", Upstream Garage invariants; Node loss and identity replacement).
+// Package identity records the Garage node ID of each GarageNode and keeps nodes with an unexpected ID out of the
+// layout.
 //
-// # What it promises
+// # Guarantees
 //
-// An identity is recorded once for each GarageNode, before its first role, from what the very Pod of that GarageNode said
-// at its own address, and is never replaced by another: a node with an empty or another one's disk starts as
-// somebody else without a complaint, and would get a role beside the one that its predecessor still has. Such a node is
-// held, and so is one whose identity another GarageNode has: two processes with one key are one node to Garage. And so is one whose disk is
-// of another store: Garage has no name for a store, and members that connect take whichever layout is newer, the other store's too.
+// A node ID is recorded once, before the node gets a role, from a reply of the GarageNode's own Pod. It is never
+// overwritten. A node is blocked if:
+//   - it reports a different ID. On an empty or wrong volume, Garage silently starts with another ID, which would get a
+//     role alongside the old one.
+//   - another GarageNode has the same ID. Garage treats two processes with one key as one node.
+//   - its volume comes from another cluster. Garage has no cluster ID, and connected members adopt whichever layout is
+//     newer.
 //
-// # Why that holds
+// # Crash safety
 //
-// The record is the GarageNode's own status, written with the resourceVersion that was decided on, so that of two
-// controllers one fails. Before it is written the Pod is read again from the API server, asked, and read once more: the
-// answer counts if both times it is the same Pod with the same address and the same number of restarts. A Pod that came
-// later than the cache knows, or an address that went to another Pod meanwhile, therefore records nothing.
+// The ID is written to the GarageNode's status with a resourceVersion precondition, so only one of two leaders
+// succeeds. Before the write, the Pod is read from the API server, queried, and read again. The reply counts only if
+// the Pod's UID, IP address and restart count are unchanged, so a stale cache or a reassigned address records nothing.
 //
-// A crash before the write leaves nothing behind, and one after it finds the record. A recorded identity
-// that does not answer stays recorded: whether it comes back is not for this package to say.
+// There is a single write, so a crash leaves no partial state. The ID of an unreachable node stays recorded; this
+// package does not decide whether a node is lost.
 package identity
 
 import (
@@ -39,66 +40,67 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// ClusterTag is the tag by which the GarageCluster knows its own roles.
+	// ClusterTag is the tag that marks the layout roles of this GarageCluster.
 	ClusterTag string
-	// ClusterTagPrefix is how the tag of whatever GarageCluster begins.
+	// ClusterTagPrefix is the prefix shared by the tags of all GarageClusters.
 	ClusterTagPrefix string
-	// Exists says whether there is a GarageCluster that has that tag. It is asked only where a node has its role from another one in this namespace.
+	// Exists reports whether a GarageCluster with the given tag exists. It is called only for roles that another
+	// GarageCluster in this namespace assigned.
 	Exists func(tag string) fact.Fact[bool]
-	// Namespace is how a tag ends that says that a role was given from this namespace.
+	// Namespace is the tag suffix that marks roles assigned from this namespace.
 	Namespace string
-	// Nodes are the GarageCluster's, by name.
+	// Nodes are the GarageCluster's nodes, sorted by name.
 	Nodes []Node
 }
 
-// A Node is one GarageNode.
+// Node is the identity state of one GarageNode.
 type Node struct {
 	Name string
-	// Recorded is the identity in its status, empty for none; of an external node, that in its spec.
+	// Recorded is status.nodeId, or spec.nodeId for an external node. It is empty if unset.
 	Recorded adminapi.NodeID
-	// RecordedPod is the Pod that last gave it.
+	// RecordedPod is the UID of the Pod that last confirmed the ID.
 	RecordedPod types.UID
-	// Pinned is the identity that the spec asks for, empty for any.
+	// Pinned is the ID that spec.nodeId requires. If it is empty, any ID is accepted.
 	Pinned adminapi.NodeID
-	// Said is who the process of its Pod says it is.
+	// Report is the identity that the node's Pod reports.
 	Said fact.Fact[Said]
-	// Former are tags by which GarageClusters of the name that were before knew their roles, by its record and its claims.
+	// Former are the tags of earlier GarageClusters with the same name, as recorded on the GarageNode and its PVCs.
 	Former []string
-	// External nodes are not asked.
+	// External reports whether the node is unmanaged. External nodes are not queried.
 	External bool
 }
 
-// Said is one process's answer.
+// Report is one Garage process's reply about its identity.
 type Said struct {
 	ID  adminapi.NodeID
 	Pod types.UID
-	// Roles are those of the layout that it knows; none before the first.
+	// Roles are the roles in the node's copy of the layout, if it has one.
 	Roles []adminapi.NodeRole
 }
 
-// A Record is what to write into a GarageNode's status.
+// Record is a node ID to write to a GarageNode's status.
 type Record struct {
 	Node string
 	ID   adminapi.NodeID
 	Pod  types.UID
 }
 
-// Plan is what to record, and who is held.
+// Plan lists the node IDs to record and the nodes to keep out of the layout.
 type Plan struct {
-	// Records are to be written now, in the order of names.
+	// Records are the status updates to write, sorted by node name.
 	Records []Record
-	// Held says by name why a node must have nothing to do with the layout.
+	// Conflicts maps the name of each node that must stay out of the layout to the reason.
 	Held map[string]string
-	// Current are the nodes whose present Pod has said that it is who is recorded.
+	// Current is the set of nodes whose current Pod has confirmed the recorded ID.
 	Current map[string]bool
 }
 
-// Decide compares what is recorded with what is said.
+// Decide compares each node's reported ID with its recorded ID.
 func Decide(w World) Plan {
 	plan := Plan{Held: map[string]string{}, Current: map[string]bool{}}
-	claims, ours := w.claims(), sync.OnceValue(w.store) // which nobody asks for while every node has its role
+	claims, ours := w.claims(), sync.OnceValue(w.store) // lazy: not needed while every node has a role
 	for _, node := range w.Nodes {
 		said, known := node.Said.Get()
 		if !known && node.Recorded == "" {
@@ -120,7 +122,7 @@ func Decide(w World) Plan {
 	return plan
 }
 
-// claims are the names of the nodes that claim each identity: that record it, or say it.
+// namesByID maps each node ID to the nodes that record or report it.
 func (w World) claims() map[adminapi.NodeID][]string {
 	found := map[adminapi.NodeID][]string{}
 	claim := func(id adminapi.NodeID, name string) {
@@ -137,7 +139,7 @@ func (w World) claims() map[adminapi.NodeID][]string {
 	return found
 }
 
-// held says why the node must have no role, or none anew.
+// conflict returns why the node must not be assigned a role, or "".
 func (w World) held(node Node, said Said, known bool, claims map[adminapi.NodeID][]string, ours func() store) string {
 	id := node.Recorded
 	if known {
@@ -145,11 +147,11 @@ func (w World) held(node Node, said Said, known bool, claims map[adminapi.NodeID
 	}
 	switch {
 	case known && node.Recorded != "" && said.ID != node.Recorded:
-		return fmt.Sprintf("its disk is another one: it is node %.16s by its metadata, and was %.16s: give it its disk back", said.ID, node.Recorded)
+		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; restore the original volume", said.ID, node.Recorded)
 	case known && node.Pinned != "" && said.ID != node.Pinned:
-		return fmt.Sprintf("it is node %.16s by its metadata, and spec.nodeId says %.16s", said.ID, node.Pinned)
+		return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", said.ID, node.Pinned)
 	case len(claims[id]) > 1:
-		return fmt.Sprintf("node %.16s is the identity of %s: they share a disk or a copy of one, and to Garage are one node", id, msgfmt.Names(claims[id]))
+		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so Garage treats them as one node", id, msgfmt.Names(claims[id]))
 	}
 	if why := w.joins(node, said, ours); why != "" {
 		return why
@@ -160,36 +162,36 @@ func (w World) held(node Node, said Said, known bool, claims map[adminapi.NodeID
 	return w.foreign(node, id, ours().roles)
 }
 
-// A store is what tells the GarageCluster's own layout from another store's. Garage has no name for a store, and a process that connects to another
-// one takes whichever layout is newer.
+// referenceLayout distinguishes this cluster from others. Garage has no cluster ID, and a process adopts any newer
+// layout from a peer.
 type store struct {
-	// roles are those that the nodes on record show, or, before any of them has a layout, those of the layout that most nodes are in.
+	// roles are those reported by recorded nodes or, if none has a layout, those of the layout that contains the most
+	// nodes.
 	roles []adminapi.NodeRole
-	// known says that the nodes on record show them, and mute that there are such nodes and none of them says anything.
+	// known is true if roles came from recorded nodes. unreachable is true if recorded nodes exist but none responds.
 	known, mute bool
 }
 
-// joins says why a node that is not on record, and comes with a layout on its disk, must not be told of the others; empty when it may.
+// joinConflict returns why an unrecorded node that already has a layout must not connect to the cluster, or "".
 func (w World) joins(node Node, said Said, store func() store) string {
 	if node.Recorded != "" || len(said.Roles) == 0 {
 		return ""
 	}
 	switch ours := store(); {
 	case ours.mute:
-		return "it has a layout on its disk, and no node on record says whether that is this store's"
+		return "its volume already contains a layout, and no known node is reachable to confirm that it belongs to this cluster"
 	case apart(said, ours.roles), !ours.known && len(node.Former) == 0 && 2*w.among(said.Roles) < w.inside():
-		return fmt.Sprintf("its disk is of another store: the layout on it is of nodes that this one does not have, such as %.16s; give it an empty disk, or one of this store", said.Roles[0].ID)
+		return fmt.Sprintf("its volume belongs to another Garage cluster: its layout contains unknown nodes such as %.16s; use an empty volume or one from this cluster", said.Roles[0].ID)
 	}
 	return ""
 }
 
-// apart says that a node has never had to do with the store: its layout has nobody who is in the store's, nor has that the node.
+// unrelated reports whether the cluster's layout contains neither the node nor any node from the node's own layout.
 func apart(said Said, store []adminapi.NodeRole) bool {
 	known := func(role adminapi.NodeRole) bool { return adminapi.HasRole(store, role.ID) }
 	return !adminapi.HasRole(store, said.ID) && !slices.ContainsFunc(said.Roles, known)
 }
 
-// store finds out which that is.
 func (w World) store() store {
 	var own, best []adminapi.NodeRole
 	most := -1
@@ -211,19 +213,18 @@ func (w World) store() store {
 	return store{roles: best, mute: w.mute()}
 }
 
-// mute says that there are nodes on record, and that none of them answers.
+// recordedUnreachable reports whether managed nodes have recorded IDs but none of them confirms its ID.
 func (w World) mute() bool {
 	recorded := func(node Node) bool { return node.Recorded != "" && !node.External }
 	return slices.ContainsFunc(w.Nodes, recorded) && !slices.ContainsFunc(w.Nodes, Node.answers)
 }
 
-// answers says that the node is on record, and that its process is who is recorded.
+// confirmed reports whether the node's process reports the recorded ID.
 func (n Node) answers() bool {
 	said, _ := n.Said.Get()
 	return n.Recorded != "" && said.ID == n.Recorded
 }
 
-// inside counts the nodes that run here.
 func (w World) inside() (count int) {
 	for _, node := range w.Nodes {
 		if !node.External {
@@ -233,7 +234,7 @@ func (w World) inside() (count int) {
 	return count
 }
 
-// among counts the nodes that have one of these roles.
+// countWithRole counts the responding nodes that have one of the given roles.
 func (w World) among(roles []adminapi.NodeRole) (count int) {
 	for _, node := range w.Nodes {
 		if said, known := node.Said.Get(); known && adminapi.HasRole(roles, said.ID) {
@@ -243,7 +244,7 @@ func (w World) among(roles []adminapi.NodeRole) (count int) {
 	return count
 }
 
-// foreign says that the node has its role from another GarageCluster, by the word of everybody who shows one.
+// foreign returns a reason if every reported role for id belongs to another GarageCluster.
 func (w World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
 	for _, role := range roles {
 		if role.ID != id {
@@ -256,24 +257,24 @@ func (w World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole)
 	return why
 }
 
-// given says that a role was given by another GarageCluster, which may still want it.
+// ownerConflict returns a reason if another GarageCluster assigned the role and may still own it.
 func (w World) given(role adminapi.NodeRole, node Node, roles []adminapi.NodeRole) string {
 	for _, tag := range role.Tags {
 		if !strings.HasPrefix(tag, w.ClusterTagPrefix) || tag == w.ClusterTag || slices.Contains(node.Former, tag) {
 			continue
 		}
-		from := fmt.Sprintf("node %.16s has its role from another GarageCluster (%s)", role.ID, tag)
+		from := fmt.Sprintf("node %.16s has a role assigned by another GarageCluster (%s)", role.ID, tag)
 		if !w.isGone(role, tag) {
-			return from + ": give it an empty disk, or one of this store"
+			return from + ": use an empty volume or one from this cluster"
 		}
 		if here, had := w.inherited(tag, roles); 2*here < had {
-			return fmt.Sprintf("%s, which is gone; %d of its %d nodes run here, and it is taken up when half of them do", from, here, had)
+			return fmt.Sprintf("%s, which was deleted; %d of its %d nodes run here, and at least half are required to adopt its layout", from, here, had)
 		}
 	}
 	return ""
 }
 
-// isGone says that the GarageCluster of that tag, which gave the role, was in this namespace, and is no more.
+// ownerDeleted reports whether the GarageCluster with the given tag was in this namespace and is known to be deleted.
 func (w World) isGone(role adminapi.NodeRole, tag string) bool {
 	if !slices.ContainsFunc(role.Tags, func(tag string) bool { return strings.HasSuffix(tag, w.Namespace) }) {
 		return false
@@ -282,8 +283,8 @@ func (w World) isGone(role adminapi.NodeRole, tag string) bool {
 	return known && !exists
 }
 
-// inherited counts the nodes of the GarageCluster of that tag, and those of them that run here: this one may have been made in its place, on disks
-// that do not say whose they were.
+// inherited counts the nodes with the given tag that run in this cluster, and their total. This GarageCluster may be a
+// replacement on volumes that do not record their previous owner.
 func (w World) inherited(tag string, roles []adminapi.NodeRole) (here, all int) {
 	had := map[adminapi.NodeID]bool{}
 	for _, role := range roles {
@@ -299,34 +300,33 @@ func (w World) inherited(tag string, roles []adminapi.NodeRole) (here, all int) 
 	return here, len(had)
 }
 
-// An Actor writes identities down.
+// Actor records node IDs in GarageNode status.
 type Actor struct {
-	// Client writes, and Live reads from the API server.
+	// Client writes status. Live reads from the API server, bypassing the cache.
 	Client client.Client
 	Live   client.Reader
-	// Ask makes the API of a Pod's process.
+	// Ask returns an Admin API client for a Pod.
 	Ask observe.Ask
 }
 
-// errMoved says that the Pod is not the one that was decided on.
-var errMoved = errors.New("the Pod is another one by now")
+var errMoved = errors.New("the Pod changed while its node ID was being confirmed")
 
-// Act records the identity, if the very Pod still says it. The GarageNode is the one that was decided on, and gets the
-// status that was written.
+// Act confirms the node ID with the Pod and records it. node must be the object that Decide saw; it is updated in place
+// on success.
 func (a *Actor) Act(ctx context.Context, node observe.Node, record Record) error {
 	if err := a.confirm(ctx, node, record); err != nil {
-		return fmt.Errorf("recording who %s is: %w", record.Node, err)
+		return fmt.Errorf("confirming the node ID of %s: %w", record.Node, err)
 	}
 	written := node.GarageNode.DeepCopy()
 	written.Status.NodeID, written.Status.ObservedPodUID = string(record.ID), record.Pod
 	if err := a.Client.Status().Update(ctx, written); err != nil {
-		return fmt.Errorf("recording who %s is: %w", record.Node, err)
+		return fmt.Errorf("recording the node ID of %s: %w", record.Node, err)
 	}
 	written.DeepCopyInto(node.GarageNode)
 	return nil
 }
 
-// confirm asks the Pod once more, between two looks at it: an address may have gone to another Pod.
+// confirm queries the Pod between two reads of it, because its IP address may have been reassigned to another Pod.
 func (a *Actor) confirm(ctx context.Context, node observe.Node, record Record) error {
 	before, err := a.pod(ctx, node, record)
 	if err != nil {

@@ -15,7 +15,7 @@ func id(c string) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(c, 64)
 
 func says(c, pod string) fact.Fact[Said] { return shows(c, pod) }
 
-// shows is the answer of a node that knows a layout.
+// withLayout returns the report of a node that has a layout.
 func shows(c, pod string, roles ...adminapi.NodeRole) fact.Fact[Said] {
 	return fact.Known(Said{ID: id(c), Pod: types.UID("pod-" + pod), Roles: roles})
 }
@@ -27,9 +27,9 @@ func TestDecide(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		nodes []Node
-		// roles are those of the layout that node z shows, which is on record.
+		// roles is the layout reported by an additional, recorded node z.
 		roles []adminapi.NodeRole
-		// in is how tags end that say that a role was given here.
+		// in is the namespace tag suffix.
 		in   string
 		want Plan
 	}{
@@ -37,17 +37,17 @@ func TestDecide(t *testing.T) {
 			nodes: []Node{{Name: "a", Said: says("a", "1")}},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"one that says nothing is not": {
+		"unreachable new node is not recorded": {
 			nodes: []Node{{Name: "a", Said: silent}},
 		},
-		"a recorded one rests": {
+		"confirmed node needs no write": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Said: says("a", "1")}},
 			want:  Plan{Current: map[string]bool{"a": true}},
 		},
-		"a recorded one that says nothing stays as it is": {
+		"unreachable node keeps its ID": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Said: silent}},
 		},
-		"what one says or not stops nobody else": {
+		"nodes are decided independently": {
 			nodes: []Node{
 				{Name: "a", Said: silent},
 				{Name: "b", Recorded: id("b"), RecordedPod: "pod-2", Said: says("e", "2")},
@@ -58,108 +58,108 @@ func TestDecide(t *testing.T) {
 			want: Plan{
 				Records: []Record{{Node: "f", ID: id("f"), Pod: "pod-5"}},
 				Held: map[string]string{
-					"b": "its disk is another one: it is node eeeeeeeeeeeeeeee by its metadata, and was bbbbbbbbbbbbbbbb: give it its disk back",
+					"b": "its metadata volume has changed: it reports node ID eeeeeeeeeeeeeeee, but status.nodeId is bbbbbbbbbbbbbbbb; restore the original volume",
 				},
 				Current: map[string]bool{"d": true},
 			},
 		},
-		"another Pod with the same disk is recorded": {
+		"new Pod with the same ID is recorded": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Said: says("a", "2")}},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-2"}}},
 		},
-		"another disk is held": {
+		"changed ID conflicts": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Said: says("b", "2")}},
 			want: Plan{Held: map[string]string{
-				"a": "its disk is another one: it is node bbbbbbbbbbbbbbbb by its metadata, and was aaaaaaaaaaaaaaaa: give it its disk back",
+				"a": "its metadata volume has changed: it reports node ID bbbbbbbbbbbbbbbb, but status.nodeId is aaaaaaaaaaaaaaaa; restore the original volume",
 			}},
 		},
-		"even in the same Pod": {
+		"changed ID in the same Pod conflicts": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Said: says("b", "1")}},
 			want: Plan{Held: map[string]string{
-				"a": "its disk is another one: it is node bbbbbbbbbbbbbbbb by its metadata, and was aaaaaaaaaaaaaaaa: give it its disk back",
+				"a": "its metadata volume has changed: it reports node ID bbbbbbbbbbbbbbbb, but status.nodeId is aaaaaaaaaaaaaaaa; restore the original volume",
 			}},
 		},
-		"an identity that the spec does not want is held": {
+		"ID differs from spec.nodeId": {
 			nodes: []Node{{Name: "a", Pinned: id("c"), Said: says("a", "1")}},
-			want:  Plan{Held: map[string]string{"a": "it is node aaaaaaaaaaaaaaaa by its metadata, and spec.nodeId says cccccccccccccccc"}},
+			want:  Plan{Held: map[string]string{"a": "it reports node ID aaaaaaaaaaaaaaaa, but spec.nodeId is cccccccccccccccc"}},
 		},
-		"one that it wants is recorded": {
+		"ID matches spec.nodeId": {
 			nodes: []Node{{Name: "a", Pinned: id("a"), Said: says("a", "1")}},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"a pinned one that says nothing waits": {
+		"pinned node is unreachable": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), Pinned: id("c"), Said: silent}},
 		},
-		"two with one disk are both held": {
+		"duplicate ID blocks both nodes": {
 			nodes: []Node{{Name: "a", Said: says("a", "1")}, {Name: "b", Said: says("a", "2")}},
 			want: Plan{Held: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa is the identity of a, b: they share a disk or a copy of one, and to Garage are one node",
-				"b": "node aaaaaaaaaaaaaaaa is the identity of a, b: they share a disk or a copy of one, and to Garage are one node",
+				"a": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
+				"b": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
 			}},
 		},
-		"one with the disk of another that is away": {
+		"duplicate of an unreachable node": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), Said: silent}, {Name: "b", Said: says("a", "2")}, {Name: "c", Said: says("c", "3")}},
 			want: Plan{
 				Records: []Record{{Node: "c", ID: id("c"), Pod: "pod-3"}},
 				Held: map[string]string{
-					"a": "node aaaaaaaaaaaaaaaa is the identity of a, b: they share a disk or a copy of one, and to Garage are one node",
-					"b": "node aaaaaaaaaaaaaaaa is the identity of a, b: they share a disk or a copy of one, and to Garage are one node",
+					"a": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
+					"b": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
 				},
 			},
 		},
-		"an external node with the identity of one of ours": {
+		"duplicate of an external node": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Said: says("a", "1")}, {Name: "x", External: true, Recorded: id("a"), Said: silent}},
 			want: Plan{Held: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa is the identity of a, x: they share a disk or a copy of one, and to Garage are one node",
-				"x": "node aaaaaaaaaaaaaaaa is the identity of a, x: they share a disk or a copy of one, and to Garage are one node",
+				"a": "node ID aaaaaaaaaaaaaaaa is shared by a, x: their metadata volumes are the same or cloned, so Garage treats them as one node",
+				"x": "node ID aaaaaaaaaaaaaaaa is shared by a, x: their metadata volumes are the same or cloned, so Garage treats them as one node",
 			}},
 		},
-		"a role of our own is no obstacle": {
+		"own role is accepted": {
 			nodes: []Node{{Name: "a", Said: says("a", "1")}},
 			roles: []adminapi.NodeRole{tagged("b", "uid:other"), tagged("a", "x", "uid:1")},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"nor is one of nobody": {
+		"untagged role is accepted": {
 			nodes: []Node{{Name: "a", Said: says("a", "1")}},
 			roles: []adminapi.NodeRole{tagged("a")},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"a role of another GarageCluster is": {
+		"role of another GarageCluster conflicts": {
 			nodes: []Node{{Name: "a", Said: says("a", "1")}},
 			roles: []adminapi.NodeRole{tagged("a", "x", "uid:2")},
-			want:  Plan{Held: map[string]string{"a": "node aaaaaaaaaaaaaaaa has its role from another GarageCluster (uid:2): give it an empty disk, or one of this store"}},
+			want:  Plan{Held: map[string]string{"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty volume or one from this cluster"}},
 		},
-		"but not one that is its claims' own": {
+		"role of the former PVC owner is accepted": {
 			nodes: []Node{{Name: "a", Said: says("a", "1"), Former: []string{"uid:2"}}, {Name: "b", Said: says("b", "2"), Former: []string{"uid:2"}}},
 			roles: []adminapi.NodeRole{tagged("a", "uid:2"), tagged("b", "uid:3")},
 			want: Plan{
 				Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}},
-				Held:    map[string]string{"b": "node bbbbbbbbbbbbbbbb has its role from another GarageCluster (uid:3): give it an empty disk, or one of this store"},
+				Held:    map[string]string{"b": "node bbbbbbbbbbbbbbbb has a role assigned by another GarageCluster (uid:3): use an empty volume or one from this cluster"},
 			},
 		},
-		"also while the node is away": {
+		"foreign role conflicts while unreachable": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), Said: silent}},
 			roles: []adminapi.NodeRole{tagged("a", "uid:2")},
-			want:  Plan{Held: map[string]string{"a": "node aaaaaaaaaaaaaaaa has its role from another GarageCluster (uid:2): give it an empty disk, or one of this store"}},
+			want:  Plan{Held: map[string]string{"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty volume or one from this cluster"}},
 		},
-		"the disk of another store is held, for whichever layout is newer would be that of both": {
+		"volume from another cluster conflicts": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a"), tagged("b"))}},
 			roles: []adminapi.NodeRole{tagged("y"), tagged("z")},
 			want: Plan{Held: map[string]string{
-				"a": "its disk is of another store: the layout on it is of nodes that this one does not have, such as aaaaaaaaaaaaaaaa; give it an empty disk, or one of this store",
+				"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
 			}},
 		},
-		"one that has left this store comes back": {
+		"former member rejoins": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a"), tagged("y"))}},
 			roles: []adminapi.NodeRole{tagged("y"), tagged("z")},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"and one that still has its role there": {
+		"member with a role rejoins": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("b"))}},
 			roles: []adminapi.NodeRole{tagged("a"), tagged("z")},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"before anybody is on record, the store is that of most nodes": {
+		"majority layout wins when no ID is recorded": {
 			nodes: []Node{
 				{Name: "a", Said: shows("a", "1", tagged("a"), tagged("x"))},
 				{Name: "b", Said: shows("b", "2", tagged("b"), tagged("c"))}, {Name: "c", Said: shows("c", "3", tagged("b"), tagged("c"))}, {Name: "d", Said: says("d", "4")},
@@ -167,70 +167,70 @@ func TestDecide(t *testing.T) {
 			want: Plan{
 				Records: []Record{{Node: "b", ID: id("b"), Pod: "pod-2"}, {Node: "c", ID: id("c"), Pod: "pod-3"}, {Node: "d", ID: id("d"), Pod: "pod-4"}},
 				Held: map[string]string{
-					"a": "its disk is of another store: the layout on it is of nodes that this one does not have, such as aaaaaaaaaaaaaaaa; give it an empty disk, or one of this store",
+					"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
 				},
 			},
 		},
-		"of two with as many nodes it is the first's": {
+		"first layout wins a tie": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a"), tagged("x"))}, {Name: "b", Said: shows("b", "2", tagged("b"), tagged("y"))}},
 			want: Plan{
 				Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}},
 				Held: map[string]string{
-					"b": "its disk is of another store: the layout on it is of nodes that this one does not have, such as bbbbbbbbbbbbbbbb; give it an empty disk, or one of this store",
+					"b": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as bbbbbbbbbbbbbbbb; use an empty volume or one from this cluster",
 				},
 			},
 		},
-		"whoever comes first with a layout waits for the others": {
+		"minority layout waits for other nodes": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a"), tagged("x"))}, {Name: "b", Said: silent}, {Name: "c", Said: silent}},
 			want: Plan{Held: map[string]string{
-				"a": "its disk is of another store: the layout on it is of nodes that this one does not have, such as aaaaaaaaaaaaaaaa; give it an empty disk, or one of this store",
+				"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
 			}},
 		},
-		"unless its claims were kept of a GarageCluster of the name": {
+		"minority layout on retained PVCs is accepted": {
 			nodes: []Node{{Name: "a", Former: []string{"uid:2"}, Said: shows("a", "1", tagged("a", "uid:2"), tagged("x"))}, {Name: "b", Said: silent}, {Name: "c", Said: silent}},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"nobody on record says which store it is": {
+		"recorded nodes are unreachable": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a"))}, {Name: "b", Recorded: id("b"), Said: silent}, {Name: "c", Said: says("c", "3")}},
 			want: Plan{
 				Records: []Record{{Node: "c", ID: id("c"), Pod: "pod-3"}},
-				Held:    map[string]string{"a": "it has a layout on its disk, and no node on record says whether that is this store's"},
+				Held:    map[string]string{"a": "its volume already contains a layout, and no known node is reachable to confirm that it belongs to this cluster"},
 			},
 		},
-		"the disks of a GarageCluster that is gone are taken up by the one in its place": {
+		"volumes of a deleted GarageCluster are adopted": {
 			nodes: []Node{
 				{Name: "a", Said: shows("a", "1", tagged("a", "uid:gone"), tagged("b", "uid:gone"), tagged("x", "uid:gone"))},
 				{Name: "b", Said: shows("b", "2", tagged("a", "uid:gone"), tagged("b", "uid:gone"), tagged("x", "uid:gone"))},
 			},
 			want: Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}, {Node: "b", ID: id("b"), Pod: "pod-2"}}},
 		},
-		"also by half of its nodes": {
+		"adoption with half of the nodes": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a", "uid:gone"), tagged("x", "uid:gone"))}},
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
-		"but not where most of its nodes are elsewhere": {
+		"no adoption with fewer than half": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a", "uid:gone"), tagged("x", "uid:gone"), tagged("y", "uid:gone"))}, {Name: "x", External: true, Recorded: id("x"), Said: silent}},
 			want: Plan{Held: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa has its role from another GarageCluster (uid:gone), which is gone; 1 of its 3 nodes run here, and it is taken up when half of them do",
-				"x": "node xxxxxxxxxxxxxxxx has its role from another GarageCluster (uid:gone), which is gone; 1 of its 3 nodes run here, and it is taken up when half of them do",
+				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:gone), which was deleted; 1 of its 3 nodes run here, and at least half are required to adopt its layout",
+				"x": "node xxxxxxxxxxxxxxxx has a role assigned by another GarageCluster (uid:gone), which was deleted; 1 of its 3 nodes run here, and at least half are required to adopt its layout",
 			}},
 		},
-		"nor where it was in another namespace, in which nobody may be looking": {
+		"no adoption across namespaces": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a", "uid:gone"))}},
 			in:    "/here",
 			want: Plan{Held: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa has its role from another GarageCluster (uid:gone): give it an empty disk, or one of this store",
+				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:gone): use an empty volume or one from this cluster",
 			}},
 		},
-		"nor where it may be there": {
+		"no adoption if the owner may exist": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a", "uid:unread"))}},
 			want: Plan{Held: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa has its role from another GarageCluster (uid:unread): give it an empty disk, or one of this store",
+				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:unread): use an empty volume or one from this cluster",
 			}},
 		},
-		"a disk with the role of another GarageCluster, before there is a layout": {
+		"foreign role before the first layout": {
 			nodes: []Node{{Name: "a", Said: shows("a", "1", tagged("a", "uid:2"))}},
-			want:  Plan{Held: map[string]string{"a": "node aaaaaaaaaaaaaaaa has its role from another GarageCluster (uid:2): give it an empty disk, or one of this store"}},
+			want:  Plan{Held: map[string]string{"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty volume or one from this cluster"}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,17 +1,15 @@
-// Package peers has the members of a GarageCluster connect to each other (garage-operator behaviour, 2 Bootstrap of a new Auto
-// cluster; Garage server facts, 1.7 Start, stop, ports, quorums, peering).
+// Package peers connects the members of a GarageCluster to each other. Garage remembers its peers, so this is needed
+// only at bootstrap and when all addresses changed while a member was down.
 //
-// # What it promises
+// # Guarantees
 //
-// A member that does not see another one of the same GarageCluster as up is told where that one is. It is told only of
-// nodes whose present Pod has said that it is who is recorded, or that the spec names with an address: never of a node that
-// is held, so that a disk of somebody else's does not get in.
+// A member that does not see a peer as up is given the peer's address. Only nodes whose current Pod has confirmed the
+// recorded ID, or whose address is in the spec, are connected. A node with an identity conflict is never connected, so
+// a volume from another cluster cannot spread its layout.
 //
-// # Why that holds
+// # Crash safety
 //
-// To connect changes nothing but connections, and to be connected already is fine: it may be done twice, by two leaders,
-// and after a crash again. Garage remembers peers by itself; this is for the first time, and for members whose addresses
-// have all changed while they were away.
+// Connecting is idempotent, so it is safe to repeat after a crash or from a second leader.
 package peers
 
 import (
@@ -27,40 +25,40 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Nodes are the GarageCluster's, by name.
+	// Nodes are the GarageCluster's nodes, sorted by name.
 	Nodes []Node
-	// Static are further peers that the spec names, as "<id>@<host>:<port>".
+	// Static are additional peers from the spec, as "<id>@<host>:<port>".
 	Static []string
 }
 
-// A Node is one member.
+// Node is the connection state of one member.
 type Node struct {
 	Name string
 	ID   adminapi.NodeID
-	// Address is the host:port of its RPC, empty while it is not to be connected to: it has none, or is held, or its Pod has not
-	// said who it is.
+	// Address is the node's RPC host:port. It is empty if the node must not be connected, because it has no address, an
+	// identity conflict or an unconfirmed ID.
 	Address string
-	// Sees is the cluster as it sees it.
+	// Sees is the cluster status that this node reports.
 	Sees fact.Fact[adminapi.ClusterStatus]
 }
 
-// API is what a member is told over.
+// API is the part of the Garage Admin API that connects peers.
 type API interface {
 	ConnectClusterNodes(ctx context.Context, nodes ...string) ([]adminapi.Connection, error)
 }
 
-// An Order is that one member connects to others.
+// Request instructs one member to connect to peers.
 type Order struct {
 	// Node is the member's name.
 	Node string
-	// To are the others, as "<id>@<host>:<port>".
+	// To are the peers, as "<id>@<host>:<port>".
 	To []string
 }
 
-// Decide says who is to connect to whom. Each member is told of all that it does not see: that one side sees the other
-// does not mean that the other sees it, since up means an outgoing connection (Garage server facts, 1.7).
+// Decide returns the missing connections of each member. It checks both directions, because Garage reports a peer as up
+// only if it has an outgoing connection to it.
 func Decide(w World) []Order {
 	var orders []Order
 	for _, node := range w.Nodes {
@@ -91,9 +89,8 @@ func up(sees adminapi.ClusterStatus, id adminapi.NodeID) bool {
 	return slices.ContainsFunc(sees.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
 }
 
-// Act carries the orders out, all at the same time, and returns what did not come about, each with the member's name. Garage tries for
-// ten seconds to reach a node that is silent, and whoever waited for one member after another would do nothing else. Of is the API of a
-// member.
+// Act sends the requests and returns the joined errors. The requests run concurrently, because Garage takes ten seconds
+// to give up on an unreachable peer.
 func Act(ctx context.Context, of func(node string) (API, error), orders []Order) error {
 	errs := make([]error, len(orders))
 	var wait sync.WaitGroup
@@ -110,18 +107,18 @@ func tell(ctx context.Context, of func(node string) (API, error), order Order) e
 		return err
 	}
 	connections, err := api.ConnectClusterNodes(ctx, order.To...)
-	if err != nil { // the one that is asked may be well, and one of the others hang
+	if err != nil { // name the peers too: one of them may have caused the timeout
 		var to []string
 		for _, peer := range order.To {
 			_, address, _ := strings.Cut(peer, "@")
 			to = append(to, address)
 		}
-		return fmt.Errorf("%s does not connect to %s: %w", order.Node, msgfmt.Names(to), err)
+		return fmt.Errorf("%s cannot connect to %s: %w", order.Node, msgfmt.Names(to), err)
 	}
 	var errs []error
 	for i, connection := range connections {
 		if !connection.Connected {
-			errs = append(errs, fmt.Errorf("%s does not connect to %s: %s", order.Node, order.To[i], connection.Problem))
+			errs = append(errs, fmt.Errorf("%s cannot connect to %s: %s", order.Node, order.To[i], connection.Problem))
 		}
 	}
 	return errors.Join(errs...)

@@ -33,34 +33,34 @@ func TestDecide(t *testing.T) {
 		world World
 		want  []Order
 	}{
-		"all see each other": {world: World{Nodes: []Node{node("1", "1", "2"), node("2", "1", "2")}}},
-		"nobody sees anybody": {
+		"fully connected": {world: World{Nodes: []Node{node("1", "1", "2"), node("2", "1", "2")}}},
+		"no connections": {
 			world: World{Nodes: []Node{node("1", "1"), node("2"), node("3", "3")}},
 			want:  []Order{{"1", []string{at("2"), at("3")}}, {"2", []string{at("1"), at("3")}}, {"3", []string{at("1"), at("2")}}},
 		},
-		"one side sees the other": {
+		"one-way connection": {
 			world: World{Nodes: []Node{node("1", "1", "2"), node("2", "2")}},
 			want:  []Order{{"2", []string{at("1")}}},
 		},
-		"one that is down is told of again": {
+		"down peer is reconnected": {
 			world: World{Nodes: []Node{
 				{Name: "1", ID: id("1"), Address: "10.0.0.1:3901", Sees: fact.Known(adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: id("2")}}})},
 				node("2", "1", "2"),
 			}},
 			want: []Order{{"1", []string{at("2")}}},
 		},
-		"one that says nothing is told nothing": {
+		"unreachable node gets no request": {
 			world: World{Nodes: []Node{{Name: "1", ID: id("1"), Address: "10.0.0.1:3901"}, node("2", "2")}},
 			want:  []Order{{"2", []string{at("1")}}},
 		},
-		"one that is held is told nothing, and nobody of it": {
+		"node without address stays isolated": {
 			world: World{Nodes: []Node{{Name: "1", ID: id("1"), Sees: sees("1")}, node("2", "2")}},
 		},
-		"further peers": {
+		"static peers": {
 			world: World{Nodes: []Node{node("1", "1", "8")}, Static: []string{at("8"), at("9")}},
 			want:  []Order{{"1", []string{at("9")}}},
 		},
-		"further peers in capitals": {
+		"static peer ID in upper case": {
 			world: World{Nodes: []Node{{Name: "1", ID: id("1"), Address: "h:1", Sees: sees("a")}}, Static: []string{strings.Repeat("A", 64) + "@h:2"}},
 		},
 	} {
@@ -95,7 +95,7 @@ func TestActTellsEverybody(t *testing.T) {
 		}
 		return nil, errors.New("no address")
 	}, []Order{{"0", nil}, {"1", []string{"a", "b"}}, {"2", []string{"id@a:3901"}}, {"3", []string{"a"}}})
-	if len(asked) != 4 || err == nil || err.Error() != "no address\n1 does not connect to b: refused\n2 does not connect to a:3901: no answer" {
+	if len(asked) != 4 || err == nil || err.Error() != "no address\n1 cannot connect to b: refused\n2 cannot connect to a:3901: no answer" {
 		t.Errorf("asked %d, %v", len(asked), err)
 	}
 }

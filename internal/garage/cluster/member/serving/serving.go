@@ -1,17 +1,16 @@
-// Package serving says which Pods the S3 Service may send requests to (holdfast decisions, the S3 Service).
+// Package serving decides which Pods belong to the S3 Service.
 //
-// # What it promises
+// # Guarantees
 //
-// A Pod serves S3 once its process has a role in the layout that is applied, holds the tables of keys and buckets, and is
-// who the GarageNode says it is. It stops as soon as its node is to be drained, has lost its role, or has another disk: a node
-// without a role answers every request with "no such key". A process that does not answer is left as it is: that its
-// Pod is not ready takes it out, and a controller that reaches nobody must not take everybody out.
+// A Pod joins the Service once it has confirmed its node ID, has a role in the applied layout, and holds the key and
+// bucket tables. It leaves when a drain of its node is requested, it loses its role, or it has an identity conflict. A
+// node without a role would answer every request with "no such key". An unreachable node keeps its membership:
+// readiness already removes failed Pods, and an operator cut off from the cluster must not empty the Service.
 //
-// # Why that holds
+// # Crash safety
 //
-// Being in the Service is a label of the Pod, written with the Pod's UID and resourceVersion, so that a later Pod of
-// the name begins without it. It says nothing that the facts do not say again at the next pass: after a crash, or with two
-// leaders, the label is only written once more.
+// Membership is a Pod label, written with UID and resourceVersion preconditions, so a replacement Pod starts without
+// it. Every reconcile derives the label from observed state, so a crash or a second leader only repeats a write.
 package serving
 
 import (
@@ -29,38 +28,38 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// A Node is one node with a Pod.
+// Node is the observed state of a node that has a Pod.
 type Node struct {
 	Name string
-	// ID is the recorded identity.
+	// ID is the recorded Garage node ID.
 	ID adminapi.NodeID
-	// Serves says that its Pod has the label.
+	// Serves reports whether the Pod has the S3 membership label.
 	Serves bool
-	// Source says that the node is to be drained, or is being drained.
+	// Source reports whether a drain of this node is requested or in progress.
 	Source bool
-	// Held says that its process is not who is recorded, or that another GarageNode has the same identity.
+	// IdentityConflict reports whether the node failed the identity check, for example with a changed or duplicate ID.
 	Held bool
-	// Current says that its present Pod has said that it is who is recorded.
+	// Current reports whether the current Pod has confirmed the recorded node ID.
 	Current bool
-	// Since is the version of the layout since which it has its role; 0 where that is not known, or it may have been without one meanwhile.
+	// Since is the layout version from which the node has continuously had a role, or 0 if unknown.
 	Since uint64
-	// Says is what its process says of the layout.
+	// Report is the layout state that the node reports.
 	Says fact.Fact[Says]
 }
 
-// Says is how one process sees the layout.
+// Report is one node's view of the layout.
 type Says struct {
 	Layout  adminapi.Layout
 	History adminapi.LayoutHistory
 }
 
-// Plan is what to write.
+// Plan lists the changes to S3 Service membership.
 type Plan struct {
-	// In and Out are the nodes whose Pods come into the Service, and leave it.
+	// In and Out name the nodes to add to and remove from the Service.
 	In, Out []string
 }
 
-// Decide compares the labels with what the processes say.
+// Decide returns the nodes whose membership label must change.
 func Decide(nodes []Node) Plan {
 	var plan Plan
 	for _, node := range nodes {
@@ -74,21 +73,20 @@ func Decide(nodes []Node) Plan {
 	return plan
 }
 
-// out says that the node must not get requests.
 func (n Node) out() bool {
 	says, known := n.Says.Get()
 	return n.Source || n.Held || known && n.Current && !n.hasRole(says)
 }
 
-// in says that the node can answer requests. The tables of keys and buckets are on every node of a layout, and come with the
-// version that brings the node in: while that is being taken over they may not be there yet. A node of before has them: a version that waits
-// for a dead node would otherwise keep every Pod that is replaced out of the Service.
+// canServe reports whether the node can answer S3 requests. A new node may lack the key and bucket tables until the
+// layout version that added it has synced. Older nodes already have them and do not wait; otherwise a version stuck on
+// a dead node would keep every replaced Pod out of the Service.
 func (n Node) in() bool {
 	says, known := n.Says.Get()
 	return known && n.Current && !n.out() && (layout.Settled(says.History) || n.Since > 0 && n.Since <= oldest(says.History))
 }
 
-// oldest is the first version that is still in use. What went before it was taken over by every node.
+// oldest returns the oldest layout version still in use. Every node has synced the earlier ones.
 func oldest(history adminapi.LayoutHistory) uint64 {
 	first := history.CurrentVersion
 	for _, version := range history.Versions {
@@ -103,7 +101,7 @@ func (n Node) hasRole(says Says) bool {
 	return slices.ContainsFunc(says.Layout.Roles, func(r adminapi.NodeRole) bool { return r.ID == n.ID })
 }
 
-// Act writes the label of one Pod, or takes it away. The Pod is the one that was decided on: another one is a conflict.
+// Act adds or removes the Pod's membership label. It returns a conflict error if the Pod changed since it was read.
 func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) error {
 	if _, err := apply.Patch(ctx, c, pod, func(pod *corev1.Pod) {
 		if serves {

@@ -1,19 +1,17 @@
-// Package tuning keeps the settings of Garage's background workers as the spec has them (garage-operator API, spec.workers; Garage server
-// facts, 3.8 Workers).
+// Package tuning applies spec.workers to the background workers of each Garage node.
 //
-// # What it promises
+// # Guarantees
 //
-// Every node whose process answers, and is who is recorded, has the values of spec.workers: one that has another is told, whoever has set
-// that. What the spec does not set is neither asked for nor changed. Nothing restarts. A value that a node does not take, such as of a
-// scrub that is turned off, is told of and stops nothing else.
+// Every reachable node with a confirmed ID gets the values in spec.workers, without a restart. Manual changes to those
+// values are reverted; variables that the spec leaves unset are neither read nor changed. A rejected value, such as a
+// scrub setting when scrubbing is disabled, is reported and does not block the others.
 //
-// While a node is being taken away nobody is told: a drain counts the workers that have had their rest.
+// No value is changed during a drain, because the drain's verification depends on the number and pacing of the workers.
 //
-// # Why that holds
+// # Crash safety
 //
-// Garage keeps a value and is asked for it in every pass: after a crash, or an answer that was lost, the next look finds what is
-// missing. To set a value twice changes nothing. A stale cache, or a leader that stalled, sets at worst what the spec asked for a moment
-// ago, and the next look sets it right. At rest values are read and none is written.
+// Garage persists the values, every reconcile reads them, and setting one is idempotent. At worst, a stale cache or a
+// stalled leader sets an outdated value, which the next reconcile corrects. Steady state writes nothing.
 package tuning
 
 import (
@@ -27,45 +25,45 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Wanted are the values that the spec sets, by variable.
+	// Wanted maps worker variable names to the values in the spec.
 	Wanted map[string]string
-	// Members are the nodes whose processes are who is recorded, by name.
+	// Members are the nodes with a confirmed node ID, sorted by name.
 	Members []Member
-	// Drained is the node that is being taken away; empty for none.
+	// Drained is the name of the node being drained, if any.
 	Drained string
 }
 
-// A Member is one node.
+// Member holds the worker settings of one node.
 type Member struct {
 	Name string
-	// Has are the values that its process has, by variable, of those that are wanted.
+	// Has maps each wanted variable to its current value on the node.
 	Has map[string]fact.Fact[string]
 }
 
-// API is what a member is asked and told over.
+// API is the part of the Garage Admin API that reads and sets worker variables.
 type API interface {
 	GetWorkerVariable(ctx context.Context, name string) (adminapi.Answer[string], error)
 	SetWorkerVariable(ctx context.Context, name, value string) (adminapi.NodeID, error)
 }
 
-// A Setting is a value that a node is to be given.
+// Setting is a change to one worker variable on one node.
 type Setting struct {
 	Node            string
 	Variable, Value string
-	// Was is the value that it has.
+	// Was is the value before the change.
 	Was string
 }
 
-// Plan is what to set, and what is not known.
+// Plan lists the variables to set and those that could not be read.
 type Plan struct {
 	Set []Setting
-	// Unknown says of which node which value is not known, and why.
+	// Unknown has one message for each variable that could not be read.
 	Unknown []string
 }
 
-// Decide says which values to set.
+// Decide returns the worker variables that differ from the spec. It plans no changes during a drain.
 func Decide(w World) Plan {
 	var plan Plan
 	for _, member := range w.Members {
@@ -82,7 +80,7 @@ func Decide(w World) Plan {
 	return plan
 }
 
-// Read asks a member for the values of the variables.
+// Read queries one member for the wanted variables. A value is unknown if the call fails or another node replies.
 func Read(ctx context.Context, api API, id adminapi.NodeID, wanted map[string]string) map[string]fact.Fact[string] {
 	has := map[string]fact.Fact[string]{}
 	for _, variable := range slices.Sorted(maps.Keys(wanted)) {
@@ -91,7 +89,7 @@ func Read(ctx context.Context, api API, id adminapi.NodeID, wanted map[string]st
 		case err != nil:
 			has[variable] = fact.Unknown[string](err.Error())
 		case answer.Node != id:
-			has[variable] = fact.Unknown[string](fmt.Sprintf("node %.16s has answered in its place", answer.Node))
+			has[variable] = fact.Unknown[string](fmt.Sprintf("unexpected reply from node %.16s", answer.Node))
 		default:
 			has[variable] = fact.Known(answer.Value)
 		}
@@ -99,7 +97,7 @@ func Read(ctx context.Context, api API, id adminapi.NodeID, wanted map[string]st
 	return has
 }
 
-// Act sets what the plan says, and returns what was set, and what was not. Of is the API of a member.
+// Act applies the plan, continuing after failures. It returns the settings that were applied and the joined errors.
 func Act(ctx context.Context, of func(node string) (API, error), plan Plan) (done []Setting, err error) {
 	var errs []error
 	for _, setting := range plan.Set {

@@ -23,19 +23,19 @@ func TestDecide(t *testing.T) {
 		world World
 		want  Plan
 	}{
-		"nothing is wanted": {World{Members: []Member{{Name: "a"}}}, Plan{}},
-		"all have it":       {World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("4", "2")}, {Name: "b", Has: has("4", "2")}}}, Plan{}},
-		"some have it": {
+		"no settings":      {World{Members: []Member{{Name: "a"}}}, Plan{}},
+		"all values match": {World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("4", "2")}, {Name: "b", Has: has("4", "2")}}}, Plan{}},
+		"some values differ": {
 			World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}, {Name: "b", Has: has("4", "3")}}},
 			Plan{Set: []Setting{{"a", "count", "4", "1"}, {"a", "rest", "2", "0"}, {"b", "rest", "2", "3"}}},
 		},
-		"of one nothing is known": {
+		"one value unknown": {
 			World{Wanted: wanted, Members: []Member{{Name: "a", Has: map[string]fact.Fact[string]{
 				"count": fact.Known("1"), "rest": fact.Unknown[string]("no such thing"),
 			}}}},
 			Plan{Set: []Setting{{"a", "count", "4", "1"}}, Unknown: []string{"rest of a is not known: no such thing"}},
 		},
-		"a node is being taken away": {World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{}},
+		"drain in progress": {World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, Decide(c.world)); diff != "" {
@@ -45,7 +45,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// alone is a store of one node, a, which can be asked.
+// singleNode returns a fake cluster whose only node is named a.
 func alone(t *testing.T) (*garagefake.Cluster, func(node string) (API, error)) {
 	t.Helper()
 	clock := clocktesting.NewFakeClock(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
@@ -61,7 +61,7 @@ func alone(t *testing.T) (*garagefake.Cluster, func(node string) (API, error)) {
 	}
 }
 
-// What is set is what is read afterwards; what is refused, and who cannot be told, stops nobody else.
+// Applied values can be read back. A rejected value or an unreachable node does not block other settings.
 func TestActAndRead(t *testing.T) {
 	cluster, of := alone(t)
 	wanted := map[string]string{"resync-worker-count": "4", "resync-tranquility": "0", "scrub-tranquility": "1"}
@@ -83,6 +83,6 @@ func TestActAndRead(t *testing.T) {
 	}
 	again, another := Decide(read(cluster.ID(0))), Decide(read(strings.Repeat("0", 64)))
 	if len(again.Set) != 0 || len(another.Set) != 0 || len(another.Unknown) != 3 {
-		t.Errorf("%+v, and of another process %+v", again, another)
+		t.Errorf("plan after Act = %+v, plan with the wrong node ID = %+v", again, another)
 	}
 }

@@ -1,24 +1,22 @@
-// Package catchup has the members that stayed send one that has come back what it missed (Garage server facts, 3.9 Repair
-// types; docs/adr/0016-a-node-is-sent-what-it-missed.md).
+// Package catchup makes the other members send a restarted member the metadata that it missed (see ADR 16 in docs/adr).
 //
-// Members of Garage send each other the rows that differ, and none asks for any. One that was away sends what it has 20 seconds
-// after its start, which tells it nothing; what it missed comes from each of the others when that one's turn is, every ten
-// minutes. Until then what was written has a copy less than is asked for, and what was deleted is still in lists: one object is read from
-// a quorum, but listed is whatever any of those that are asked has.
+// Garage table sync only pushes rows. A restarted member pushes its own rows after 20 seconds, but receives missed rows
+// only from each peer's periodic sync, every ten minutes. Until then, new rows are one replica short and deleted
+// objects can appear in listings, because a listing includes the rows of any member that it queries.
 //
-// # What it promises
+// # Guarantees
 //
-// A member has caught up when every other one that runs here has reached it over its own connection, was told to send all that it has, at a
-// time when every member saw every other one, and was later seen to be done. A process that has gone since, or a store that was found not to be whole,
-// makes all of it void. One that cannot be told, since it runs elsewhere, is not waited for. Nobody is told anything but at the end of a step
-// of a rollout.
+// A member has caught up once every other managed member has reached it over RPC, has started a table repair while the
+// cluster was healthy, and has later reported idle sync workers. A process restart or an unhealthy observation
+// invalidates the round. External members cannot be instructed and are not waited for. Repairs are started only at the
+// end of a rollout step.
 //
-// # Why that holds
+// # Crash safety
 //
-// What a member missed was acknowledged by a quorum without it, so some member that stayed has it; and what is written once all see each
-// other goes to all. To be told twice does no harm, so a crash, or a second leader, is none either: what was told is only
-// remembered, and told again by the next one. A member that has just been told may not know yet, and counts as done a moment
-// later at the earliest. That it is done is its own word, and without that nothing goes on.
+// Every missed write was acknowledged by a quorum, so another member has it, and writes made once all members are
+// connected reach all replicas. Repeating a repair is harmless, so rounds are kept in memory only and a new leader
+// starts its own. Sync workers may still be idle just after the request, so idleness counts only after a short delay. A
+// member that does not report its workers blocks the round.
 package catchup
 
 import (
@@ -36,55 +34,55 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Back is the one that has come back.
+	// Restarted is the member that needs to catch up.
 	Back Member
-	// Members are those that stayed, and can be told.
+	// Members are the other managed members.
 	Members []Member
-	// Round is what they were told; nil for nothing.
+	// Round is the current sync round, or nil if none was attempted.
 	Round *Round
 }
 
-// Told says that every member was told.
+// Started reports whether every member has accepted the sync request.
 func (w World) Told() bool { return w.Round != nil && !w.Round.Told.IsZero() }
 
-// A Member is one that stayed.
+// Member is a node that takes part in a sync round.
 type Member struct {
 	Name string
 	ID   adminapi.NodeID
-	// Workers are those of its process. Nobody is asked before it was told something.
+	// Workers are the node's background workers. They are queried only after the round has started.
 	Workers fact.Fact[[]adminapi.Worker]
 }
 
-// A Round is that members were told to send all that they have.
+// Round tracks one table sync across all members.
 type Round struct {
-	// Told is when the last of them was; zero when not all could be.
+	// StartedAt is when the last member accepted the request. It is zero if a request failed.
 	Told time.Time
-	// Done are those that were seen to be done since.
+	// Done lists the members that have since been observed idle.
 	Done []string
-	// Why says who is not; empty when all are.
+	// Why explains which members have not finished. It is empty when all have.
 	Why string
 }
 
-// API is what a member is told over, and asked of another one.
+// API is the part of the Garage Admin API that a sync round needs.
 type API interface {
 	GetNodeInfo(ctx context.Context) (adminapi.Answer[adminapi.NodeInfo], error)
 	LaunchRepairOperation(ctx context.Context, repair adminapi.Repair) (adminapi.NodeID, error)
 }
 
-// lull is how long after it was told a member that is idle counts: one that has just been told may not know.
+// startDelay is how long after a sync request an idle worker may simply not have started yet.
 const lull = 2 * time.Second
 
-// Plan is what to do now.
+// Plan is the result of Decide.
 type Plan struct {
-	// Tell says that the members are to be told.
+	// Start reports whether a new round must be started with Act.
 	Tell bool
-	// Round is what is known of the round after this look, of those that were told.
+	// Round is the updated progress of a round that has already started.
 	Round Round
 }
 
-// Decide says whether members are to be told, or who is done.
+// Decide requests a new sync round, or updates the progress of the current one.
 func Decide(w World, now time.Time) Plan {
 	if !w.Told() {
 		return Plan{Tell: true}
@@ -99,7 +97,7 @@ func Decide(w World, now time.Time) Plan {
 		case busy != "":
 			why = append(why, member.Name+" "+busy)
 		case now.Sub(round.Told) < lull:
-			why = append(why, member.Name+" has just been told to send what it missed")
+			why = append(why, member.Name+" has only just started its table sync")
 		default:
 			round.Done = append(round.Done, member.Name)
 		}
@@ -108,41 +106,42 @@ func Decide(w World, now time.Time) Plan {
 	return Plan{Round: round}
 }
 
-// busy says what keeps the member from being done.
+// busy returns why the member has not finished syncing, or "".
 func (m Member) busy() string {
 	workers, known := m.Workers.Get()
 	if !known {
-		return "does not say whether it has sent what it missed: " + m.Workers.Why()
+		return "did not report its table sync progress: " + m.Workers.Why()
 	}
 	tables := adminapi.SyncWorkers(workers)
 	for _, w := range tables {
 		switch {
 		case w.LastError != nil && w.ConsecutiveErrors > 0:
-			return "fails to send what it missed: " + w.LastError.Message
+			return "failed to sync tables: " + w.LastError.Message
 		case w.Sends():
-			return "is sending what it missed"
+			return "is syncing tables"
 		}
 	}
 	if len(tables) == 0 {
-		return "names no worker that would send what it missed"
+		return "reports no table sync workers"
 	}
 	return ""
 }
 
-// Memory is what the members of each store were told. It outlives no controller. The zero Memory is ready for use.
+// Memory holds the current round of each cluster. It is lost when the operator restarts. The zero value is ready to
+// use.
 type Memory struct {
 	mu     sync.Mutex
 	rounds map[types.UID]told
 }
 
-// told is a round of processes.
+// entry is a round and the fingerprint of the processes that took part in it.
 type told struct {
 	lives string
 	round Round
 }
 
-// Look is what was told to the members of that GarageCluster; nil for nothing. lives are the processes that were asked: what was
-// told to others is forgotten, and so is everything once the store is not whole.
+// Observe returns the cluster's current round, or nil. It discards the round if the cluster is unhealthy or if
+// processes, a fingerprint of the running Garage processes, has changed.
 func (m *Memory) Look(cluster types.UID, lives string, isWhole bool) *Round {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -158,7 +157,7 @@ func (m *Memory) Look(cluster types.UID, lives string, isWhole bool) *Round {
 	return &round
 }
 
-// Keep remembers the round.
+// Store saves the round for the given cluster and process fingerprint.
 func (m *Memory) Keep(cluster types.UID, lives string, round Round) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -168,19 +167,19 @@ func (m *Memory) Keep(cluster types.UID, lives string, round Round) {
 	m.rounds[cluster] = told{lives: lives, round: round}
 }
 
-// Missing says what is known of what a member may lack that was away; empty when it has all.
+// Missing returns why the restarted member may still lack writes, or "" once the round is complete.
 func Missing(round *Round) string {
 	if round == nil {
-		return "the others are still to send it what it missed"
+		return "the other nodes have not started syncing missed writes to it"
 	}
 	return round.Why
 }
 
-// Of is the API of a member. Questions are about the node of that id, which the member passes on over its own connection, or about the member
-// itself when the id is empty.
+// ClientFunc returns an Admin API client for member. The member forwards each call over RPC to the node about, or
+// handles the call itself if about is empty.
 type Of func(member string, about adminapi.NodeID) (API, error)
 
-// Act tells the members, once each has reached the one that is back.
+// Act checks that every member can reach the restarted node, then starts a table repair on each.
 func Act(ctx context.Context, of Of, w World) error {
 	if err := reach(ctx, of, w); err != nil {
 		return err
@@ -193,24 +192,24 @@ func Act(ctx context.Context, of Of, w World) error {
 		told, err := api.LaunchRepairOperation(ctx, adminapi.RepairTables)
 		switch {
 		case err != nil:
-			return fmt.Errorf("telling %s to send what it has: %w", member.Name, err)
+			return fmt.Errorf("starting table sync on %s: %w", member.Name, err)
 		case told != member.ID:
-			return fmt.Errorf("%s was to be told, and node %.16s was", member.Name, told)
+			return fmt.Errorf("table sync request for %s was handled by node %.16s", member.Name, told)
 		}
 	}
 	return nil
 }
 
-// reach has every member send a question to the one that is back, all at the same time. A member goes on calling a restarted neighbour up
-// while its own connection there is dead, until it sends something; that fails, and Garage makes another one at once. With nothing to send
-// it would be up to ten seconds, and a client's request would be the one that fails.
+// reach makes all members, concurrently, send an RPC to the restarted node. Garage keeps reporting a restarted peer as
+// up for up to ten seconds, until a send fails on the dead connection and triggers a reconnect. Without this probe, a
+// client request would take that failure.
 func reach(ctx context.Context, of Of, w World) error {
 	unreached := make([]string, len(w.Members))
 	var wait sync.WaitGroup
 	for i, member := range w.Members {
 		wait.Go(func() {
 			if err := ask(ctx, of, member, w.Back); err != nil {
-				unreached[i] = fmt.Sprintf("%s does not reach %s: %v", member.Name, w.Back.Name, err)
+				unreached[i] = fmt.Sprintf("%s cannot reach %s: %v", member.Name, w.Back.Name, err)
 			}
 		})
 	}
@@ -229,7 +228,7 @@ func ask(ctx context.Context, of Of, member, back Member) error {
 	}
 	said, err := api.GetNodeInfo(ctx)
 	if err == nil && said.Node != back.ID {
-		return fmt.Errorf("node %.16s has answered", said.Node)
+		return fmt.Errorf("unexpected reply from node %.16s", said.Node)
 	}
 	return err
 }

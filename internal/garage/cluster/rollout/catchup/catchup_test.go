@@ -21,7 +21,7 @@ func worker(name string, state adminapi.WorkerState, queue uint64) adminapi.Work
 	return adminapi.Worker{Name: name, State: state, QueueLength: fact.Known(queue)}
 }
 
-// idle are the workers of a member that has nothing to send.
+// idle returns idle table sync workers, plus any extra workers.
 func idle(more ...adminapi.Worker) []adminapi.Worker {
 	return append(more, worker("object sync", adminapi.WorkerIdle, 0), worker("key sync", adminapi.WorkerIdle, 0))
 }
@@ -43,21 +43,21 @@ func TestDecide(t *testing.T) {
 		done    []string
 		why     string
 	}{
-		"nobody was told":         {members: []Member{{Name: "a"}}, tell: true},
-		"not all could be told":   {round: &Round{Why: "b does not reach a"}, members: []Member{{Name: "a"}}, tell: true},
-		"all are done":            {round: &long, members: []Member{member("a", idle()), member("b", idle())}, done: []string{"a", "b"}},
-		"there is nobody to tell": {round: &long},
-		"others work":             {round: &long, members: []Member{member("a", idle(worker("object Merkle", adminapi.WorkerBusy, 7)))}, done: []string{"a"}},
-		"too soon":                {round: &Round{Told: now.Add(time.Millisecond - 2*time.Second)}, members: []Member{member("a", idle())}, why: "a has just been told to send what it missed"},
-		"one sends":               {round: &long, members: []Member{member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0)))}, done: []string{"a"}, why: "b is sending what it missed"},
-		"one has a queue":         {round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))}, why: "a is sending what it missed"},
-		"one fails":               {round: &long, members: []Member{member("a", idle(failing))}, why: "a fails to send what it missed: no quorum"},
-		"one failed before":       {round: &long, members: []Member{member("a", idle(mended))}, done: []string{"a"}},
-		"one says nothing":        {round: &long, members: []Member{{Name: "a", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}}, why: "a does not say whether it has sent what it missed: no answer"},
-		"one has no such worker":  {round: &long, members: []Member{member("a", []adminapi.Worker{worker("object Merkle", adminapi.WorkerIdle, 0)})}, why: "a names no worker that would send what it missed"},
-		"done once is done":       {round: &Round{Told: long.Told, Done: []string{"a"}}, members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"}},
-		"two are not done, and both are named": {round: &long, members: []Member{member("a", nil), {Name: "b", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}},
-			why: "a names no worker that would send what it missed; b does not say whether it has sent what it missed: no answer"},
+		"no round":                   {members: []Member{{Name: "a"}}, tell: true},
+		"round failed to start":      {round: &Round{Why: "b cannot reach a"}, members: []Member{{Name: "a"}}, tell: true},
+		"all idle":                   {round: &long, members: []Member{member("a", idle()), member("b", idle())}, done: []string{"a", "b"}},
+		"no peers":                   {round: &long},
+		"unrelated worker busy":      {round: &long, members: []Member{member("a", idle(worker("object Merkle", adminapi.WorkerBusy, 7)))}, done: []string{"a"}},
+		"within start delay":         {round: &Round{Told: now.Add(time.Millisecond - 2*time.Second)}, members: []Member{member("a", idle())}, why: "a has only just started its table sync"},
+		"sync worker busy":           {round: &long, members: []Member{member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0)))}, done: []string{"a"}, why: "b is syncing tables"},
+		"sync queue not empty":       {round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))}, why: "a is syncing tables"},
+		"sync failing":               {round: &long, members: []Member{member("a", idle(failing))}, why: "a failed to sync tables: no quorum"},
+		"sync recovered":             {round: &long, members: []Member{member("a", idle(mended))}, done: []string{"a"}},
+		"member unreachable":         {round: &long, members: []Member{{Name: "a", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}}, why: "a did not report its table sync progress: no answer"},
+		"no sync workers":            {round: &long, members: []Member{member("a", []adminapi.Worker{worker("object Merkle", adminapi.WorkerIdle, 0)})}, why: "a reports no table sync workers"},
+		"finished member stays done": {round: &Round{Told: long.Told, Done: []string{"a"}}, members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"}},
+		"all unfinished members are named": {round: &long, members: []Member{member("a", nil), {Name: "b", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}},
+			why: "a reports no table sync workers; b did not report its table sync progress: no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := Decide(World{Members: c.members, Round: c.round}, now)
@@ -72,20 +72,20 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// What members were told counts for as long as they are the same, and all there.
+// A round stays valid only while the cluster is healthy and no process restarts.
 func TestMemory(t *testing.T) {
 	var m Memory
 	if m.Look("c", "1", true) != nil {
-		t.Error("something was told to nobody")
+		t.Error("empty Memory returned a round")
 	}
 	for name, c := range map[string]struct {
 		lives string
 		whole bool
 		kept  bool
 	}{
-		"the same":               {"1", true, true},
-		"another process":        {"2", true, false},
-		"the store is not whole": {"1", false, false},
+		"unchanged":         {"1", true, true},
+		"process restarted": {"2", true, false},
+		"cluster unhealthy": {"1", false, false},
 	} {
 		m.Keep("c", "1", Round{Told: now, Why: "x"})
 		m.Keep("d", "1", Round{Told: now})
@@ -93,27 +93,27 @@ func TestMemory(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 		if again := m.Look("c", "1", true); (again != nil) != c.kept {
-			t.Errorf("%s, and then as before: %+v", name, again)
+			t.Errorf("%s, after restoring the original state: %+v", name, again)
 		}
 		if other := m.Look("d", "1", true); other == nil || Missing(other) != "" {
-			t.Errorf("%s: of another store %+v", name, other)
+			t.Errorf("%s: round of another cluster = %+v", name, other)
 		}
 	}
 	if Missing(nil) == "" {
-		t.Error("who was told nothing is done")
+		t.Error("Missing(nil) reports a complete round")
 	}
 }
 
-// store is what members answer, and who was told.
+// fakeCluster scripts the members' replies and records sync requests.
 type store struct {
 	mu sync.Mutex
-	// fails has what fails, by "member question", and says another answer than the right one.
+	// fails injects errors and wrongIDs injects wrong node IDs. Both are keyed by "<member> <call>".
 	fails map[string]string
 	says  map[string]adminapi.NodeID
 	told  []string
 }
 
-// way is the API of a member, about a node.
+// fakeClient is the Admin API of one member, targeting the node about.
 type way struct {
 	*store
 	member string
@@ -144,7 +144,7 @@ func (w way) GetNodeInfo(context.Context) (adminapi.Answer[adminapi.NodeInfo], e
 
 func (w way) LaunchRepairOperation(_ context.Context, repair adminapi.Repair) (adminapi.NodeID, error) {
 	if repair != adminapi.RepairTables || w.about != "" {
-		return "", errors.New("another repair, or of another one")
+		return "", errors.New("unexpected repair type or target node")
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -159,13 +159,13 @@ func TestAct(t *testing.T) {
 		want  string
 		told  []string
 	}{
-		"all reach it, and are told":   {told: []string{"a", "b"}},
-		"nobody reaches it":            {fails: map[string]string{"a reaches": "closed", "b reaches": "closed"}, want: "a does not reach x: closed; b does not reach x: closed"},
-		"one reaches it, one does not": {fails: map[string]string{"b reaches": "closed"}, want: "b does not reach x: closed"},
-		"one reaches another one":      {says: map[string]adminapi.NodeID{"a reaches": "id-y"}, want: "a does not reach x: node id-y has answered"},
-		"one has no address":           {fails: map[string]string{"b": "no address"}, want: "b does not reach x: no address"},
-		"one refuses":                  {fails: map[string]string{"a sends": "refused"}, want: "telling a to send what it has: refused", told: []string{"a"}},
-		"another one is told":          {says: map[string]adminapi.NodeID{"b sends": "id-a"}, want: "b was to be told, and node id-a was", told: []string{"a", "b"}},
+		"success":                   {told: []string{"a", "b"}},
+		"all probes fail":           {fails: map[string]string{"a reaches": "closed", "b reaches": "closed"}, want: "a cannot reach x: closed; b cannot reach x: closed"},
+		"one probe fails":           {fails: map[string]string{"b reaches": "closed"}, want: "b cannot reach x: closed"},
+		"probe reaches wrong node":  {says: map[string]adminapi.NodeID{"a reaches": "id-y"}, want: "a cannot reach x: unexpected reply from node id-y"},
+		"member has no address":     {fails: map[string]string{"b": "no address"}, want: "b cannot reach x: no address"},
+		"repair rejected":           {fails: map[string]string{"a sends": "refused"}, want: "starting table sync on a: refused", told: []string{"a"}},
+		"repair reaches wrong node": {says: map[string]adminapi.NodeID{"b sends": "id-a"}, want: "table sync request for b was handled by node id-a", told: []string{"a", "b"}},
 	} {
 		s := &store{fails: c.fails, says: c.says}
 		w := World{Back: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}}}
@@ -174,7 +174,7 @@ func TestAct(t *testing.T) {
 			got = err.Error()
 		}
 		if got != c.want || !slices.Equal(s.told, c.told) {
-			t.Errorf("%s: %q and told %s, want %q and %s", name, got, strings.Join(s.told, ","), c.want, strings.Join(c.told, ","))
+			t.Errorf("%s: got error %q and requests to %s, want %q and %s", name, got, strings.Join(s.told, ","), c.want, strings.Join(c.told, ","))
 		}
 	}
 }

@@ -1,18 +1,17 @@
-// Package configgc lets go of configurations and tokens that nothing runs any more ("Additive node-local pools", Owned resources: the active
-// revision, and those that are still referenced during a rollout).
+// Package configgc deletes configuration ConfigMaps and token Secrets that are no longer used.
 //
-// # What it promises
+// # Guarantees
 //
-// A ConfigMap with a configuration goes when no Pod and no StatefulSet of the GarageCluster names it and it is not what is
-// rendered now, and not while a rollout is wanted or under way; and so does a Secret with tokens of earlier. One that somebody else
-// controls is left alone.
+// An object is deleted only if it is not the desired revision, no Pod or workload of the GarageCluster references it,
+// and no rollout is pending or in progress. Objects with another controller are never deleted.
 //
-// # Why that holds
+// # Crash safety
 //
-// The name of a ConfigMap or Secret tells its contents and it cannot change, so whoever needs one again makes it again. It is made
-// before the StatefulSet names it, but then it is what is rendered now. Secrets are not listed: which there are is in the status, with
-// that of now in the first write of a pass, and one that was made in a pass which ended before that goes with the GarageCluster. A crash, a stale cache or a second leader can delete one that
-// nothing names, and nothing else: the deletion carries the UID and resourceVersion that were read.
+// The objects are immutable and named after a hash of their content, so one that is needed again is recreated. A new
+// object exists before a workload references it, but is protected as the desired revision. The operator does not list
+// Secrets; it records their names in the first status write of a reconcile. A Secret left unrecorded by a crash is
+// garbage-collected with the GarageCluster. Deletes carry UID and resourceVersion preconditions, so a stale cache or a
+// second leader can delete only an object that it observed as unreferenced.
 package configgc
 
 import (
@@ -30,29 +29,29 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Configs are the GarageCluster's ConfigMaps with a configuration.
+	// Configs are the GarageCluster's configuration ConfigMaps.
 	Configs []corev1.ConfigMap
-	// Secrets are the names on record of those with tokens.
+	// Secrets are the names of the token Secrets recorded in status.
 	Secrets []string
-	// StatefulSets and Pods are all that carry the GarageCluster's label, whoever controls them.
+	// StatefulSets and Pods are all those with the GarageCluster's label, regardless of their controller.
 	StatefulSets []appsv1.StatefulSet
 	Pods         []corev1.Pod
-	// Rendered are the names of the ConfigMaps, and of the Secret, that are rendered now.
+	// Rendered holds the names of the currently desired ConfigMaps and Secret.
 	Rendered map[string]bool
-	// Rolling says that a rollout is wanted or under way.
+	// Rolling reports whether a rollout is pending or in progress.
 	Rolling bool
 }
 
-// Plan is what nothing runs any more.
+// Plan lists the unused objects to delete.
 type Plan struct {
 	Configs []corev1.ConfigMap
-	// Secrets are names.
+	// Secrets are the names of unused token Secrets.
 	Secrets []string
 }
 
-// Decide names what is to be deleted.
+// Decide returns the objects that are safe to delete.
 func Decide(w World) Plan {
 	var plan Plan
 	if w.Rolling {
@@ -78,7 +77,7 @@ func Decide(w World) Plan {
 	return plan
 }
 
-// note adds the ConfigMaps and Secrets that a Pod needs to start.
+// addReferences adds the ConfigMaps and Secrets that spec references to the given sets.
 func note(configs, secrets map[string]bool, spec corev1.PodSpec) {
 	for _, volume := range spec.Volumes {
 		if volume.ConfigMap != nil {
@@ -97,8 +96,8 @@ func note(configs, secrets map[string]bool, spec corev1.PodSpec) {
 	}
 }
 
-// Act deletes what the plan names, each object in the state that was read, and a Secret only where it is the owner's. It returns the
-// Secrets that need not be on record any more.
+// Act deletes the objects in plan, skipping Secrets that owner does not control. It returns the names of the Secrets
+// that can be dropped from status.
 func Act(ctx context.Context, applier *apply.Applier, namespace string, owner types.UID, plan Plan) (gone []string, err error) {
 	var errs []error
 	for i := range plan.Configs {
@@ -120,7 +119,7 @@ func deleteSecret(ctx context.Context, applier *apply.Applier, namespace, name s
 		return client.IgnoreNotFound(err)
 	}
 	if by := metav1.GetControllerOf(&secret); by == nil || by.UID != owner || credentials.StaticName(by.Name, secret.Data) != name {
-		return nil // it is none of them, whoever wrote its name down
+		return nil // not one of our token Secrets, although status lists it
 	}
 	return applier.Delete(ctx, &secret, apply.At(&secret))
 }

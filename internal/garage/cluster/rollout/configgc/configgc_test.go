@@ -45,6 +45,6 @@ func TestDecide(t *testing.T) {
 	}
 	w.Rolling = true
 	if diff := cmp.Diff(Plan{}, Decide(w)); diff != "" {
-		t.Errorf("during a rollout these go: %s", diff)
+		t.Errorf("objects deleted during a rollout: %s", diff)
 	}
 }

@@ -168,8 +168,8 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"NodesIdentified: g-storage-2 has not said who it is"}},
 		},
 		"the first layout waits for a node that is held": {
-			given: func() *bench { b := fresh(3); b.node(0).Held = "its disk is another one"; return b },
-			want:  expected{gates: []string{"NodesIdentified: g-storage-0: its disk is another one"}},
+			given: func() *bench { b := fresh(3); b.node(0).Held = "its metadata volume has changed"; return b },
+			want:  expected{gates: []string{"NodesIdentified: g-storage-0: its metadata volume has changed"}},
 		},
 		"the first layout needs as many nodes as copies": {
 			given: func() *bench { b := fresh(2); b.Factor = 3; return b },
@@ -289,7 +289,7 @@ func TestDecide(t *testing.T) {
 		"a node that is held keeps the role it has": {
 			given: func() *bench {
 				b := settled(3)
-				b.node(1).Role.Zone, b.node(1).Held = "z2", "its disk is another one"
+				b.node(1).Role.Zone, b.node(1).Held = "z2", "its metadata volume has changed"
 				return b
 			},
 			want: expected{rests: true},
