@@ -1,23 +1,20 @@
-// Package credentials keeps what the nodes of a GarageCluster know each other and their controller by: the RPC secret, the
-// token of the Admin API, and the one for metrics ("Additive node-local pools", API contract; garage-operator behaviour, 2
-// Bootstrap of a new Auto cluster).
+// Package credentials manages the Secrets of a GarageCluster: the RPC secret, the Admin API token and the metrics
+// token.
 //
-// # What it promises
+// # Guarantees
 //
-// The RPC secret is one for the life of the GarageCluster: generated once, or taken once from the Secret that the spec
-// names, and kept in an immutable Secret of our own. It is never made anew where nodes may run with another, and a change
-// of the named Secret is reported and not followed: nodes with two RPC secrets do not find each other.
+// The RPC secret never changes, because nodes with different secrets cannot connect. It is generated or copied once
+// into an immutable Secret that the operator owns, and is not recreated while nodes may be using it. A change to the
+// referenced Secret is reported but not applied.
 //
-// Tokens may change. What a process is started with never does: each pair of them lies in an immutable Secret that is named
-// after its content, and a new one is a new revision of the nodes, which the rollout brings. Old ones go when no Pod
-// and no StatefulSet names them any more (package revisions).
+// Tokens can be rotated. Each pair is stored in an immutable Secret named after its content, so a rotation creates a
+// new Pod revision and starts a rollout. Package configgc deletes the old Secrets once they are unused.
 //
-// # Why that holds
+// # Crash safety
 //
-// Decide looks at the Secrets as the API server has them, never a cache. Each step is one creation, which fails if
-// somebody was faster, and then the next pass looks again. A crash between two steps leaves Secrets that the next pass
-// finds and takes. A Secret of our name that is not ours is never written. A Secret that could not be read is unknown, and
-// then nothing is created.
+// Secrets are read from the API server, never from a cache. Each step is a single create, which fails if the Secret
+// exists, and the next reconcile continues from the Secrets that it finds. A Secret that the GarageCluster does not
+// control is never written. Nothing is created while a required Secret cannot be read.
 package credentials
 
 import (
@@ -40,68 +37,67 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Cluster is the GarageCluster's name, and UID its identity: it decides whose a Secret is.
+	// Cluster and UID identify the GarageCluster. The UID determines which Secrets it owns.
 	Cluster string
 	UID     types.UID
-	// NodesMayRun says that there is a StatefulSet, a Pod or a recorded identity, or that it is not known.
+	// NodesMayRun is true if a workload, Pod or recorded node ID exists, or if that is unknown.
 	NodesMayRun bool
-	// RPC, Admin and Metrics are the Secrets that the spec names; nil where it names none.
+	// RPC, Admin and Metrics are the Secrets that the spec references. Each is nil if unset.
 	RPC, Admin, Metrics *Reference
-	// OwnRPC is the Secret that holds the RPC secret for the nodes, OwnAdmin the one with a token that was made for lack of a
-	// named one.
+	// OwnRPC and OwnAdmin are the operator's Secrets with the RPC secret and the generated admin token.
 	OwnRPC, OwnAdmin fact.Fact[*corev1.Secret]
-	// Static is the Secret that the tokens of now would lie in. Its name comes from them, so that it is asked for last.
+	// Static reads the token Secret. It is a function because the Secret's name depends on the tokens.
 	Static func(name string) fact.Fact[*corev1.Secret]
 }
 
-// Reference is one key of a Secret that the spec names.
+// Reference is a Secret key that the spec refers to.
 type Reference struct {
 	Name, Key string
 	// Secret is nil when it does not exist.
 	Secret fact.Fact[*corev1.Secret]
 }
 
-// An ActionKind is one Secret that is created.
+// ActionKind identifies which Secret to create.
 type ActionKind string
 
 const (
-	// GenerateRPC makes the RPC secret.
+	// GenerateRPC generates the RPC secret.
 	GenerateRPC ActionKind = "GenerateRPC"
-	// TakeRPC keeps the RPC secret of the Secret that the spec names.
-	TakeRPC ActionKind = "TakeRPC"
-	// GenerateAdmin makes a token for the Admin API.
+	// CopyRPC copies the RPC secret from the referenced Secret.
+	TakeRPC ActionKind = "CopyRPC"
+	// GenerateAdmin generates an Admin API token.
 	GenerateAdmin ActionKind = "GenerateAdmin"
-	// Publish keeps the tokens of now under their own name.
+	// Publish stores the current tokens in a Secret named after their hash.
 	Publish ActionKind = "Publish"
 )
 
-// An Action is one Secret that is created.
+// Action is the creation of one Secret.
 type Action struct {
 	Kind ActionKind
-	// Name is the Secret's, Data its content; of one that is to be generated there is none yet.
+	// Name and Data describe the Secret. Data is nil if the content must be generated.
 	Name string
 	Data map[string][]byte
 }
 
-// Plan is what to do now. With an Action, decide again after it.
+// Plan is the result of Decide. If it has an Action, execute it and decide again.
 type Plan struct {
 	Action *Action
-	// Wait says what is missing, with the Secret's name; empty when nothing is.
+	// Wait explains which Secret is missing or invalid, if any.
 	Wait string
-	// Warning is what is wrong and stops nothing.
+	// Warning describes a problem that does not block reconciliation.
 	Warning string
-	// Foreign are Secrets of names that are needed and that somebody else controls.
+	// Foreign names required Secrets that exist but are not controlled by this GarageCluster.
 	Foreign []string
-	// RPC and Static are the names of the Secrets that nodes are started with. Complete without an Action and a Wait.
+	// RPC and Static name the Secrets that Pods use. They are ready only if Action, Wait and Foreign are empty.
 	RPC, Static string
-	// Token is that of the Admin API, Metrics says that there is one for metrics.
+	// Token is the Admin API token. Metrics reports whether a metrics token is configured.
 	Token   string
 	Metrics bool
 }
 
-// RPCName is the Secret with the RPC secret: the generated one, or the copy of the named one.
+// RPCName returns the name of the operator's RPC Secret. named selects the copy of a user-provided secret.
 func RPCName(cluster string, named bool) string {
 	if named {
 		return cluster + "-rpc-secret-snapshot"
@@ -109,10 +105,10 @@ func RPCName(cluster string, named bool) string {
 	return render.RPCSecretName(cluster)
 }
 
-// AdminName is the Secret with a generated token.
+// AdminName returns the name of the Secret with the generated admin token.
 func AdminName(cluster string) string { return cluster + "-admin-token" }
 
-// StaticName is the Secret with those tokens.
+// StaticName returns the name of the immutable Secret for the given tokens. It includes their hash.
 func StaticName(cluster string, data map[string][]byte) string {
 	sum := sha256.New()
 	for _, key := range []string{render.KeyAdminToken, render.KeyMetricsToken} {
@@ -121,7 +117,7 @@ func StaticName(cluster string, data map[string][]byte) string {
 	return cluster + "-credentials-" + hex.EncodeToString(sum.Sum(nil))[:16]
 }
 
-// Decide looks at the Secrets as they are and says what is missing.
+// Decide returns the next Secret to create, a reason to wait, or the credentials to use.
 func Decide(w World) Plan {
 	plan := Plan{RPC: RPCName(w.Cluster, w.RPC != nil)}
 	for _, step := range []func(World, *Plan) bool{rpc, static} {
@@ -134,7 +130,7 @@ func Decide(w World) Plan {
 
 var rpcForm = regexp.MustCompile(`^[0-9a-fA-F]{64}$`)
 
-// rpc sees to the RPC secret. It is false when the plan goes no further.
+// planRPC plans the RPC secret and reports whether it is ready.
 func rpc(w World, plan *Plan) bool {
 	kept, ok := own(w, plan, w.OwnRPC, plan.RPC)
 	if !ok {
@@ -145,7 +141,7 @@ func rpc(w World, plan *Plan) bool {
 	case kept != nil:
 		return rpcKept(plan, string(kept.Data[render.KeyRPCSecret]), named, w.RPC)
 	case w.NodesMayRun:
-		plan.Wait = fmt.Sprintf("Secret %s is gone, and nodes may run with the RPC secret that was in it: put it back", plan.RPC)
+		plan.Wait = fmt.Sprintf("Secret %s is missing, and nodes may still use its RPC secret: restore the Secret", plan.RPC)
 	case w.RPC == nil:
 		plan.Action = &Action{Kind: GenerateRPC, Name: plan.RPC}
 	case problem != "":
@@ -156,25 +152,24 @@ func rpc(w World, plan *Plan) bool {
 	return false
 }
 
-// rpcKept checks the Secret that nodes are started with.
+// checkStoredRPC validates the stored RPC secret, and warns if the referenced one has changed.
 func rpcKept(plan *Plan, kept, named string, ref *Reference) bool {
 	if !rpcForm.MatchString(kept) {
-		plan.Wait = fmt.Sprintf("key %s of Secret %s is not 64 hexadecimal digits: put it back as it was", render.KeyRPCSecret, plan.RPC)
+		plan.Wait = fmt.Sprintf("key %s of Secret %s is not 64 hexadecimal digits: restore the original value", render.KeyRPCSecret, plan.RPC)
 		return false
 	}
 	if ref != nil && named != "" && named != kept {
-		plan.Warning = fmt.Sprintf("key %s of Secret %s is not what it was when the GarageCluster was made, and the nodes go on with what it was: put it back", ref.Key, ref.Name)
+		plan.Warning = fmt.Sprintf("key %s of Secret %s changed, but the RPC secret cannot be rotated and nodes keep using the old one: restore the original value", ref.Key, ref.Name)
 	}
 	return true
 }
 
-// bearer is what a token may consist of (Garage server facts, 2.1 Transport, routing, authentication): one with a dot is
-// taken for one of Garage's dynamic tokens.
+// bearer matches a valid static token. Dots are excluded, because Garage treats such a token as a dynamic one.
 var bearer = regexp.MustCompile(`^[A-Za-z0-9_~-]{1,512}$`)
 
-const bearerForm = "letters, digits, -, _ and ~, at most 512 of them"
+const bearerForm = "up to 512 letters, digits, -, _ or ~"
 
-// static sees to the tokens.
+// planTokens plans the token Secret and reports whether it is ready.
 func static(w World, plan *Plan) bool {
 	data, ok := tokens(w, plan)
 	if !ok {
@@ -193,7 +188,7 @@ func static(w World, plan *Plan) bool {
 	return true
 }
 
-// tokens are those of now.
+// tokens returns the current tokens, or false if they are not available yet.
 func tokens(w World, plan *Plan) (map[string][]byte, bool) {
 	data := map[string][]byte{}
 	admin := w.Admin
@@ -224,7 +219,8 @@ func tokens(w World, plan *Plan) (map[string][]byte, bool) {
 	return data, true
 }
 
-// own is the Secret of our own of that name, nil if there is none. It is not ok if it is not known or somebody else's.
+// owned returns the Secret, or nil if it does not exist. It returns false if the Secret is unreadable or not controlled
+// by the GarageCluster.
 func own(w World, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
 	secret, known := of.Get()
 	switch {
@@ -241,7 +237,7 @@ func own(w World, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev
 	return secret, true
 }
 
-// value is what the reference leads to without white space around it, or what is wrong. Of no reference it is nothing.
+// value returns the referenced value without surrounding whitespace, or a problem. A nil reference yields neither.
 func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string) {
 	if r == nil {
 		return "", ""
@@ -258,17 +254,16 @@ func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string
 		return "", fmt.Sprintf("Secret %s has no key %s", r.Name, r.Key)
 	}
 	if value = strings.TrimSpace(string(content)); !form.MatchString(value) {
-		return "", fmt.Sprintf("key %s of Secret %s is not as Garage takes it: want %s", r.Key, r.Name, as)
+		return "", fmt.Sprintf("key %s of Secret %s is invalid: want %s", r.Key, r.Name, as)
 	}
 	return value, ""
 }
 
-// maxSteps bounds the writes of one pass: there are three Secrets at most.
+// maxSteps bounds one reconcile: up to three creations and a final check.
 const maxSteps = 4
 
-// Keep brings the Secrets of a GarageCluster into being and returns the plan that has nothing left to do, or what it waits
-// for. A Secret of a name that is needed and that somebody else controls gives an *apply.ForeignError. Any other error
-// is the API server's.
+// Ensure creates the missing Secrets of a GarageCluster and returns the final plan, which may have Wait set. It returns
+// an *apply.ForeignError if a required Secret exists but is not controlled by the GarageCluster.
 func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
 	for range maxSteps {
 		plan := Decide(observe(ctx, applier.Reader, cluster, nodesMayRun))
@@ -282,7 +277,7 @@ func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCl
 			return plan, err
 		}
 	}
-	return Plan{}, fmt.Errorf("the Secrets of %s are not at rest after %d writes: is somebody else deleting them?", cluster.Name, maxSteps)
+	return Plan{}, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; check whether another controller deletes them", cluster.Name, maxSteps)
 }
 
 // observe reads the Secrets from the API server: they are not cached.
@@ -313,7 +308,7 @@ func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageClu
 	return w
 }
 
-// create makes the Secret, which must not exist. What is in it stays: a process that is started again reads it again.
+// create creates the Secret. It is immutable, so that a restarted container reads the same values.
 func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, action Action) error {
 	data := action.Data
 	switch action.Kind {
@@ -332,7 +327,7 @@ func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.Garage
 	}, apply.Precondition{})
 }
 
-// random is 32 random bytes as 64 hexadecimal digits: what Garage wants of an RPC secret, and more than enough of a token.
+// random returns 32 random bytes in hexadecimal, the format that Garage requires for an RPC secret.
 func random() string {
 	var bytes [32]byte
 	_, _ = rand.Read(bytes[:]) // never fails

@@ -32,7 +32,7 @@ func ref(s *corev1.Secret, key string) *Reference {
 	return &Reference{Name: "mine", Key: key, Secret: fact.Known(s)}
 }
 
-// complete is a World with nothing left to do.
+// complete returns an Input in which all Secrets exist.
 func complete() World {
 	return World{
 		Cluster: "g", UID: uid,
@@ -42,7 +42,7 @@ func complete() World {
 	}
 }
 
-// holding are the Secrets with tokens, of which there is the one with those.
+// holding returns a Secret reader that finds only the Secret for the given tokens.
 func holding(data map[string][]byte) func(string) fact.Fact[*corev1.Secret] {
 	return func(name string) fact.Fact[*corev1.Secret] {
 		if name != StaticName("g", data) {
@@ -64,112 +64,112 @@ func TestDecide(t *testing.T) {
 		"complete": {
 			change: func(*World) {}, want: Plan{RPC: "g-rpc-secret", Static: static, Token: "token"},
 		},
-		"the RPC secret is made": {
+		"RPC secret is generated": {
 			change: func(w *World) { w.OwnRPC = none },
 			want:   Plan{RPC: "g-rpc-secret", Action: &Action{Kind: GenerateRPC, Name: "g-rpc-secret"}},
 		},
-		"but not where nodes may run": {
+		"RPC secret is not regenerated while nodes may run": {
 			change: func(w *World) { w.OwnRPC, w.NodesMayRun = none, true },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret is gone, and nodes may run with the RPC secret that was in it: put it back"},
+			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: restore the Secret"},
 		},
-		"nor when it cannot be read": {
+		"RPC Secret unreadable": {
 			change: func(w *World) { w.OwnRPC = unknown },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret cannot be read: forbidden"},
 		},
-		"nor over somebody else's": {
+		"RPC Secret has another owner": {
 			change: func(w *World) { w.OwnRPC = fact.Known(secret("g-rpc-secret", "other", render.KeyRPCSecret, digits)) },
 			want:   Plan{RPC: "g-rpc-secret", Foreign: []string{"g-rpc-secret"}},
 		},
-		"nor over nobody's": {
+		"RPC Secret has no owner": {
 			change: func(w *World) { w.OwnRPC = fact.Known(secret("g-rpc-secret", "", render.KeyRPCSecret, digits)) },
 			want:   Plan{RPC: "g-rpc-secret", Foreign: []string{"g-rpc-secret"}},
 		},
-		"a damaged one is waited for": {
+		"RPC Secret corrupt": {
 			change: func(w *World) { w.OwnRPC = fact.Known(secret("g-rpc-secret", uid, render.KeyRPCSecret, "x")) },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits: put it back as it was"},
+			want:   Plan{RPC: "g-rpc-secret", Wait: "key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits: restore the original value"},
 		},
-		"a named one is taken": {
+		"referenced RPC secret is copied": {
 			change: func(w *World) { w.OwnRPC, w.RPC = none, ref(named, render.KeyRPCSecret) },
 			want: Plan{RPC: "g-rpc-secret-snapshot", Action: &Action{
 				Kind: TakeRPC, Name: "g-rpc-secret-snapshot", Data: map[string][]byte{render.KeyRPCSecret: []byte(digits)},
 			}},
 		},
-		"and not a second time": {
+		"referenced RPC secret is not copied while nodes may run": {
 			change: func(w *World) { w.OwnRPC, w.RPC, w.NodesMayRun = none, ref(named, render.KeyRPCSecret), true },
-			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret g-rpc-secret-snapshot is gone, and nodes may run with the RPC secret that was in it: put it back"},
+			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: restore the Secret"},
 		},
-		"one that does not exist is waited for": {
+		"referenced Secret missing": {
 			change: func(w *World) { w.OwnRPC, w.RPC = none, ref(nil, render.KeyRPCSecret) },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine does not exist"},
 		},
-		"one without the key": {
+		"referenced key missing": {
 			change: func(w *World) { w.OwnRPC, w.RPC = none, ref(named, "other") },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine has no key other"},
 		},
-		"one of another form": {
+		"referenced value invalid": {
 			change: func(w *World) { w.OwnRPC, w.RPC = none, ref(named, "short") },
-			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "key short of Secret mine is not as Garage takes it: want 64 hexadecimal digits"},
+			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "key short of Secret mine is invalid: want 64 hexadecimal digits"},
 		},
-		"one that cannot be read": {
+		"referenced Secret unreadable": {
 			change: func(w *World) {
 				w.OwnRPC, w.RPC = none, &Reference{Name: "mine", Key: render.KeyRPCSecret, Secret: unknown}
 			},
 			want: Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine cannot be read: forbidden"},
 		},
-		"a named one that has changed is reported": {
+		"referenced value changed": {
 			change: func(w *World) {
 				w.RPC = ref(secret("mine", "", render.KeyRPCSecret, strings.Repeat("0b", 32)), render.KeyRPCSecret)
 			},
 			want: Plan{
 				RPC: "g-rpc-secret-snapshot", Static: static, Token: "token",
-				Warning: "key rpc-secret of Secret mine is not what it was when the GarageCluster was made, and the nodes go on with what it was: put it back",
+				Warning: "key rpc-secret of Secret mine changed, but the RPC secret cannot be rotated and nodes keep using the old one: restore the original value",
 			},
 		},
-		"a named one that is the same": {
+		"referenced value unchanged": {
 			change: func(w *World) { w.RPC = ref(named, render.KeyRPCSecret) },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Static: static, Token: "token"},
 		},
-		"one that has gone since is not needed": {
+		"referenced Secret deleted after copying": {
 			change: func(w *World) { w.RPC = ref(nil, render.KeyRPCSecret) },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Static: static, Token: "token"},
 		},
-		"a token is made": {
+		"admin token is generated": {
 			change: func(w *World) { w.OwnAdmin = none },
 			want:   Plan{RPC: "g-rpc-secret", Action: &Action{Kind: GenerateAdmin, Name: "g-admin-token"}},
 		},
-		"but not over somebody else's": {
+		"admin Secret has another owner": {
 			change: func(w *World) { w.OwnAdmin = fact.Known(secret("g-admin-token", "other")) },
 			want:   Plan{RPC: "g-rpc-secret", Foreign: []string{"g-admin-token"}},
 		},
-		"nor when it may be there": {
+		"admin Secret unreadable": {
 			change: func(w *World) { w.OwnAdmin = unknown },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-admin-token cannot be read: forbidden"},
 		},
-		"a named token is published": {
+		"referenced token is published": {
 			change: func(w *World) { w.Admin, w.OwnAdmin = ref(named, render.KeyAdminToken), unknown },
 			want: Plan{RPC: "g-rpc-secret", Token: "mine-1", Static: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Action: &Action{
 				Kind: Publish, Name: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Data: map[string][]byte{render.KeyAdminToken: []byte("mine-1")},
 			}},
 		},
-		"with that for metrics": {
+		"with a metrics token": {
 			change: func(w *World) {
 				w.Admin, w.Metrics, w.Static = ref(named, render.KeyAdminToken), ref(named, render.KeyMetricsToken), holding(both)
 			},
 			want: Plan{RPC: "g-rpc-secret", Token: "mine-1", Metrics: true, Static: StaticName("g", both)},
 		},
-		"a token with a dot is none": {
+		"token with a dot": {
 			change: func(w *World) { w.Admin, w.Metrics = ref(named, "dotted"), ref(named, "nothing") },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is not as Garage takes it: want letters, digits, -, _ and ~, at most 512 of them"},
+			want:   Plan{RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want up to 512 letters, digits, -, _ or ~"},
 		},
-		"one for metrics that is missing": {
+		"metrics token missing": {
 			change: func(w *World) { w.Metrics = ref(named, "nothing") },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret mine has no key nothing"},
 		},
-		"the tokens cannot be read": {
+		"token Secret unreadable": {
 			change: func(w *World) { w.Static = func(string) fact.Fact[*corev1.Secret] { return unknown } },
 			want:   Plan{RPC: "g-rpc-secret", Static: static, Token: "token", Wait: "Secret " + static + " cannot be read: forbidden"},
 		},
-		"the tokens' name is taken": {
+		"token Secret has another owner": {
 			change: func(w *World) {
 				w.Static = func(name string) fact.Fact[*corev1.Secret] { return fact.Known(secret(name, "other")) }
 			},
@@ -186,7 +186,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// A name that two pairs of tokens share would have a process read another token than its name says.
+// Different token pairs must get different names, or a Pod could start with the wrong token.
 func TestStaticNameIsOfTheTokens(t *testing.T) {
 	names := map[string]bool{}
 	for _, data := range []map[string][]byte{

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// Tell has every one of the members do what the order says, all at the same time, and returns what did not come about, each with
-// the member's name. That the order is begun must have been written before. Of is the API of a member.
+// Run executes the request on all members concurrently and returns their joined errors. The caller must first record
+// the start of the operation in status.
 func Tell(ctx context.Context, of func(node string) (API, error), order Order, members []string) error {
 	errs := make([]error, len(members))
 	var wait sync.WaitGroup
@@ -52,7 +52,7 @@ func tell(ctx context.Context, api API, order Order) error {
 	return errors.Join(errs...)
 }
 
-// copying is how long a pass waits for a snapshot. Garage writes on when nobody listens any more.
+// snapshotTimeout bounds how long a reconcile waits for a snapshot. Garage finishes it even if the client disconnects.
 const copying = 30 * time.Second
 
 func writeSnapshot(ctx context.Context, api API) error {
@@ -60,12 +60,12 @@ func writeSnapshot(ctx context.Context, api API) error {
 	defer stop()
 	_, err := api.CreateMetadataSnapshot(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("it still writes after %s, and goes on by itself: look into snapshots, in its metadata directory, before you order another one, since only two are kept", copying)
+		return fmt.Errorf("the snapshot is still running after %s and continues in the background; check the snapshots directory on the metadata volume before requesting another, because Garage keeps only two", copying)
 	}
 	return err
 }
 
-// launch starts a repair unless one of its kind goes on.
+// launch starts a repair unless one of the same kind is running.
 func launch(ctx context.Context, api API, repair adminapi.Repair) error {
 	if name, starts := repair.Worker(); starts {
 		workers, err := api.ListWorkers(ctx)
@@ -82,7 +82,7 @@ func launch(ctx context.Context, api API, repair adminapi.Repair) error {
 	return err
 }
 
-// TakeAway takes the order's annotations away from the GarageCluster, if it is still the one that was written last.
+// RemoveAnnotations removes the request's annotations. It returns a conflict error if cluster is out of date.
 func TakeAway(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, order Order) error {
 	err := apply.Edit(ctx, c, cluster, func(cluster *v1beta2.GarageCluster) {
 		for _, annotation := range order.Annotations {
@@ -90,7 +90,7 @@ func TakeAway(ctx context.Context, c client.Client, cluster *v1beta2.GarageClust
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("taking %s away: %w", strings.Join(order.Annotations, " and "), err)
+		return fmt.Errorf("removing annotation %s: %w", strings.Join(order.Annotations, " and "), err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
 )
 
-// store is a Garage cluster in memory.
+// fakeCluster is an in-memory Garage cluster.
 type store struct {
 	*testing.T
 	*garagefake.Cluster
@@ -48,7 +48,7 @@ func (s store) api(node string) (*adminapi.Client, error) {
 	return adminapi.New(s.Admin(strings.Index("ab", node)), garagefake.Token, s.Cluster)
 }
 
-// workers is how many workers of a name a node has.
+// workers counts the node's workers with the given name.
 func (s store) workers(node, name string) int {
 	s.Helper()
 	api, err := s.api(node)
@@ -68,7 +68,7 @@ func (s store) workers(node, name string) int {
 	return n
 }
 
-// tell carries an order out, and wants an error that begins and ends so.
+// run executes a request and checks the error's prefix and suffix. If both are empty, it expects success.
 func (s store) tell(order Order, members, begins, ends string) {
 	s.Helper()
 	why := ""
@@ -91,13 +91,13 @@ func TestRepairs(t *testing.T) {
 	}
 	s.tell(repair, "a", "", "")
 	if n := s.workers("a", blocks); n != 1 {
-		t.Errorf("a repair is begun beside one that goes on: %d", n)
+		t.Errorf("got %d repairs while the first is running, want 1", n)
 	}
 	s.clock.Step(time.Second)
 	s.tell(repair, "a", "", "")
 	s.clock.Step(100 * time.Millisecond)
 	if n := s.workers("a", blocks); n != 2 {
-		t.Errorf("after one that has ended there are %d", n)
+		t.Errorf("got %d repairs after the first finished, want 2", n)
 	}
 	s.tell(Order{Repair: adminapi.ScrubStart}, "ac", "a: ask Garage", "\nc: no address")
 }
@@ -113,7 +113,7 @@ func TestOtherOrders(t *testing.T) {
 	}
 }
 
-// copies is a node whose database is large.
+// slowSnapshot is a node whose snapshot never finishes.
 type copies struct{ API }
 
 func (copies) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID, error) {
@@ -124,7 +124,7 @@ func (copies) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID, erro
 func TestLongSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		err := Tell(t.Context(), func(string) (API, error) { return copies{}, nil }, Order{Snapshot: true}, []string{"a"})
-		if err == nil || !strings.HasPrefix(err.Error(), "a: it still writes after 30s, and goes on by itself") {
+		if err == nil || !strings.HasPrefix(err.Error(), "a: the snapshot is still running after 30s and continues in the background") {
 			t.Error(err)
 		}
 	})
@@ -152,13 +152,13 @@ func TestTakeAway(t *testing.T) {
 	}
 	order := Order{Annotations: []string{"a", "c"}}
 	if err := TakeAway(t.Context(), c, mine, order); !apierrors.IsConflict(err) || len(read().Annotations) != 3 {
-		t.Errorf("from one that has changed: %v", err)
+		t.Errorf("stale object: got %v, want a conflict and no change", err)
 	}
 	mine = read()
 	if err := TakeAway(t.Context(), c, mine, order); err != nil {
 		t.Fatal(err)
 	}
 	if live := read(); len(live.Annotations) != 1 || live.Annotations["b"] != "2" || mine.ResourceVersion != live.ResourceVersion || len(mine.Annotations) != 1 {
-		t.Errorf("left are %v, and known are %v", live.Annotations, mine.Annotations)
+		t.Errorf("stored annotations = %v, local annotations = %v", live.Annotations, mine.Annotations)
 	}
 }

@@ -11,30 +11,30 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// A Step is what is done next about an order.
+// Step is the next action for a requested operation.
 type Step string
 
 const (
-	// Rest is to do nothing.
+	// None means that there is nothing to do.
 	Rest Step = ""
-	// Record is to write the status, and no more.
+	// Record only writes the status.
 	Record Step = "Record"
-	// CarryOut is to write the status, and then to tell the members.
-	CarryOut Step = "CarryOut"
-	// Consume is to write the status, and then to take the annotation away.
+	// Execute writes the status, then runs the operation on the members.
+	CarryOut Step = "Execute"
+	// Consume writes the status, then removes the annotation.
 	Consume Step = "Consume"
 )
 
-// Plan is what to do now.
+// Plan is the next step for a requested operation.
 type Plan struct {
 	Step Step
-	// Order is the one that the step is about.
+	// Request is the request that the step belongs to.
 	Order Order
-	// Last is what the status is to say before the step; nil to leave it.
+	// Last must be written to status.lastOperation before the step. If it is nil, the status stays unchanged.
 	Last *v1beta2.LastOperation
 }
 
-// Decide says what to do about the first order, or about the one that was begun.
+// Decide returns the next step for the operation in progress or, if there is none, for the first requested one.
 func Decide(w World, now time.Time) Plan {
 	order, given := find(w.Annotations, w.Last)
 	last := w.Last
@@ -60,12 +60,11 @@ func Decide(w World, now time.Time) Plan {
 	return judged(order, begun, w.Layout(*order.Layout))
 }
 
-// open says that an order was begun whose annotation was not taken away yet.
+// open reports whether an operation has started and its annotation has not been consumed yet.
 func open(last *v1beta2.LastOperation) bool {
 	return last != nil && (last.Consumed == nil || !*last.Consumed)
 }
 
-// resume goes on with an order that was begun.
 func (w World) resume(order Order) Plan {
 	switch {
 	case w.Last.Succeeded != nil:
@@ -75,15 +74,15 @@ func (w World) resume(order Order) Plan {
 		about.Hash = w.Last.Hash
 		return judged(order, w.Last, w.Layout(about))
 	case order.once():
-		return Plan{Step: Consume, Order: order, Last: Ended(w.Last, "the controller was interrupted, and some nodes may have done it: look, and set the annotation again if they have not")}
+		return Plan{Step: Consume, Order: order, Last: Ended(w.Last, "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed")}
 	}
 	if why := w.refuses(order); why != "" {
-		return Plan{Step: Consume, Order: order, Last: Ended(w.Last, "the controller was interrupted before it was done, and now: "+why)}
+		return Plan{Step: Consume, Order: order, Last: Ended(w.Last, "the operator was interrupted and cannot resume the operation: "+why)}
 	}
 	return Plan{Step: CarryOut, Order: order, Last: w.Last}
 }
 
-// judged is what becomes of an order about the layout.
+// planLayoutRequest maps the verdict on a layout request to a plan.
 func judged(order Order, last *v1beta2.LastOperation, verdict layout.Verdict) Plan {
 	switch {
 	case verdict.Done:
@@ -91,14 +90,14 @@ func judged(order Order, last *v1beta2.LastOperation, verdict layout.Verdict) Pl
 	case verdict.Refused != "":
 		return Plan{Step: Consume, Order: order, Last: Ended(last, verdict.Refused)}
 	case last.Hash == verdict.Hash:
-		return Plan{Order: order, Last: last} // the layout's writer is at it
+		return Plan{Order: order, Last: last} // package layout is executing it
 	}
 	last = last.DeepCopy()
 	last.Hash = verdict.Hash
 	return Plan{Step: Record, Order: order, Last: last}
 }
 
-// refuses says why members are not told.
+// rejection returns why the request cannot run on the members now, or "".
 func (w World) refuses(order Order) string {
 	var silent []string
 	for _, member := range w.Members {
@@ -110,29 +109,29 @@ func (w World) refuses(order Order) string {
 	case order.Layout != nil:
 		return ""
 	case len(silent) == len(w.Members):
-		return "no node answers"
+		return "no node is reachable"
 	case order.Type == typeRepair && len(w.Draining) > 0:
-		return msgfmt.Names(w.Draining) + " is being taken away, which counts the repairs that are its own"
+		return msgfmt.Names(w.Draining) + " is draining, and a manual repair would interfere; retry after the drain completes"
 	case w.Inconsistent != "" && order.judgesByRows():
-		return "it would delete what some node has not got yet: " + w.Inconsistent
+		return "this repair could delete data that has not reached every node: " + w.Inconsistent
 	case order.Peers == nil && len(silent) > 0:
-		return "it is for every node: " + msgfmt.Reasons(silent)
+		return "all nodes must be reachable: " + msgfmt.Reasons(silent)
 	}
 	return ""
 }
 
-// Ended is the order with how it ended: why it failed, or empty for success.
+// Ended returns a copy of last marked as finished. why is the failure reason, or empty for success.
 func Ended(last *v1beta2.LastOperation, why string) *v1beta2.LastOperation {
 	ended := last.DeepCopy()
 	ended.Succeeded, ended.Error = new(why == ""), msgfmt.UpTo(why, 1024)
 	return ended
 }
 
-// withdrawn is an order whose annotation somebody has taken away.
+// withdrawn marks an operation as consumed after its annotation was removed or changed, and fails it if unfinished.
 func withdrawn(last *v1beta2.LastOperation) *v1beta2.LastOperation {
 	ended := last.DeepCopy()
 	if ended.Succeeded == nil {
-		ended = Ended(last, fmt.Sprintf("the annotation %s was taken away or changed before it was done", last.Type))
+		ended = Ended(last, fmt.Sprintf("the annotation %s was removed or changed before the operation finished", last.Type))
 	}
 	ended.Consumed = new(true)
 	return ended

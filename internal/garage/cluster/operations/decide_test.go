@@ -24,7 +24,7 @@ var (
 	peer   = strings.Repeat("ab", 32) + "@[fd00::1]:3901"
 )
 
-// begun is what the status says of an order that was begun before.
+// begun returns the status of an operation that started earlier.
 func begun(kind, value string, changes ...func(*v1beta2.LastOperation)) *v1beta2.LastOperation {
 	last := &v1beta2.LastOperation{Type: kind, Value: &value, TriggeredAt: before}
 	for _, change := range changes {
@@ -41,7 +41,7 @@ func consumed(l *v1beta2.LastOperation) { l.Consumed = new(true) }
 
 func hashed(l *v1beta2.LastOperation) { l.Hash = "h1" }
 
-// show is a plan in a line.
+// show summarizes a plan in one line.
 func show(plan Plan) string {
 	if plan.Last == nil {
 		return string(plan.Step)
@@ -67,8 +67,8 @@ func show(plan Plan) string {
 
 func TestDecide(t *testing.T) {
 	const (
-		broken = "the controller was interrupted, and some nodes may have done it: look, and set the annotation again if they have not"
-		oneOf  = "the value has to be one of "
+		broken = "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed"
+		oneOf  = "the value must be one of "
 	)
 	silent := []Member{{Name: "a"}, {Name: "b", Silent: "no answer"}}
 	nobody := []Member{{Name: "b", Silent: "no answer"}}
@@ -81,57 +81,57 @@ func TestDecide(t *testing.T) {
 		verdict     layout.Verdict
 		want        string
 	}{
-		"nothing is asked for":              {annotations: map[string]string{"example.com/x": "true", "allow-missing-data": "3"}},
-		"nothing new is":                    {last: begun("trigger-repair", "Blocks", ended(""), consumed)},
-		"a repair":                          {annotations: map[string]string{"trigger-repair": "Blocks"}, want: "CarryOut trigger-repair=Blocks begins"},
-		"the same again is another order":   {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks", ended(""), consumed), want: "CarryOut trigger-repair=Blocks begins"},
-		"a snapshot":                        {annotations: map[string]string{"trigger-snapshot": "true"}, want: "CarryOut trigger-snapshot=true begins"},
-		"a scrub":                           {annotations: map[string]string{"scrub-command": "pause"}, want: "CarryOut scrub-command=pause begins"},
-		"a connection":                      {annotations: map[string]string{"connect-nodes": peer}, want: "CarryOut connect-nodes=" + peer + " begins"},
-		"one of several comes first":        {annotations: map[string]string{"scrub-command": "pause", "trigger-repair": "Tables"}, want: "CarryOut trigger-repair=Tables begins"},
-		"but the one that was begun before": {annotations: map[string]string{"scrub-command": "pause", "trigger-repair": "Tables"}, last: begun("scrub-command", "pause"), want: "CarryOut scrub-command=pause"},
+		"no request":                   {annotations: map[string]string{"example.com/x": "true", "allow-missing-data": "3"}},
+		"last request consumed":        {last: begun("trigger-repair", "Blocks", ended(""), consumed)},
+		"a repair":                     {annotations: map[string]string{"trigger-repair": "Blocks"}, want: "Execute trigger-repair=Blocks begins"},
+		"repeated request":             {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks", ended(""), consumed), want: "Execute trigger-repair=Blocks begins"},
+		"a snapshot":                   {annotations: map[string]string{"trigger-snapshot": "true"}, want: "Execute trigger-snapshot=true begins"},
+		"a scrub":                      {annotations: map[string]string{"scrub-command": "pause"}, want: "Execute scrub-command=pause begins"},
+		"a connection":                 {annotations: map[string]string{"connect-nodes": peer}, want: "Execute connect-nodes=" + peer + " begins"},
+		"several requests":             {annotations: map[string]string{"scrub-command": "pause", "trigger-repair": "Tables"}, want: "Execute trigger-repair=Tables begins"},
+		"started request has priority": {annotations: map[string]string{"scrub-command": "pause", "trigger-repair": "Tables"}, last: begun("scrub-command", "pause"), want: "Execute scrub-command=pause"},
 
 		"an unknown repair": {annotations: map[string]string{"trigger-repair": "ClearResyncQueue"}, want: "Consume trigger-repair=ClearResyncQueue begins ended false: " + oneOf +
 			"Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance, Aliases"},
-		"an unknown scrub":           {annotations: map[string]string{"scrub-command": "stop"}, want: "Consume scrub-command=stop begins ended false: " + oneOf + "start, pause, resume, cancel"},
-		"a snapshot in another word": {annotations: map[string]string{"trigger-snapshot": "yes"}, want: "Consume trigger-snapshot=yes begins ended false: the value has to be true"},
-		"the same for the layout":    {annotations: map[string]string{"revert-layout": ""}, want: "Consume revert-layout= begins ended false: the value has to be true"},
-		"and for dead nodes":         {annotations: map[string]string{"skip-dead-nodes": "no"}, want: "Consume skip-dead-nodes=no begins ended false: the value has to be true"},
-		"no version": {annotations: map[string]string{"skip-dead-nodes": "true", "allow-missing-data": "true"}, want: "Consume skip-dead-nodes=true, allow-missing-data true begins ended false: " +
-			"the value of allow-missing-data has to be the version of the layout that it is meant for, such as 5"},
-		"no number": {annotations: map[string]string{"skip-dead-nodes": "true", "allow-missing-data": "0"}, want: "Consume skip-dead-nodes=true, allow-missing-data 0 begins ended false: " +
-			"the value of allow-missing-data has to be the version of the layout that it is meant for, such as 5"},
+		"an unknown scrub":       {annotations: map[string]string{"scrub-command": "stop"}, want: "Consume scrub-command=stop begins ended false: " + oneOf + "start, pause, resume, cancel"},
+		"invalid snapshot value": {annotations: map[string]string{"trigger-snapshot": "yes"}, want: "Consume trigger-snapshot=yes begins ended false: the value must be true"},
+		"invalid revert value":   {annotations: map[string]string{"revert-layout": ""}, want: "Consume revert-layout= begins ended false: the value must be true"},
+		"invalid skip value":     {annotations: map[string]string{"skip-dead-nodes": "no"}, want: "Consume skip-dead-nodes=no begins ended false: the value must be true"},
+		"non-numeric version": {annotations: map[string]string{"skip-dead-nodes": "true", "allow-missing-data": "true"}, want: "Consume skip-dead-nodes=true, allow-missing-data true begins ended false: " +
+			"the value of allow-missing-data must be a layout version, such as 5"},
+		"version zero": {annotations: map[string]string{"skip-dead-nodes": "true", "allow-missing-data": "0"}, want: "Consume skip-dead-nodes=true, allow-missing-data 0 begins ended false: " +
+			"the value of allow-missing-data must be a layout version, such as 5"},
 
-		"a repair waits for nobody":             {annotations: map[string]string{"trigger-repair": "Blocks"}, members: silent, want: "Consume trigger-repair=Blocks begins ended false: it is for every node: b: no answer"},
-		"a connection is for those that answer": {annotations: map[string]string{"connect-nodes": peer}, members: silent, want: "CarryOut connect-nodes=" + peer + " begins"},
-		"if there are any":                      {annotations: map[string]string{"connect-nodes": peer}, members: nobody, want: "Consume connect-nodes=" + peer + " begins ended false: no node answers"},
+		"repair with an unreachable node":  {annotations: map[string]string{"trigger-repair": "Blocks"}, members: silent, want: "Consume trigger-repair=Blocks begins ended false: all nodes must be reachable: b: no answer"},
+		"connect with an unreachable node": {annotations: map[string]string{"connect-nodes": peer}, members: silent, want: "Execute connect-nodes=" + peer + " begins"},
+		"connect with no reachable node":   {annotations: map[string]string{"connect-nodes": peer}, members: nobody, want: "Consume connect-nodes=" + peer + " begins ended false: no node is reachable"},
 		"no repair during a drain": {annotations: map[string]string{"trigger-repair": "Blocks"}, draining: []string{"a"}, want: "Consume trigger-repair=Blocks begins ended false: " +
-			"a is being taken away, which counts the repairs that are its own"},
-		"but a scrub": {annotations: map[string]string{"scrub-command": "pause"}, draining: []string{"a"}, want: "CarryOut scrub-command=pause begins"},
+			"a is draining, and a manual repair would interfere; retry after the drain completes"},
+		"scrub during a drain": {annotations: map[string]string{"scrub-command": "pause"}, draining: []string{"a"}, want: "Execute scrub-command=pause begins"},
 
-		"a repair that deletes, in another mode": {annotations: map[string]string{"trigger-repair": "BlockRefs"}, mode: "it is degraded",
-			want: "Consume trigger-repair=BlockRefs begins ended false: it would delete what some node has not got yet: it is degraded"},
-		"one that does not":   {annotations: map[string]string{"trigger-repair": "BlockRc"}, mode: "it is degraded", want: "CarryOut trigger-repair=BlockRc begins"},
-		"or in no other mode": {annotations: map[string]string{"trigger-repair": "Versions"}, want: "CarryOut trigger-repair=Versions begins"},
+		"deleting repair in degraded mode": {annotations: map[string]string{"trigger-repair": "BlockRefs"}, mode: "it is degraded",
+			want: "Consume trigger-repair=BlockRefs begins ended false: this repair could delete data that has not reached every node: it is degraded"},
+		"safe repair in degraded mode":       {annotations: map[string]string{"trigger-repair": "BlockRc"}, mode: "it is degraded", want: "Execute trigger-repair=BlockRc begins"},
+		"deleting repair in consistent mode": {annotations: map[string]string{"trigger-repair": "Versions"}, want: "Execute trigger-repair=Versions begins"},
 
-		"an order has ended":       {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks", ended("no")), want: "Consume trigger-repair=Blocks ended false: no"},
-		"its annotation is gone":   {last: begun("trigger-repair", "Blocks", ended("no")), want: "Record trigger-repair=Blocks ended false consumed: no"},
-		"or says something else":   {annotations: map[string]string{"trigger-repair": "Tables"}, last: begun("trigger-repair", "Blocks", ended("")), want: "Record trigger-repair=Blocks ended true consumed"},
-		"or is another one":        {annotations: map[string]string{"scrub-command": "start"}, last: begun("trigger-repair", "start", ended("")), want: "Record trigger-repair=start ended true consumed"},
-		"a repair was interrupted": {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks"), want: "CarryOut trigger-repair=Blocks"},
-		"and now a node is silent": {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks"), members: silent,
-			want: "Consume trigger-repair=Blocks ended false: the controller was interrupted before it was done, and now: it is for every node: b: no answer"},
-		"a snapshot was interrupted":        {annotations: map[string]string{"trigger-snapshot": "true"}, last: begun("trigger-snapshot", "true"), want: "Consume trigger-snapshot=true ended false: " + broken},
-		"an order was taken back meanwhile": {last: begun("trigger-repair", "Blocks"), want: "Record trigger-repair=Blocks ended false consumed: the annotation trigger-repair was taken away or changed before it was done"},
+		"finished":                 {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks", ended("no")), want: "Consume trigger-repair=Blocks ended false: no"},
+		"annotation removed":       {last: begun("trigger-repair", "Blocks", ended("no")), want: "Record trigger-repair=Blocks ended false consumed: no"},
+		"annotation value changed": {annotations: map[string]string{"trigger-repair": "Tables"}, last: begun("trigger-repair", "Blocks", ended("")), want: "Record trigger-repair=Blocks ended true consumed"},
+		"annotation replaced":      {annotations: map[string]string{"scrub-command": "start"}, last: begun("trigger-repair", "start", ended("")), want: "Record trigger-repair=start ended true consumed"},
+		"a repair was interrupted": {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks"), want: "Execute trigger-repair=Blocks"},
+		"interrupted with an unreachable node": {annotations: map[string]string{"trigger-repair": "Blocks"}, last: begun("trigger-repair", "Blocks"), members: silent,
+			want: "Consume trigger-repair=Blocks ended false: the operator was interrupted and cannot resume the operation: all nodes must be reachable: b: no answer"},
+		"a snapshot was interrupted": {annotations: map[string]string{"trigger-snapshot": "true"}, last: begun("trigger-snapshot", "true"), want: "Consume trigger-snapshot=true ended false: " + broken},
+		"annotation removed early":   {last: begun("trigger-repair", "Blocks"), want: "Record trigger-repair=Blocks ended false consumed: the annotation trigger-repair was removed or changed before the operation finished"},
 
-		"the layout's order is taken up": {annotations: map[string]string{"revert-layout": "true"}, verdict: layout.Verdict{Hash: "h1"}, want: "Record revert-layout=true on h1 begins"},
-		"whoever is silent":              {annotations: map[string]string{"force-layout-apply": "true"}, members: nobody, verdict: layout.Verdict{Hash: "h1"}, want: "Record force-layout-apply=true on h1 begins"},
-		"it is refused":                  {annotations: map[string]string{"skip-dead-nodes": "true"}, verdict: layout.Verdict{Refused: "no"}, want: "Consume skip-dead-nodes=true begins ended false: no"},
-		"there is nothing to do":         {annotations: map[string]string{"revert-layout": "true"}, verdict: layout.Verdict{Done: true}, want: "Consume revert-layout=true begins ended true"},
-		"the layout's writer is at it":   {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Hash: "h1"}, want: "revert-layout=true on h1"},
-		"it has done it":                 {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Done: true}, want: "Consume revert-layout=true on h1 ended true"},
-		"it cannot any more":             {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Refused: "no"}, want: "Consume revert-layout=true on h1 ended false: no"},
-		"it allows for missing data": {annotations: map[string]string{"skip-dead-nodes": "true", "allow-missing-data": "5"}, verdict: layout.Verdict{Hash: "h1"},
+		"layout request accepted":        {annotations: map[string]string{"revert-layout": "true"}, verdict: layout.Verdict{Hash: "h1"}, want: "Record revert-layout=true on h1 begins"},
+		"layout request ignores members": {annotations: map[string]string{"force-layout-apply": "true"}, members: nobody, verdict: layout.Verdict{Hash: "h1"}, want: "Record force-layout-apply=true on h1 begins"},
+		"layout request refused":         {annotations: map[string]string{"skip-dead-nodes": "true"}, verdict: layout.Verdict{Refused: "no"}, want: "Consume skip-dead-nodes=true begins ended false: no"},
+		"layout request already met":     {annotations: map[string]string{"revert-layout": "true"}, verdict: layout.Verdict{Done: true}, want: "Consume revert-layout=true begins ended true"},
+		"layout request in progress":     {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Hash: "h1"}, want: "revert-layout=true on h1"},
+		"layout request completed":       {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Done: true}, want: "Consume revert-layout=true on h1 ended true"},
+		"layout request refused later":   {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Refused: "no"}, want: "Consume revert-layout=true on h1 ended false: no"},
+		"skip with allow-missing-data": {annotations: map[string]string{"skip-dead-nodes": "true", "allow-missing-data": "5"}, verdict: layout.Verdict{Hash: "h1"},
 			want: "Record skip-dead-nodes=true, allow-missing-data 5 on h1 begins"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +144,7 @@ func TestDecide(t *testing.T) {
 			}
 			w.Layout = func(order layout.Order) layout.Verdict {
 				if c.last != nil && order.Hash != c.last.Hash {
-					t.Errorf("judged on %q", order.Hash)
+					t.Errorf("evaluated with unexpected hash %q", order.Hash)
 				}
 				return c.verdict
 			}
@@ -153,7 +153,7 @@ func TestDecide(t *testing.T) {
 				t.Errorf("%s\nwant\n%s", got, c.want)
 			}
 			if diff := cmp.Diff(was, c.last); diff != "" {
-				t.Errorf("what was said is changed (-before +after):\n%s", diff)
+				t.Errorf("Decide modified its input (-before +after):\n%s", diff)
 			}
 		})
 	}
@@ -182,21 +182,21 @@ func TestOfLayout(t *testing.T) {
 		last *v1beta2.LastOperation
 		want *layout.Order
 	}{
-		"begun":            {begun("skip-dead-nodes", value, hashed), &layout.Order{Kind: layout.OrderSkip, AllowMissing: 5, Hash: "h1"}},
-		"nothing":          {nil, nil},
-		"not on anything":  {begun("skip-dead-nodes", value), nil},
-		"ended":            {begun("skip-dead-nodes", value, hashed, ended("")), nil},
-		"consumed":         {begun("skip-dead-nodes", value, hashed, consumed), nil},
-		"another version":  {begun("skip-dead-nodes", "true, allow-missing-data 4", hashed), nil},
-		"something else":   {begun("scrub-command", "start", hashed), nil},
-		"one that is gone": {begun("revert-layout", "true", hashed), nil},
+		"begun":              {begun("skip-dead-nodes", value, hashed), &layout.Order{Kind: layout.OrderSkip, AllowMissing: 5, Hash: "h1"}},
+		"no operation":       {nil, nil},
+		"no hash":            {begun("skip-dead-nodes", value), nil},
+		"ended":              {begun("skip-dead-nodes", value, hashed, ended("")), nil},
+		"consumed":           {begun("skip-dead-nodes", value, hashed, consumed), nil},
+		"another version":    {begun("skip-dead-nodes", "true, allow-missing-data 4", hashed), nil},
+		"other operation":    {begun("scrub-command", "start", hashed), nil},
+		"annotation removed": {begun("revert-layout", "true", hashed), nil},
 	} {
 		if diff := cmp.Diff(c.want, OfLayout(annotations, c.last)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 	if OfLayout(nil, begun("revert-layout", "true", hashed)) != nil {
-		t.Error("an order without an annotation")
+		t.Error("got a request without an annotation")
 	}
 }
 
@@ -216,14 +216,14 @@ func TestReturns(t *testing.T) {
 		said fact.Fact[observe.Process]
 		want string
 	}{
-		"with nothing left":        {node(), gone, ""},
-		"with a Pod":               {node(pod), gone, "its Pod is there"},
-		"with its own process":     {node(pod), fact.Known(observe.Process{ID: id}), "its Pod is there"},
-		"with another disk":        {node(pod), fact.Known(observe.Process{ID: "other"}), ""},
-		"with claims":              {node(func(n *observe.Node) { n.Claims = make([]corev1.PersistentVolumeClaim, 1) }), gone, "its claims are there"},
-		"with a user's claim":      {node(func(n *observe.Node) { n.GarageNode.Spec.Storage.Metadata.ExistingClaim = "x" }), gone, "its claim is a user's"},
-		"with no word of its disk": {node(func(n *observe.Node) { n.GarageNode.Spec.Storage = nil }), gone, ""},
-		"elsewhere":                {node(func(n *observe.Node) { n.GarageNode.Spec.External = &v1beta1.ExternalNode{} }), gone, "it runs elsewhere"},
+		"no Pod or PVC":        {node(), gone, ""},
+		"with a Pod":           {node(pod), gone, "its Pod still exists"},
+		"with its own process": {node(pod), fact.Known(observe.Process{ID: id}), "its Pod still exists"},
+		"with another ID":      {node(pod), fact.Known(observe.Process{ID: "other"}), ""},
+		"with PVCs":            {node(func(n *observe.Node) { n.Claims = make([]corev1.PersistentVolumeClaim, 1) }), gone, "its PVCs still exist"},
+		"with existingClaim":   {node(func(n *observe.Node) { n.GarageNode.Spec.Storage.Metadata.ExistingClaim = "x" }), gone, "its PVC is managed by the user"},
+		"without storage spec": {node(func(n *observe.Node) { n.GarageNode.Spec.Storage = nil }), gone, ""},
+		"external":             {node(func(n *observe.Node) { n.GarageNode.Spec.External = &v1beta1.ExternalNode{} }), gone, "it is an external node"},
 	} {
 		if got := Returns(c.node, c.said); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)

@@ -1,22 +1,21 @@
-// Package operations follows what people ask of a GarageCluster by annotation: repairs, snapshots, scrubs and connections of its
-// nodes, and what package layout carries out of the layout (garage-operator API, 11 Annotations).
+// Package operations runs the one-off operations that users request by annotating a GarageCluster: repairs, snapshots,
+// scrubs and peer connections. It also tracks layout requests, which package layout executes.
 //
-// # What it promises
+// # Guarantees
 //
-// An order is judged when it is first seen, on what is known then. One that is badly written, or that cannot be carried out as things
-// are, fails at once with the reason, and nothing is done: none lies in wait and takes a person by surprise later. Nodes are told
-// together or not at all: each has to answer first. How an order ended is in status.lastOperation, and an event.
+// A request is evaluated when it is first seen. If it is malformed or cannot run now, it fails immediately with a
+// reason, so that it cannot fire unexpectedly later. Repairs, scrubs and snapshots start only if every node is
+// reachable. The result is reported in status.lastOperation and in an event.
 //
-// An order is carried out once. Its annotation is taken away afterwards, whether it succeeded or failed. Several are carried out
-// one after the other.
+// Requests run once each, one at a time. The annotation is removed afterwards, on success and on failure.
 //
-// # Why that holds
+// # Crash safety
 //
-// That an order is begun is written to the status with the resourceVersion that it was seen at; of two leaders one fails there.
-// A crash afterwards leaves an order that is begun. One that may be given twice, such as to connect or to repair, is
-// given again, to the nodes that are not at it. A snapshot is not: Garage keeps two, and a third would push out one that may be
-// needed; it fails with that reason. An order about the layout goes on for what its hash stands for, or is given up.
+// The start of an operation is written to status with a resourceVersion precondition, so only one leader starts it.
+// After a crash, repeatable operations such as connecting or repairing are sent again, except to nodes that are still
+// running them. An interrupted snapshot fails instead: Garage keeps only two, and another could evict one that is
+// needed. A layout request continues only if the state still matches its hash.
 //
-// How it ended is written before the annotation is taken away, with the resourceVersion of that writing, and that it was taken away
-// after that: an annotation that is found with an order that has ended is the old one.
+// The operator writes the result, removes the annotation with the resourceVersion of that write, and then marks the
+// operation as consumed. An annotation that matches a finished but unconsumed operation is therefore not a new request.
 package operations

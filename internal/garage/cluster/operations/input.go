@@ -10,30 +10,31 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Annotations are the GarageCluster's.
+	// Annotations are the annotations of the GarageCluster.
 	Annotations map[string]string
-	// Last is what the status says; nil for nothing.
+	// Last is status.lastOperation, or nil.
 	Last *v1beta2.LastOperation
-	// Members are the nodes that run here.
+	// Members are the managed (not external) nodes.
 	Members []Member
-	// Draining are the nodes that are being taken away.
+	// Draining names the nodes being drained.
 	Draining []string
-	// Inconsistent says why a node may take a row that it lacks for one that is nowhere; empty where it asks the others.
+	// Inconsistent explains why a node could mistake a row that it lacks for a deleted one. It is empty if reads use a
+	// quorum.
 	Inconsistent string
-	// Layout judges an order about the layout.
+	// Layout evaluates a layout request.
 	Layout func(layout.Order) layout.Verdict
 }
 
-// A Member is a node that can be told something.
+// Member is a node on which operations run.
 type Member struct {
 	Name string
-	// Silent says why it cannot; empty when it answers and is who is recorded.
+	// Unavailable explains why the node cannot run operations. It is empty if the node responds with its recorded ID.
 	Silent string
 }
 
-// API is what a member is told over.
+// API is the part of the Garage Admin API that operations use.
 type API interface {
 	ConnectClusterNodes(ctx context.Context, nodes ...string) ([]adminapi.Connection, error)
 	CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID, error)
@@ -41,20 +42,20 @@ type API interface {
 	ListWorkers(ctx context.Context) (adminapi.Answer[[]adminapi.Worker], error)
 }
 
-// Returns says why the process of a node could come back with the identity that is on record; empty when it cannot.
+// MayReturn returns why a node could come back with its recorded ID, or "" if it cannot.
 func Returns(node observe.Node, said fact.Fact[observe.Process]) string {
 	process, answers := said.Get()
 	switch {
 	case node.External():
-		return "it runs elsewhere"
+		return "it is an external node"
 	case answers && process.ID != observe.Recorded(node.GarageNode):
-		return "" // its disk is another one
+		return "" // its metadata volume was replaced
 	case node.Pod != nil:
-		return "its Pod is there"
+		return "its Pod still exists"
 	case len(node.Claims) > 0:
-		return "its claims are there"
+		return "its PVCs still exist"
 	case node.GarageNode.Spec.Storage != nil && node.GarageNode.Spec.Storage.Metadata.ExistingClaim != "":
-		return "its claim is a user's"
+		return "its PVC is managed by the user"
 	}
 	return ""
 }

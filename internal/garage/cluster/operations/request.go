@@ -13,34 +13,33 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// An Order is what one annotation asks for: one of Layout, Peers, Repair and Snapshot.
+// Request is a parsed operation annotation. A valid one sets exactly one of Layout, Peers, Repair and Snapshot.
 type Order struct {
-	// Type is the annotation without its prefix, and Value what it says.
+	// Type is the annotation key without its prefix, and Value is its value.
 	Type, Value string
-	// Annotations are those to take away afterwards.
+	// Annotations are the keys to remove when the operation ends.
 	Annotations []string
-	// Bad says what is wrong with the value; empty when nothing is.
+	// Invalid explains why the value is invalid, if it is.
 	Bad string
-	// Layout is something about the layout.
+	// Layout is the layout operation to run.
 	Layout *layout.Order
 	// Peers are nodes to connect to.
 	Peers []string
-	// Repair is a repair of every node, or a scrub.
+	// Repair is the repair or scrub command to run on every node.
 	Repair adminapi.Repair
-	// Snapshot is one of every node's database.
+	// Snapshot requests a metadata snapshot on every node.
 	Snapshot bool
 }
 
 const (
-	prefix    = "garage.rajsingh.info/"
-	maxPeers  = 64
-	maxValue  = 1024
-	wantsTrue = "the value has to be true"
-	// typeRepair is the type of orders for a repair.
+	prefix     = "garage.rajsingh.info/"
+	maxPeers   = 64
+	maxValue   = 1024
+	wantsTrue  = "the value must be true"
 	typeRepair = "trigger-repair"
 )
 
-// kinds are the annotations that are orders, in the order in which they are followed.
+// kinds lists the operation annotations in execution order.
 var kinds = []struct {
 	annotation string
 	read       func(value string, all map[string]string) Order
@@ -54,7 +53,7 @@ var kinds = []struct {
 	{v1beta2.AnnotationScrubCommand, scrub},
 }
 
-// find is the order that was begun if its annotation is still there, or else the first one.
+// find returns the request in progress if its annotation still exists, and otherwise the first request.
 func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bool) {
 	var first *Order
 	for _, kind := range kinds {
@@ -80,15 +79,14 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bo
 	return *first, true
 }
 
-// is says that it is the order of which the status speaks.
+// matches reports whether last records this request.
 func (o Order) is(last *v1beta2.LastOperation) bool {
 	return o.Type == last.Type && last.Value != nil && o.Value == *last.Value
 }
 
-// once says that to carry it out twice could do harm.
 func (o Order) once() bool { return o.Snapshot }
 
-// judgesByRows says that it is a repair which deletes whatever the row is gone of that it belongs to.
+// deletesOrphans reports whether the request is a repair that deletes entries whose parent row is missing.
 func (o Order) judgesByRows() bool {
 	return slices.Contains([]adminapi.Repair{adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs}, o.Repair)
 }
@@ -102,7 +100,7 @@ func ofLayout(kind layout.OrderKind) func(string, map[string]string) Order {
 	}
 }
 
-// skip takes the version along for which data may be missing.
+// skip parses skip-dead-nodes together with allow-missing-data.
 func skip(value string, all map[string]string) Order {
 	version, allows := all[v1beta2.AnnotationAllowMissingData]
 	order := Order{Layout: &layout.Order{Kind: layout.OrderSkip}}
@@ -111,7 +109,7 @@ func skip(value string, all map[string]string) Order {
 		order.Annotations = []string{v1beta2.AnnotationAllowMissingData}
 		number, err := strconv.ParseUint(version, 10, 63)
 		if err != nil || number == 0 {
-			order.Bad = "the value of allow-missing-data has to be the version of the layout that it is meant for, such as 5"
+			order.Bad = "the value of allow-missing-data must be a layout version, such as 5"
 		}
 		order.Layout.AllowMissing = number
 	}
@@ -124,7 +122,7 @@ func skip(value string, all map[string]string) Order {
 func connect(value string, _ map[string]string) Order {
 	order := Order{Peers: strings.Split(value, ",")}
 	if len(order.Peers) > maxPeers {
-		order.Bad = fmt.Sprintf("%d nodes are more than %d", len(order.Peers), maxPeers)
+		order.Bad = fmt.Sprintf("%d nodes exceed the limit of %d", len(order.Peers), maxPeers)
 	}
 	for i, peer := range order.Peers {
 		order.Peers[i] = strings.TrimSpace(peer)
@@ -139,7 +137,7 @@ func connect(value string, _ map[string]string) Order {
 	return order
 }
 
-// repairs are the names that people use.
+// repairs maps the values of trigger-repair to repair types.
 var repairs = map[string]adminapi.Repair{
 	"Tables": adminapi.RepairTables, "Blocks": adminapi.RepairBlocks, "Versions": adminapi.RepairVersions,
 	"MultipartUploads": adminapi.RepairMultipartUploads, "BlockRefs": adminapi.RepairBlockRefs, "BlockRc": adminapi.RepairBlockRC,
@@ -149,7 +147,7 @@ var repairs = map[string]adminapi.Repair{
 func repair(value string, _ map[string]string) Order {
 	found, known := repairs[value]
 	if !known {
-		return Order{Bad: "the value has to be one of Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance, Aliases"}
+		return Order{Bad: "the value must be one of Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance, Aliases"}
 	}
 	return Order{Repair: found}
 }
@@ -161,7 +159,7 @@ func snapshot(value string, _ map[string]string) Order {
 	return Order{Snapshot: true}
 }
 
-// scrubs are the commands.
+// scrubs maps the values of scrub-command to repair types.
 var scrubs = map[string]adminapi.Repair{
 	"start": adminapi.ScrubStart, "pause": adminapi.ScrubPause, "resume": adminapi.ScrubResume, "cancel": adminapi.ScrubCancel,
 }
@@ -169,12 +167,12 @@ var scrubs = map[string]adminapi.Repair{
 func scrub(value string, _ map[string]string) Order {
 	found, known := scrubs[value]
 	if !known {
-		return Order{Bad: "the value has to be one of start, pause, resume, cancel"}
+		return Order{Bad: "the value must be one of start, pause, resume, cancel"}
 	}
 	return Order{Repair: found}
 }
 
-// OfLayout is the order about the layout that was begun, nil if there is none.
+// LayoutRequest returns the accepted layout request that is in progress, or nil.
 func OfLayout(annotations map[string]string, last *v1beta2.LastOperation) *layout.Order {
 	order, given := find(annotations, last)
 	if !given || !open(last) || last.Succeeded != nil || !order.is(last) || order.Layout == nil || last.Hash == "" {
@@ -185,7 +183,7 @@ func OfLayout(annotations map[string]string, last *v1beta2.LastOperation) *layou
 	return &about
 }
 
-// Answering are the members that are told.
+// Reachable returns the sorted names of the members that can run operations.
 func (w World) Answering() []string {
 	var names []string
 	for _, member := range w.Members {

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// API is what the writer is told over.
+// API is the part of the Garage Admin API that reads and writes the layout.
 type API interface {
 	GetClusterLayout(ctx context.Context) (adminapi.Layout, error)
 	UpdateClusterLayout(ctx context.Context, change adminapi.LayoutChange) (adminapi.Layout, error)
@@ -20,26 +20,25 @@ type API interface {
 	ClusterLayoutSkipDeadNodes(ctx context.Context, skip adminapi.SkipDeadNodes) (adminapi.SkippedNodes, error)
 }
 
-// An Actor takes actions.
+// Actor executes layout actions.
 type Actor struct {
-	// Reread makes the World afresh: objects from the API server, and new answers of every member. Its Journal is the one that
-	// was decided on.
+	// Reread observes the cluster again, bypassing the cache. It keeps the Journal of the original decision.
 	Reread func(ctx context.Context) World
-	// Of is the Admin API of a node.
+	// Of returns the Admin API client of a node.
 	Of func(adminapi.NodeID) (API, error)
 }
 
-// A RefusedError is a version that Garage will not make of what was staged. What was staged has been withdrawn again.
+// RefusedError reports that Garage rejected a staged change, which is then reverted.
 type RefusedError struct{ Message string }
 
-func (e *RefusedError) Error() string { return "Garage refuses the layout: " + e.Message }
+func (e *RefusedError) Error() string { return "Garage rejected the layout: " + e.Message }
 
-// Act takes the action if the facts, read once more, still allow it. The journal must have been written before. An error
-// that is a *RefusedError belongs into the journal.
+// Act executes the action if a fresh observation leads to the same decision. The caller must write the journal first,
+// and must journal a returned *RefusedError.
 func (a *Actor) Act(ctx context.Context, action Action) (outcome.Outcome, error) {
 	again := Decide(a.Reread(ctx)).Action
 	if again == nil || again.Kind != action.Kind || again.Writer != action.Writer || again.Version != action.Version || again.Hash != action.Hash {
-		return outcome.Moved("the facts moved before the layout was written"), nil
+		return outcome.Moved("cluster state changed before the layout was written"), nil
 	}
 	writer, err := a.Of(action.Writer)
 	if err != nil {
@@ -48,8 +47,8 @@ func (a *Actor) Act(ctx context.Context, action Action) (outcome.Outcome, error)
 	return Write(ctx, writer, action)
 }
 
-// Write takes an action that was decided on twice, with the journal in between: by this package, or by a drain for a role that goes
-// or comes back.
+// Write executes an action that the caller has journalled and then confirmed on fresh state. Package drain also uses it
+// to remove and restore roles.
 func Write(ctx context.Context, writer API, action Action) (outcome.Outcome, error) {
 	do := map[Kind]func(context.Context, API, Action) error{Apply: apply, Withdraw: withdraw, Skip: skip}[action.Kind]
 	err := do(ctx, writer, action)
@@ -59,10 +58,10 @@ func Write(ctx context.Context, writer API, action Action) (outcome.Outcome, err
 	return outcome.Continue(), err
 }
 
-// errMoved says that the layout is not as it was decided on; nothing was done about that.
-var errMoved = errors.New("the layout was written by somebody else")
+// errLayoutChanged reports that the layout differs from the one that the decision used.
+var errMoved = errors.New("the layout was modified concurrently")
 
-// apply stages the change unless that was done before, and makes a version of exactly that.
+// apply stages the change if necessary, and applies it only if nothing else is staged.
 func apply(ctx context.Context, writer API, action Action) error {
 	at, err := writer.GetClusterLayout(ctx)
 	if err != nil {
@@ -85,14 +84,15 @@ func apply(ctx context.Context, writer API, action Action) error {
 		return err
 	}
 	if why := unexpected(at, preview.Layout, action); why != "" {
-		return fmt.Errorf("what Garage would make of the layout is not what was asked for: %s", why)
+		return fmt.Errorf("the layout preview does not match the requested change: %s", why)
 	}
 	_, err = writer.ApplyClusterLayout(ctx, action.Version)
 	return err
 }
 
-// stage stages the change and reads it back: what Update answers is what it has staged, and not what a later Apply finds. Where another
-// leader has made a version meanwhile, it is taken back: the journal is of something else by now, and nobody would know it for our own.
+// stage stages the change and reads the layout back, because the update's reply may not show what an apply would find.
+// If another leader has applied a version meanwhile, stage reverts the change, which the journal no longer identifies
+// as ours.
 func stage(ctx context.Context, writer API, action Action) (adminapi.Layout, error) {
 	if _, err := writer.UpdateClusterLayout(ctx, action.Change); err != nil {
 		return adminapi.Layout{}, err
@@ -105,7 +105,8 @@ func stage(ctx context.Context, writer API, action Action) (adminapi.Layout, err
 	return at, err
 }
 
-// within says that there is something in a change, and all of it in another one. Garage does not show as staged what is so already.
+// within reports whether part is a non-empty subset of the other change. Garage omits staged entries that are already
+// in effect.
 func within(part, of adminapi.LayoutChange) bool {
 	for _, role := range part.Roles {
 		if !slices.ContainsFunc(of.Roles, func(r adminapi.RoleChange) bool {
@@ -117,7 +118,7 @@ func within(part, of adminapi.LayoutChange) bool {
 	return !empty(part) && (part.Redundancy == nil || of.Redundancy != nil && *part.Redundancy == *of.Redundancy)
 }
 
-// unexpected says in what the version that Garage would make differs from the present one with the change.
+// unexpected describes how the previewed layout differs from the current layout plus the change, or returns "".
 func unexpected(at, next adminapi.Layout, action Action) string {
 	wanted := adminapi.Layout{Redundancy: at.Redundancy}
 	if action.Change.Redundancy != nil {
@@ -139,12 +140,12 @@ func unexpected(at, next adminapi.Layout, action Action) string {
 	case next.Version != action.Version:
 		return fmt.Sprintf("version %d instead of %d", next.Version, action.Version)
 	case !SameRoles(wanted, next):
-		return "other roles"
+		return "the roles differ"
 	}
 	return ""
 }
 
-// withdraw drops all staging, once it is seen that all of it is our own.
+// withdraw reverts all staged changes if their version and hash match the action.
 func withdraw(ctx context.Context, writer API, action Action) error {
 	at, err := writer.GetClusterLayout(ctx)
 	if err != nil {
@@ -157,7 +158,8 @@ func withdraw(ctx context.Context, writer API, action Action) error {
 	return err
 }
 
-// skip raises the trackers. What it was decided on was looked at a moment ago: the call itself cannot say which nodes it means.
+// skip advances the layout trackers of dead nodes. The call cannot name the nodes, so the caller must have just checked
+// which are down.
 func skip(ctx context.Context, writer API, action Action) error {
 	_, err := writer.ClusterLayoutSkipDeadNodes(ctx, adminapi.SkipDeadNodes{Version: action.Version, AllowMissingData: action.AllowMissing})
 	return err

@@ -15,15 +15,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// A writer is one node that does what it is told, to the bench that all nodes see.
+// writer is a fake Admin API that modifies the fixture's shared layout.
 type writer struct {
 	b     *bench
 	calls []string
-	// meanwhile is done before the call of that name.
+	// meanwhile holds hooks that run before the named call.
 	meanwhile map[string]func()
-	// refuses is what a preview says.
+	// refuses, if set, is the error message of the preview.
 	refuses string
-	// fails has the call of that name fail: before it takes effect, or after.
+	// failsBefore and failsAfter fail the named call before or after it takes effect.
 	failsBefore, failsAfter map[string]error
 }
 
@@ -75,7 +75,7 @@ func (w *writer) ClusterLayoutSkipDeadNodes(_ context.Context, skip adminapi.Ski
 	return adminapi.SkippedNodes{}, err
 }
 
-// next is the version that Garage makes of what is staged.
+// next returns the layout that applying the staged changes would produce.
 func (w *writer) next() adminapi.Layout {
 	next := adminapi.Layout{Version: w.b.layout.Version + 1, Roles: slices.Clone(w.b.layout.Roles), Redundancy: w.b.layout.Redundancy}
 	if staged := w.b.layout.StagedRedundancy; staged != nil {
@@ -96,7 +96,7 @@ func (w *writer) act(t *testing.T, action Action) (outcome.Outcome, error) {
 		Reread: func(context.Context) World { return w.b.world() },
 		Of: func(node adminapi.NodeID) (API, error) {
 			if node != action.Writer {
-				t.Errorf("asked for the API of %s", node)
+				t.Errorf("unexpected API client for node %s", node)
 			}
 			return w, nil
 		},
@@ -115,7 +115,7 @@ func TestActWritesTheLayout(t *testing.T) {
 	for name, c := range map[string]struct {
 		given func(*writer)
 		calls string
-		// version and staged are what the layout is afterwards.
+		// version and staged describe the expected layout afterwards.
 		version uint64
 		staged  int
 		retries bool
@@ -124,22 +124,22 @@ func TestActWritesTheLayout(t *testing.T) {
 		"stages, reads back, previews and applies": {
 			given: func(*writer) {}, calls: "Get Update Get Preview Apply", version: 5,
 		},
-		"applies what is staged already": {
+		"applies an already staged change": {
 			given: func(w *writer) { w.b.stage(assigned(w.b, 3)) }, calls: "Get Preview Apply", version: 5,
 		},
-		"does nothing when the facts have moved": {
+		"aborts if a member became unreachable": {
 			given: func(w *writer) { w.b.silent["g-storage-1"] = "gone" }, version: 4, retries: true,
 		},
-		"nor when another version is wanted": {
+		"aborts if the version changed": {
 			given: func(w *writer) { w.b.layout.Version = 5 }, version: 5, retries: true,
 		},
-		"nor when something else is wanted": {
+		"aborts if the spec changed": {
 			given: func(w *writer) { w.b.node(1).Role.Zone = "z2" }, version: 4, retries: true,
 		},
-		"does not apply along what somebody stages before": {
+		"aborts on foreign staging before the update": {
 			given: func(w *writer) { w.meanwhile["Get"] = func() { w.b.stage(someone) } }, calls: "Get", version: 4, staged: 1, retries: true,
 		},
-		"nor what somebody stages after our update": {
+		"aborts on foreign staging after the update": {
 			given: func(w *writer) {
 				w.meanwhile["Update"] = func() {
 					w.meanwhile["Get"] = func() { w.b.layout.Staged = append(w.b.layout.Staged, someone.Roles...) }
@@ -147,13 +147,13 @@ func TestActWritesTheLayout(t *testing.T) {
 			},
 			calls: "Get Update Get", version: 4, staged: 2, retries: true,
 		},
-		"nor a version beyond one that came meanwhile": {
+		"reverts after a concurrent apply": {
 			given: func(w *writer) {
 				w.meanwhile["Update"] = func() { w.meanwhile["Get"] = func() { w.b.layout.Version = 5 } }
 			},
 			calls: "Get Update Get " + "Get Revert", version: 5, retries: true,
 		},
-		"and takes back only what is all its own then": {
+		"keeps mixed staging after a concurrent apply": {
 			given: func(w *writer) {
 				w.meanwhile["Update"] = func() {
 					w.meanwhile["Get"] = func() { w.b.layout.Version, w.b.layout.Staged = 5, append(w.b.layout.Staged, someone.Roles...) }
@@ -161,44 +161,44 @@ func TestActWritesTheLayout(t *testing.T) {
 			},
 			calls: "Get Update Get", version: 5, staged: 2, retries: true,
 		},
-		"stages nothing for a version that came meanwhile": {
+		"does not stage after a concurrent apply": {
 			given: func(w *writer) { w.meanwhile["Get"] = func() { w.b.layout.Version = 5 } }, calls: "Get", version: 5, retries: true,
 		},
-		"takes back what Garage refuses": {
+		"reverts a rejected change": {
 			given: func(w *writer) { w.refuses = "too few zones" }, calls: "Get Update Get Preview Get Revert", version: 4,
-			fails: "Garage refuses the layout: too few zones",
+			fails: "Garage rejected the layout: too few zones",
 		},
-		"but nothing of somebody else": {
+		"keeps foreign staging after a rejection": {
 			given: func(w *writer) {
 				w.refuses = "too few zones"
 				w.meanwhile["Preview"] = func() { w.b.stage(someone) }
 			},
 			calls: "Get Update Get Preview Get", version: 4, staged: 1, retries: true,
 		},
-		"applies nothing that comes out otherwise": {
+		"fails on unexpected preview roles": {
 			given: func(w *writer) {
 				w.meanwhile["Preview"] = func() { w.b.layout.Roles = w.b.layout.Roles[1:] }
 			},
-			calls: "Get Update Get Preview", version: 4, staged: 1, fails: "what Garage would make of the layout is not what was asked for: other roles",
+			calls: "Get Update Get Preview", version: 4, staged: 1, fails: "the layout preview does not match the requested change: the roles differ",
 		},
-		"nor another version": {
+		"fails on an unexpected preview version": {
 			given: func(w *writer) { w.meanwhile["Preview"] = func() { w.b.layout.Version = 7 } },
-			calls: "Get Update Get Preview", version: 7, staged: 1, fails: "what Garage would make of the layout is not what was asked for: version 8 instead of 5",
+			calls: "Get Update Get Preview", version: 7, staged: 1, fails: "the layout preview does not match the requested change: version 8 instead of 5",
 		},
-		"stops when the update gets no answer": {
+		"update reply lost": {
 			given: func(w *writer) { w.failsAfter["Update"] = errLost }, calls: "Get Update", version: 4, staged: 1, fails: "lost",
 		},
-		"stops when the preview gets no answer": {
+		"preview reply lost": {
 			given: func(w *writer) { w.failsAfter["Preview"] = errLost }, calls: "Get Update Get Preview", version: 4, staged: 1, fails: "lost",
 		},
-		"stops when it cannot be read back": {
+		"read-back fails": {
 			given: func(w *writer) { w.meanwhile["Update"] = func() { w.failsBefore["Get"] = errLost } },
 			calls: "Get Update Get", version: 4, staged: 1, fails: "lost",
 		},
-		"stops when nothing can be read": {
+		"first read fails": {
 			given: func(w *writer) { w.failsBefore["Get"] = errLost }, calls: "Get", version: 4, fails: "lost",
 		},
-		"tells of an Apply without an answer": {
+		"apply reply lost": {
 			given: func(w *writer) { w.failsAfter["Apply"] = errLost }, calls: "Get Update Get Preview Apply", version: 5, fails: "lost",
 		},
 	} {
@@ -231,7 +231,7 @@ func TestActTakesTheRedundancyAlong(t *testing.T) {
 		t.Fatal(err)
 	}
 	if plan := Decide(w.b.world()); plan.Wanted || w.b.layout.Redundancy.AtLeast != 2 {
-		t.Errorf("the layout is %+v, and still wanted is %+v", w.b.layout, plan)
+		t.Errorf("layout = %+v, remaining plan = %+v", w.b.layout, plan)
 	}
 }
 
@@ -242,17 +242,17 @@ func TestActWithdraws(t *testing.T) {
 		staged  int
 		retries bool
 	}{
-		"our own staging": {given: func(*writer) {}, calls: "Get Revert"},
-		"unless more is staged meanwhile": {
+		"own staged change": {given: func(*writer) {}, calls: "Get Revert"},
+		"foreign staging during the action": {
 			given: func(w *writer) {
 				w.meanwhile["Get"] = func() { w.b.layout.Staged = append(w.b.layout.Staged, adminapi.Remove(id(1))) }
 			},
 			calls: "Get", staged: 2, retries: true,
 		},
-		"unless there is another version": {
+		"version changed": {
 			given: func(w *writer) { w.meanwhile["Get"] = func() { w.b.layout.Version = 5 } }, calls: "Get", staged: 1, retries: true,
 		},
-		"unless more was staged before": {
+		"foreign staging before the action": {
 			given: func(w *writer) { w.b.layout.Staged = append(w.b.layout.Staged, adminapi.Remove(id(1))) }, staged: 2, retries: true,
 		},
 	} {

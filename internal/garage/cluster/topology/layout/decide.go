@@ -11,77 +11,78 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// A Kind is what is done to the layout.
+// Kind is the type of a layout action.
 type Kind string
 
 const (
-	// Apply stages the change, unless it is staged already, and makes the next version of it.
+	// Apply stages the change if necessary and applies it as the next layout version.
 	Apply Kind = "Apply"
-	// Withdraw drops what we have staged ourselves and is not wanted any more.
+	// Withdraw reverts staged changes that are no longer wanted.
 	Withdraw Kind = "Withdraw"
-	// Skip has the version go on without the word of nodes that are down, on a person's order.
+	// Skip advances the layout without acknowledgement from dead nodes, at the user's request.
 	Skip Kind = "Skip"
 )
 
-// An Action is one thing done to the layout.
+// Action is one write to the layout.
 type Action struct {
 	Kind Kind
-	// Writer is the node that is told.
+	// Writer is the node that receives the Admin API calls.
 	Writer adminapi.NodeID
-	// Change is what the next version has that the present one has not; only of Apply.
+	// Change is the difference between the current and the next version. Only Apply uses it.
 	Change adminapi.LayoutChange
-	// Version is that of the next version for Apply, and of the present one otherwise.
+	// Version is the next layout version for Apply, and the current version otherwise.
 	Version uint64
-	// Hash is of what is staged or to be staged; of Skip, of what is skipped.
+	// Hash identifies the staged change or, for Skip, the skipped nodes.
 	Hash string
-	// AllowMissing has a Skip go on although data may be missing.
+	// AllowMissing lets a Skip proceed even though data may be lost.
 	AllowMissing bool
-	// For says what the change is for: a clause for an event.
+	// For describes the purpose of the action, for use in an event.
 	For string
 }
 
-// Plan is what to do now, or what it waits for.
+// Plan is the next layout action, or the reason for waiting.
 type Plan struct {
 	Action *Action
-	// Gates hold the action back, in order.
+	// Gates are the gates that block the action, in evaluation order.
 	Gates []gates.Gate
-	// Wanted says that some node has not the role that it is to have, or the redundancy is another.
+	// Wanted reports whether the roles or the zone redundancy differ from the spec.
 	Wanted bool
-	// Settled says that every member answers, shows the same layout and sees every other one, that nothing is being taken over
-	// and that nobody has staged anything.
+	// Settled reports whether all members respond, agree on the layout, are connected and have finished syncing, and no
+	// other gate is closed.
 	Settled bool
-	// Foreign is what somebody else has staged, one entry each.
+	// Foreign describes each staged change that the operator did not make.
 	Foreign []string
-	// Lost are the nodes that had a role and have none any more, although nobody has taken them away.
+	// Lost names the nodes whose role was removed outside a drain.
 	Lost []string
-	// Refused is Garage's own reason why it will not make the version, while nothing about it has changed.
+	// Refused is Garage's reason for rejecting this same change earlier, if it did.
 	Refused string
-	// Version is the layout that all members have, 0 while they have none or differ.
+	// Version is the layout version of all members, or 0 if they have none or disagree.
 	Version uint64
-	// Unmoved is that of the World.
+	// PendingResync is copied from the Input.
 	Unmoved string
-	// Taken says that no member uses an earlier version any more. Settled is less: there one of them may still be in use by its nodes.
+	// SingleVersion reports whether all members have retired earlier layout versions. Settled does not imply this.
 	Taken bool
-	// Journal is what the status has to say before the action is taken.
+	// Journal must be written to status before the action is taken.
 	Journal *Journal
 }
 
-// WaitsForBlocks says that the change waits for nothing but blocks that move, which may take hours: other things need not wait for it.
+// WaitsForBlocks reports whether only block resync delays the change. That can take hours, so other operations need not
+// wait for the change.
 func (p *Plan) WaitsForBlocks() bool { return len(p.Gates) == 1 && p.Gates[0].Name == GateBlocks }
 
-// view is the World as seen for one change.
+// view is the input for evaluating the gates of one change.
 type view struct {
 	World
-	// at is the layout of the member that is told.
+	// at is the writer's current layout.
 	at     adminapi.Layout
 	writer *Node
 	change adminapi.LayoutChange
 	reason string
-	// lost are the nodes whose roles the drain's way back gives them.
+	// lost names the nodes whose roles package drain must restore.
 	lost []string
 }
 
-// Names of the gates, in their order.
+// Gate names, in evaluation order.
 const (
 	GateAnswers    = "MembersAnswer"
 	GateIdentified = "NodesIdentified"
@@ -106,17 +107,17 @@ var checks = []gates.Check[view]{
 	{Name: GateStaging, Holds: foreign},
 	{Name: GateVersions, Holds: func(v view) (string, bool) { return v.Mixed, v.Mixed != "" }},
 	{Name: GateRollout, Holds: replaced},
-	{Name: GateDrain, Holds: func(v view) (string, bool) { return v.Drained + " is being taken away", v.Drained != "" }},
+	{Name: GateDrain, Holds: func(v view) (string, bool) { return v.Drained + " is draining", v.Drained != "" }},
 	{Name: GateLost, Holds: lost},
 	{Name: GateRoom, Holds: full},
 	{Name: GateBlocks, Holds: func(v view) (string, bool) { return v.Unmoved, v.Unmoved != "" && v.wanted() }},
 }
 
-// toWithdraw are the gates to dropping what is staged, which is dropped in the whole cluster: every member has to show the same. That some node
-// is still to come is no reason to keep it: the first layout may be waiting for just that.
+// withdrawChecks are the gates for reverting staged changes. A revert is cluster-wide, so all members must agree on the
+// layout. Nodes that have yet to join do not block it, because the first layout may be waiting for the revert.
 var toWithdraw = []gates.Check[view]{{Name: GateAnswers, Holds: silent}, {Name: GateAgrees, Holds: differing}}
 
-// Decide says what may be done to the layout now.
+// Decide returns the next layout action, or the gates that block it.
 func Decide(w World) Plan {
 	plan := Plan{Journal: w.Journal, Unmoved: w.Unmoved}
 	v := view{World: w, writer: w.chooseWriter()}
@@ -125,7 +126,7 @@ func Decide(w World) Plan {
 		plan.Gates = gates.Closed(v, []gates.Check[view]{checks[0]})
 		return plan
 	}
-	at, _ := v.writer.View.Get() // known: it was chosen for that
+	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
 	v.change, v.reason = w.next(v.at)
 	v.lost = w.lost(v.at)
@@ -155,15 +156,15 @@ func Decide(w World) Plan {
 	return plan
 }
 
-// wanted says that the layout is not what it is to be.
 func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
 
-// stale says that what is staged is not the change. During a drain only a person's order says so.
+// stale reports whether the staged change is unwanted. During a drain, only a revert request makes it so.
 func (v view) stale(staged adminapi.LayoutChange) bool {
 	return !empty(staged) && !same(staged, v.change) && (v.Drained == "" || v.orders(OrderRevert, Hash(staged)))
 }
 
-// withdraw takes back what is staged if it is our own, or a person has ordered it, and says what it is otherwise.
+// withdraw plans a revert if the operator staged the change or the user requested the revert. Otherwise it reports the
+// change as foreign.
 func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	hash := Hash(staged)
 	if (v.Journal == nil || v.Journal.Hash != hash) && !v.orders(OrderRevert, hash) {
@@ -173,14 +174,14 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	}
 	plan.Gates = gates.Closed(v, toWithdraw)
 	if len(plan.Gates) == 0 {
-		plan.Action = &Action{Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, For: "what was staged is not wanted any more"}
+		plan.Action = &Action{Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, For: "the staged changes are no longer wanted"}
 	}
 	return plan
 }
 
-// chooseWriter is the member that is told: one that is in its own layout, since staging on a node outside of it may not
-// reach the others before it is applied; where none is, one that is going to be. The first by name, so that the same one is
-// told again after a crash.
+// chooseWriter returns the node to write the layout through, or nil. It prefers a node with a role, because changes
+// staged elsewhere may not propagate before they are applied, and then one that will get a role. It takes the first by
+// name, so that the choice survives a crash.
 func (w World) chooseWriter() *Node {
 	var outside *Node
 	for i := range w.Nodes {
@@ -197,7 +198,7 @@ func (w World) chooseWriter() *Node {
 	return outside
 }
 
-// version is the one that every node with a role shows, 0 while they differ or have none.
+// version returns the layout version on which the reachable members agree, or 0.
 func (v view) version() uint64 {
 	for _, node := range v.members() {
 		if seen, known := node.View.Get(); known && seen.Layout.Version != v.at.Version {
@@ -207,10 +208,10 @@ func (v view) version() uint64 {
 	return v.at.Version
 }
 
-// next is the difference between the layout and the spec that the next version is to make up for: everything at first; then what is
-// different about roles that exist, and then the new ones. Each goes in one version, since data moves once then; and since Garage looks for
-// a block on the nodes of five versions before, and moves blocks ten minutes after the roles, many versions in a row would have it forget
-// who has them.
+// next returns the next layout change and its description. The first version assigns all roles. After that, updates to
+// existing roles come before new roles. Each group is batched into one version, so that data moves once. Garage also
+// looks for a block in only five earlier versions and moves blocks ten minutes after a change, so many versions in
+// quick succession could make blocks unreachable.
 func (w World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 	var change adminapi.LayoutChange
 	updates, updated, additions, added := w.compare(at)
@@ -219,21 +220,22 @@ func (w World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 	}
 	switch {
 	case len(at.Roles) == 0 && len(additions) == 0:
-		return adminapi.LayoutChange{}, "" // no version without a role
+		return adminapi.LayoutChange{}, "" // a layout needs at least one role
 	case len(at.Roles) == 0:
 		change.Roles = additions
-		return change, "the first layout, of " + msgfmt.Names(added)
+		return change, "initial layout with " + msgfmt.Names(added)
 	case len(updates) > 0 || change.Redundancy != nil:
 		change.Roles = updates
 		return change, reasonForUpdates(updated, change.Redundancy)
 	case len(additions) > 0:
 		change.Roles, added = w.ready(additions, added)
-		return change, "a role for " + msgfmt.Names(added)
+		return change, "new roles for " + msgfmt.Names(added)
 	}
 	return change, ""
 }
 
-// spans says that there are as many zones as the redundancy asks for, or no roles yet. Garage refuses it before, and new nodes may bring them.
+// hasEnoughZones reports whether the updated layout satisfies the desired zone redundancy, or has no roles yet.
+// Otherwise Garage would reject the redundancy, and new nodes may supply the missing zones.
 func (w World) spans(at adminapi.Layout, updates []adminapi.RoleChange) bool {
 	zones := map[string]bool{}
 	for _, role := range at.Roles {
@@ -248,7 +250,7 @@ func (w World) spans(at adminapi.Layout, updates []adminapi.RoleChange) bool {
 	return len(at.Roles) == 0 || uint64(len(zones)) >= w.Redundancy.AtLeast
 }
 
-// ready are those of the new nodes that answer: they wait for no other. Where none does, the first is waited for.
+// ready filters additions to the reachable nodes. If none is reachable it returns the first, so that a gate reports it.
 func (w World) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
 	for i, role := range additions {
 		if slices.ContainsFunc(w.Nodes, func(n Node) bool { return n.ID == role.Node() && w.answers(n) }) {
@@ -261,7 +263,7 @@ func (w World) ready(additions []adminapi.RoleChange, names []string) (roles []a
 	return roles, ready
 }
 
-// compare lists the roles that are different in the layout and those that are not in it, each with the nodes' names.
+// compare returns the roles to update and the roles to add, each with the node names.
 func (w World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
 	for _, node := range w.Nodes {
 		if node.ID == "" || node.Held != "" {
@@ -282,13 +284,13 @@ func (w World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updat
 	return updates, updated, additions, added
 }
 
-// joins says that a node without a role is given one from here.
+// mayJoin reports whether this package may give a role to a node that has none.
 func (w World) joins(at adminapi.Layout, node Node) bool {
 	return node.Cramped == "" && !node.Goes && !w.hasLost(at, node)
 }
 
-// hasLost says that a node had a role in an earlier version and has none in this one. Where no other member can be asked nobody could
-// copy anything first.
+// hasLost reports whether the node had a role and no longer has one. It is false if no managed member remains, because
+// then no node could copy the data first.
 func (w World) hasLost(at adminapi.Layout, node Node) bool {
 	had := node.Since > 0 && node.Since <= at.Version
 	if !had || node.Goes || node.ID == "" || node.Held != "" || adminapi.HasRole(at.Roles, node.ID) {
@@ -297,7 +299,7 @@ func (w World) hasLost(at adminapi.Layout, node Node) bool {
 	return slices.ContainsFunc(w.Nodes, func(n Node) bool { return !n.External && adminapi.HasRole(at.Roles, n.ID) })
 }
 
-// lost are those that can take the way back. One that does not answer holds nobody: it may be gone for good.
+// lost returns the nodes whose role can be restored now. An unreachable node may never return, so it blocks nothing.
 func (w World) lost(at adminapi.Layout) []string {
 	var names []string
 	for _, node := range w.Nodes {
@@ -308,13 +310,13 @@ func (w World) lost(at adminapi.Layout) []string {
 	return names
 }
 
-// answers says that the node can be asked, itself or, where it runs elsewhere, through a member that sees it.
+// reachable reports whether the node responds or, if it is external, whether a member sees it as up.
 func (w World) answers(node Node) bool {
 	_, known := node.View.Get()
 	return known || node.External && slices.ContainsFunc(w.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
 }
 
-// smaller is the capacity that a role gets while there is no room for more than it has.
+// smaller caps the wanted capacity at the current one, unless the node is currently a gateway.
 func smaller(wanted, has adminapi.Capacity) adminapi.Capacity {
 	if now, stores := has.Storage(); stores {
 		bytes, _ := wanted.Storage() // a gateway has none
@@ -326,15 +328,15 @@ func smaller(wanted, has adminapi.Capacity) adminapi.Capacity {
 func reasonForUpdates(updated []string, redundancy *adminapi.ZoneRedundancy) string {
 	var parts []string
 	if len(updated) > 0 {
-		parts = append(parts, "the roles of "+msgfmt.Names(updated))
+		parts = append(parts, "updated roles for "+msgfmt.Names(updated))
 	}
 	if redundancy != nil {
-		parts = append(parts, "the zone redundancy")
+		parts = append(parts, "new zone redundancy")
 	}
 	return strings.Join(parts, " and ")
 }
 
-// stagedNow is what the members show as staged: that of the writer, or if it has none, of the first that has.
+// stagedNow returns the writer's staged change or, if it has none, the first one that another node reports.
 func (v view) stagedNow() adminapi.LayoutChange {
 	if staged := stagedIn(v.at); !empty(staged) {
 		return staged
@@ -357,10 +359,10 @@ func empty(change adminapi.LayoutChange) bool {
 	return len(change.Roles) == 0 && change.Redundancy == nil
 }
 
-// same compares changes, whose roles are in no order.
+// same reports whether two changes are equal, ignoring role order.
 func same(a, b adminapi.LayoutChange) bool { return Hash(a) == Hash(b) }
 
-// Hash names a change by its content.
+// Hash returns a content hash of the change that ignores role order.
 func Hash(change adminapi.LayoutChange) string {
 	roles := slices.SortedFunc(slices.Values(change.Roles), func(a, b adminapi.RoleChange) int {
 		return strings.Compare(string(a.Node()), string(b.Node()))
@@ -368,7 +370,7 @@ func Hash(change adminapi.LayoutChange) string {
 	return digest.Of(map[string]any{"roles": roles, "redundancy": change.Redundancy})
 }
 
-// describe is one entry for each thing that is staged.
+// describe returns one readable entry for each part of the change.
 func describe(change adminapi.LayoutChange) []string {
 	var entries []string
 	for _, role := range change.Roles {
@@ -376,7 +378,7 @@ func describe(change adminapi.LayoutChange) []string {
 		bytes, storage := to.Capacity.Storage()
 		switch {
 		case !assigned:
-			entries = append(entries, fmt.Sprintf("node %.16s without a role", role.Node()))
+			entries = append(entries, fmt.Sprintf("removal of node %.16s", role.Node()))
 		case !storage:
 			entries = append(entries, fmt.Sprintf("node %.16s as a gateway in zone %s", role.Node(), to.Zone))
 		default:
@@ -385,7 +387,7 @@ func describe(change adminapi.LayoutChange) []string {
 	}
 	slices.Sort(entries)
 	if change.Redundancy != nil {
-		entries = append(entries, "another zone redundancy")
+		entries = append(entries, "a zone redundancy change")
 	}
 	return entries
 }

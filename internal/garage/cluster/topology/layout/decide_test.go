@@ -21,18 +21,18 @@ func role(zone string, bytes uint64) adminapi.Role {
 	return adminapi.Role{Zone: zone, Tags: []string{"tier:storage"}, Capacity: adminapi.Bytes(bytes)}
 }
 
-// bench is so many nodes that all see the same layout.
+// fixture is a set of nodes that share one layout.
 type bench struct {
 	World
 	layout  adminapi.Layout
 	history adminapi.LayoutHistory
-	// own replaces what one node says.
+	// own overrides the views of individual nodes.
 	own map[string]func(*View)
-	// silent nodes say nothing.
+	// silent maps unreachable nodes to their error.
 	silent map[string]string
 }
 
-// fresh are nodes without a layout.
+// fresh returns n nodes without a layout.
 func fresh(n int) *bench {
 	b := &bench{
 		World:   World{Factor: min(n, 3)},
@@ -45,7 +45,7 @@ func fresh(n int) *bench {
 	return b
 }
 
-// settled are nodes with the roles that they are to have, in version 4.
+// settled returns n nodes that have their desired roles in version 4.
 func settled(n int) *bench {
 	b := fresh(n)
 	b.layout.Version = 4
@@ -56,7 +56,7 @@ func settled(n int) *bench {
 	return b
 }
 
-// world lets every node say what it sees.
+// input builds an Input with each node's view.
 func (b *bench) world() World {
 	var all []adminapi.NodeStatus
 	for _, node := range b.Nodes {
@@ -90,7 +90,6 @@ func (b *bench) world() World {
 
 func (b *bench) node(i int) *Node { return &b.Nodes[i] }
 
-// stage has every node show the change as staged.
 func (b *bench) stage(change adminapi.LayoutChange) {
 	b.layout.Staged, b.layout.StagedRedundancy = change.Roles, change.Redundancy
 }
@@ -111,16 +110,16 @@ func describeGates(closed []gates.Gate) []string {
 	return out
 }
 
-// expected is what a plan comes down to.
+// expected summarizes a Plan.
 type expected struct {
-	// does is the kind of the action, with its version and reason; empty for none.
+	// does is the action's kind, version and purpose, or empty for no action.
 	does    string
 	gates   []string
 	foreign []string
 	refused string
-	// rests says that nothing is wanted.
+	// upToDate is the inverse of Plan.Wanted.
 	rests bool
-	// moves says that a member does not say that nothing moves.
+	// unsettled is the inverse of Plan.Settled.
 	moves bool
 }
 
@@ -132,31 +131,31 @@ func TestDecide(t *testing.T) {
 	}{
 		"the first layout has all nodes": {
 			given: func() *bench { return fresh(3) },
-			want:  expected{does: "Apply 1: the first layout, of g-storage-0, g-storage-1, g-storage-2"},
+			want:  expected{does: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2"},
 		},
-		"the first layout does not wait for a node that is to go": {
+		"the first layout excludes a leaving node": {
 			given: func() *bench {
 				b := fresh(4)
-				b.node(0).Goes, b.node(0).Held = true, "it is not asked for any more"
+				b.node(0).Goes, b.node(0).Held = true, "scaled down"
 				return b
 			},
-			want: expected{does: "Apply 1: the first layout, of g-storage-1, g-storage-2, g-storage-3"},
+			want: expected{does: "Apply 1: initial layout with g-storage-1, g-storage-2, g-storage-3"},
 		},
-		"nor counts it": {
+		"a leaving node does not count towards the replication factor": {
 			given: func() *bench { b := fresh(3); b.node(0).Goes = true; return b },
-			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; make another one, or keep g-storage-0"}},
+			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; add a node, or keep g-storage-0"}},
 		},
-		"unless it may know another one": {
+		"a leaving node may hold a newer layout": {
 			given: func() *bench {
 				b := fresh(4)
 				b.node(3).Goes, b.node(3).Since, b.silent["g-storage-3"] = true, 5, "no answer"
 				return b
 			},
-			want: expected{gates: []string{"NodesIdentified: g-storage-3 is to go, and may know another layout: no answer"}},
+			want: expected{gates: []string{"NodesIdentified: g-storage-3 is being removed and may hold a newer layout: no answer"}},
 		},
-		"the first layout takes the redundancy along": {
+		"the first layout includes zone redundancy": {
 			given: func() *bench { b := fresh(3); b.Redundancy = atLeast2; return b },
-			want:  expected{does: "Apply 1: the first layout, of g-storage-0, g-storage-1, g-storage-2"},
+			want:  expected{does: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2"},
 		},
 		"the first layout waits for a node that has no identity": {
 			given: func() *bench {
@@ -165,17 +164,17 @@ func TestDecide(t *testing.T) {
 				b.silent["g-storage-2"] = "Pod g-storage-2-0 does not exist"
 				return b
 			},
-			want: expected{gates: []string{"NodesIdentified: g-storage-2 has not said who it is"}},
+			want: expected{gates: []string{"NodesIdentified: g-storage-2 has not reported its node ID"}},
 		},
-		"the first layout waits for a node that is held": {
+		"the first layout waits for a blocked node": {
 			given: func() *bench { b := fresh(3); b.node(0).Held = "its metadata volume has changed"; return b },
 			want:  expected{gates: []string{"NodesIdentified: g-storage-0: its metadata volume has changed"}},
 		},
-		"the first layout needs as many nodes as copies": {
+		"the first layout must meet the replication factor": {
 			given: func() *bench { b := fresh(2); b.Factor = 3; return b },
 			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3"}},
 		},
-		"without a node there is no version": {
+		"no identified node": {
 			given: func() *bench {
 				b := fresh(1)
 				b.node(0).ID = ""
@@ -183,65 +182,65 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{}},
 		},
-		"a settled layout rests": {
+		"up to date": {
 			given: func() *bench { return settled(3) },
 			want:  expected{rests: true},
 		},
-		"what exists is changed at once": {
+		"role updates are batched": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(0).Role.Zone, b.node(2).Role.Capacity = "z2", adminapi.Bytes(2*gib)
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-0, g-storage-2"},
+			want: expected{does: "Apply 5: updated roles for g-storage-0, g-storage-2"},
 		},
-		"and before anything is added": {
+		"updates precede additions": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.node(1).Role.Tags = []string{"other"}
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-1"},
+			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
-		"another redundancy is a version of its own": {
+		"redundancy change alone": {
 			given: func() *bench { b := settled(3); b.Redundancy = atLeast2; return b },
-			want:  expected{does: "Apply 5: the zone redundancy"},
+			want:  expected{does: "Apply 5: new zone redundancy"},
 		},
-		"or goes with the roles": {
+		"redundancy change with role updates": {
 			given: func() *bench { b := settled(3); b.Redundancy = atLeast2; b.node(1).Role.Zone = "z2"; return b },
-			want:  expected{does: "Apply 5: the roles of g-storage-1 and the zone redundancy"},
+			want:  expected{does: "Apply 5: updated roles for g-storage-1 and new zone redundancy"},
 		},
-		"new nodes come together": {
+		"additions are batched": {
 			given: func() *bench { b := settled(5); b.layout.Roles = b.layout.Roles[:3]; return b },
-			want:  expected{does: "Apply 5: a role for g-storage-3, g-storage-4"},
+			want:  expected{does: "Apply 5: new roles for g-storage-3, g-storage-4"},
 		},
-		"before a redundancy that wants the zone which they bring": {
+		"redundancy waits for the zone of a new node": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles, b.Redundancy, b.node(3).Role.Zone = b.layout.Roles[:3], atLeast2, "z2"
 				return b
 			},
-			want: expected{does: "Apply 5: a role for g-storage-3"},
+			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
-		"and after one that does not": {
+		"satisfiable redundancy precedes additions": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles, b.Redundancy, b.node(2).Role.Zone = b.layout.Roles[:3], atLeast2, "z2"
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-2 and the zone redundancy"},
+			want: expected{does: "Apply 5: updated roles for g-storage-2 and new zone redundancy"},
 		},
-		"also where what changes first takes the second zone away": {
+		"redundancy waits if an update removes a zone": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles, b.Redundancy, b.node(3).Role.Zone = b.layout.Roles[:3], atLeast2, "z2"
 				b.layout.Roles[2].Zone = "z2"
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-2"},
+			want: expected{does: "Apply 5: updated roles for g-storage-2"},
 		},
-		"nobody waits for a node that is still to come": {
+		"a missing new node does not block additions": {
 			given: func() *bench {
 				b := settled(5)
 				b.layout.Roles = b.layout.Roles[:3]
@@ -249,18 +248,18 @@ func TestDecide(t *testing.T) {
 				b.silent["g-storage-4"] = "GarageNode g-storage-4 does not exist yet"
 				return b
 			},
-			want: expected{does: "Apply 5: a role for g-storage-3"},
+			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
-		"nor what is to be changed for one that is to come after": {
+		"an unreachable new node does not block additions": {
 			given: func() *bench {
 				b := settled(5)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.silent["g-storage-4"] = "no answer"
 				return b
 			},
-			want: expected{does: "Apply 5: a role for g-storage-3"},
+			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
-		"but the one whose turn it is has to answer": {
+		"the only new node is unreachable": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
@@ -269,7 +268,7 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{"MembersAnswer: g-storage-3: no answer"}},
 		},
-		"what a node without a role has staged counts": {
+		"foreign staging on a node without a role": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
@@ -278,15 +277,15 @@ func TestDecide(t *testing.T) {
 				return b
 			},
 			want: expected{
-				gates:   []string{"StagingOwn: g-storage-3 has staged by somebody else: node 0101010101010101 without a role"},
-				foreign: []string{"node 0101010101010101 without a role"},
+				gates:   []string{"StagingOwn: g-storage-3 has staged layout changes that the operator did not make: removal of node 0101010101010101"},
+				foreign: []string{"removal of node 0101010101010101"},
 			},
 		},
-		"a node that has no identity yet is waited for by itself": {
+		"a node without an ID needs no change": {
 			given: func() *bench { b := settled(4); b.layout.Roles = b.layout.Roles[:3]; b.node(3).ID = ""; return b },
 			want:  expected{rests: true},
 		},
-		"a node that is held keeps the role it has": {
+		"a blocked node keeps its role": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone, b.node(1).Held = "z2", "its metadata volume has changed"
@@ -294,77 +293,77 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{rests: true},
 		},
-		"a node without the room for its role gets none at first": {
-			given: func() *bench { b := fresh(3); b.node(1).Cramped = "its claim is not there"; return b },
-			want:  expected{gates: []string{"NodesIdentified: its claim is not there"}},
+		"an undersized node blocks the first layout": {
+			given: func() *bench { b := fresh(3); b.node(1).Cramped = "PVC is missing"; return b },
+			want:  expected{gates: []string{"NodesIdentified: PVC is missing"}},
 		},
-		"nor later": {
+		"an undersized node is not added": {
 			given: func() *bench {
 				b := settled(4)
-				b.layout.Roles, b.node(3).Cramped = b.layout.Roles[:3], "its claim grows"
+				b.layout.Roles, b.node(3).Cramped = b.layout.Roles[:3], "PVC is expanding"
 				return b
 			},
 			want: expected{rests: true},
 		},
-		"one whose disk still grows keeps its capacity": {
+		"an undersized node keeps its capacity": {
 			given: func() *bench {
 				b := settled(3)
-				b.node(1).Role.Capacity, b.node(1).Cramped = adminapi.Bytes(2*gib), "its claim grows"
+				b.node(1).Role.Capacity, b.node(1).Cramped = adminapi.Bytes(2*gib), "PVC is expanding"
 				return b
 			},
 			want: expected{rests: true},
 		},
-		"the first in the layout, too": {
+		"an undersized first node keeps its capacity": {
 			given: func() *bench {
 				b := settled(3)
-				b.node(0).Role.Capacity, b.node(0).Cramped = adminapi.Bytes(2*gib), "its claim grows"
+				b.node(0).Role.Capacity, b.node(0).Cramped = adminapi.Bytes(2*gib), "PVC is expanding"
 				return b
 			},
 			want: expected{rests: true},
 		},
-		"and gets what else is new": {
+		"an undersized node changes zone": {
 			given: func() *bench {
 				b := settled(3)
-				b.node(0).Role.Zone, b.node(0).Cramped = "z2", "its claim grows"
+				b.node(0).Role.Zone, b.node(0).Cramped = "z2", "PVC is expanding"
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-0"},
+			want: expected{does: "Apply 5: updated roles for g-storage-0"},
 		},
-		"as does a later one, or less": {
+		"undersized nodes change zone or shrink": {
 			given: func() *bench {
 				b := settled(3)
-				b.node(1).Role.Capacity, b.node(1).Role.Zone, b.node(1).Cramped = adminapi.Bytes(2*gib), "z2", "its claim grows"
-				b.node(2).Role.Capacity, b.node(2).Cramped = adminapi.Bytes(gib/2), "its claim grows"
+				b.node(1).Role.Capacity, b.node(1).Role.Zone, b.node(1).Cramped = adminapi.Bytes(2*gib), "z2", "PVC is expanding"
+				b.node(2).Role.Capacity, b.node(2).Cramped = adminapi.Bytes(gib/2), "PVC is expanding"
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-1, g-storage-2"},
+			want: expected{does: "Apply 5: updated roles for g-storage-1, g-storage-2"},
 		},
-		"nobody gets more while disks of others grow": {
+		"capacity increases wait for expansion": {
 			given: func() *bench {
 				b := settled(4)
 				b.Patient, b.layout.Roles = true, b.layout.Roles[:3]
 				b.node(1).Role.Capacity = adminapi.Bytes(2 * gib)
 				return b
 			},
-			want: expected{does: "Apply 5: a role for g-storage-3"},
+			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
-		"a gateway that is to store something has room for it": {
+		"a gateway becomes a storage node during expansion": {
 			given: func() *bench {
 				b := settled(3)
 				b.Patient, b.layout.Roles[1].Capacity = true, adminapi.Gateway()
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-1"},
+			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
-		"a layout that is taken over rests, and moves": {
+		"up to date but syncing": {
 			given: func() *bench { b := settled(3); b.history = moved(3); return b },
 			want:  expected{rests: true, moves: true},
 		},
-		"a settled layout with somebody who is away moves": {
+		"up to date with an unreachable member": {
 			given: func() *bench { b := settled(3); b.silent["g-storage-1"] = "no answer"; return b },
 			want:  expected{rests: true, moves: true},
 		},
-		"a role of somebody else stays": {
+		"an unmanaged role is kept": {
 			given: func() *bench {
 				b := settled(3)
 				b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: id(9), Role: role("z9", gib)})
@@ -372,7 +371,7 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{rests: true},
 		},
-		"nobody answers": {
+		"all members unreachable": {
 			given: func() *bench {
 				b := settled(2)
 				b.silent["g-storage-0"], b.silent["g-storage-1"] = "no answer", "no answer"
@@ -380,7 +379,7 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{"MembersAnswer: g-storage-0: no answer; g-storage-1: no answer"}},
 		},
-		"one does not answer": {
+		"one member unreachable": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
@@ -389,16 +388,16 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{"MembersAnswer: g-storage-0: no answer"}},
 		},
-		"one is a version behind": {
+		"members disagree on the version": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Layout.Version = 3 }
 				return b
 			},
-			want: expected{gates: []string{"LayoutAgreed: g-storage-2 shows version 3 and g-storage-0 version 4"}},
+			want: expected{gates: []string{"LayoutAgreed: g-storage-2 reports version 3, but g-storage-0 reports version 4"}},
 		},
-		"one has the version with other roles": {
+		"members disagree on a role": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
@@ -408,27 +407,27 @@ func TestDecide(t *testing.T) {
 				}
 				return b
 			},
-			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 show version 4 with different roles"}},
+			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 report version 4 with different roles"}},
 		},
-		"one has the version with a role less": {
+		"a member lacks a role": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Layout.Roles = v.Layout.Roles[:2] }
 				return b
 			},
-			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 show version 4 with different roles"}},
+			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 report version 4 with different roles"}},
 		},
-		"one has the version with another redundancy": {
+		"members disagree on redundancy": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Layout.Redundancy = atLeast2 }
 				return b
 			},
-			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 show version 4 with different roles"}},
+			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 report version 4 with different roles"}},
 		},
-		"one is not connected to another": {
+		"members disconnected": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
@@ -437,7 +436,7 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{"MembersConnected: g-storage-2 is not connected to g-storage-0"}},
 		},
-		"one has never heard of a new one": {
+		"a member does not know the new node": {
 			given: func() *bench {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
@@ -446,7 +445,7 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{"MembersConnected: g-storage-1 is not connected to g-storage-3"}},
 		},
-		"a node of somebody else is down": {
+		"an unmanaged node is down": {
 			given: func() *bench {
 				b := settled(3)
 				b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: id(9), Role: role("z9", gib)})
@@ -456,23 +455,23 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{gates: []string{"MembersConnected: g-storage-1 is not connected to node 0a0a0a0a0a0a0a0a"}},
 		},
-		"a version is still being taken over": {
+		"previous change still syncing": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-1"] = func(v *View) { v.History = moved(3) }
 				return b
 			},
-			want: expected{gates: []string{"LayoutSettled: g-storage-1 sees version 4 still being taken over"}},
+			want: expected{gates: []string{"LayoutSettled: g-storage-1 reports that version 4 is still syncing"}},
 		},
-		"only the bookkeeping is behind": {
+		"synced but not yet acknowledged": {
 			given: func() *bench {
 				b := settled(1)
 				b.node(0).Role.Zone = "z2"
 				b.history = moved(4)
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-0"},
+			want: expected{does: "Apply 5: updated roles for g-storage-0"},
 		},
 		"the change is staged already": {
 			given: func() *bench {
@@ -481,9 +480,9 @@ func TestDecide(t *testing.T) {
 				b.stage(assigned(b, 1))
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-1"},
+			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
-		"somebody else has staged something": {
+		"foreign staging blocks a change": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
@@ -492,14 +491,14 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{
 				gates: []string{
-					"StagingOwn: g-storage-0 has staged by somebody else: node 0101010101010101 without a role; " +
-						"g-storage-1 has staged by somebody else: node 0101010101010101 without a role; " +
-						"g-storage-2 has staged by somebody else: node 0101010101010101 without a role",
+					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: removal of node 0101010101010101; " +
+						"g-storage-1 has staged layout changes that the operator did not make: removal of node 0101010101010101; " +
+						"g-storage-2 has staged layout changes that the operator did not make: removal of node 0101010101010101",
 				},
-				foreign: []string{"node 0101010101010101 without a role"},
+				foreign: []string{"removal of node 0101010101010101"},
 			},
 		},
-		"and nothing is wanted": {
+		"foreign staging without a pending change": {
 			given: func() *bench {
 				b := settled(2)
 				b.stage(adminapi.LayoutChange{Roles: []adminapi.RoleChange{
@@ -510,13 +509,13 @@ func TestDecide(t *testing.T) {
 			want: expected{
 				rests: true,
 				gates: []string{
-					"StagingOwn: g-storage-0 has staged by somebody else: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, another zone redundancy; " +
-						"g-storage-1 has staged by somebody else: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, another zone redundancy",
+					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change; " +
+						"g-storage-1 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change",
 				},
-				foreign: []string{"node 0808080808080808 with 5 bytes in zone z7", "node 0909090909090909 as a gateway in zone edge", "another zone redundancy"},
+				foreign: []string{"node 0808080808080808 with 5 bytes in zone z7", "node 0909090909090909 as a gateway in zone edge", "a zone redundancy change"},
 			},
 		},
-		"on one node alone": {
+		"foreign staging on one node": {
 			given: func() *bench {
 				b := settled(2)
 				b.node(0).Role.Zone = "z2"
@@ -524,20 +523,20 @@ func TestDecide(t *testing.T) {
 				return b
 			},
 			want: expected{
-				gates:   []string{"StagingOwn: g-storage-1 has staged by somebody else: node 0101010101010101 without a role"},
-				foreign: []string{"node 0101010101010101 without a role"},
+				gates:   []string{"StagingOwn: g-storage-1 has staged layout changes that the operator did not make: removal of node 0101010101010101"},
+				foreign: []string{"removal of node 0101010101010101"},
 			},
 		},
-		"our own staging of before is withdrawn": {
+		"own outdated staging is reverted": {
 			given: func() *bench {
 				b := settled(3)
 				b.stage(assigned(fresh(4), 3))
 				b.Journal = &Journal{Version: 5, Hash: Hash(assigned(fresh(4), 3))}
 				return b
 			},
-			want: expected{rests: true, moves: true, does: "Withdraw 4: what was staged is not wanted any more"},
+			want: expected{rests: true, moves: true, does: "Withdraw 4: the staged changes are no longer wanted"},
 		},
-		"but not while a member does not answer": {
+		"revert waits for an unreachable member": {
 			given: func() *bench {
 				b := settled(3)
 				b.stage(assigned(fresh(4), 3))
@@ -547,7 +546,7 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{rests: true, gates: []string{"MembersAnswer: g-storage-1: no answer"}},
 		},
-		"Garage has refused it": {
+		"a rejected change is not retried": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
@@ -556,23 +555,23 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{refused: "too few zones"},
 		},
-		"Garage has refused another version of it": {
+		"rejection of another version is ignored": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.Journal = &Journal{Version: 4, Hash: Hash(assigned(b, 1)), Refused: "too few zones"}
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-1"},
+			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
-		"Garage has refused something else": {
+		"rejection of another change is ignored": {
 			given: func() *bench {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.Journal = &Journal{Version: 5, Hash: Hash(assigned(b, 0)), Refused: "too few zones"}
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-1"},
+			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
 		"the minor versions are mixed": {
 			given: func() *bench { b := settled(3); b.node(1).Role.Zone = "z2"; b.Mixed = "g-storage-0 runs 2.3"; return b },
@@ -585,7 +584,7 @@ func TestDecide(t *testing.T) {
 				b.node(3).Role.Zone = "z2"
 				return b
 			},
-			want: expected{does: "Apply 5: the roles of g-storage-3"},
+			want: expected{does: "Apply 5: updated roles for g-storage-3"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -606,7 +605,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// A disk that still grows counts with what the role has, and everything else about the role changes.
+// Capacity increases wait for volume expansion. Other role changes do not.
 func TestRolesOfDisksThatGrow(t *testing.T) {
 	b := settled(4)
 	b.Patient, b.layout.Roles[0].Capacity = true, adminapi.Gateway()
@@ -622,7 +621,7 @@ func TestRolesOfDisksThatGrow(t *testing.T) {
 	}
 }
 
-// moved is a history in which nodes still have to take a version over.
+// moved returns a history with two active versions, in which the second node has synced up to sync.
 func moved(sync uint64) adminapi.LayoutHistory {
 	const current = 4
 	return adminapi.LayoutHistory{
@@ -632,13 +631,13 @@ func moved(sync uint64) adminapi.LayoutHistory {
 	}
 }
 
-// A node that is new shows no layout before it is connected: it must not be the one that is told.
+// A new node has no layout until it is connected, so it must not be the writer.
 func TestTheWriterIsInTheLayout(t *testing.T) {
 	b := settled(3)
 	b.Nodes = append([]Node{{Name: "g-new", ID: id(7), Role: role("z1", gib)}}, b.Nodes...)
 	b.own["g-new"] = func(v *View) { v.Layout = adminapi.Layout{} }
 	if plan := Decide(b.world()); plan.Action != nil || plan.Version != 0 || len(plan.Gates) != 1 || plan.Gates[0].Name != GateAgrees {
-		t.Errorf("acts before it has the others' version: %+v", plan)
+		t.Errorf("want the change blocked until the new node has the current version: %+v", plan)
 	}
 	b.own["g-new"] = nil
 	plan := Decide(b.world())
@@ -653,13 +652,13 @@ func TestTheWriterIsInTheLayout(t *testing.T) {
 
 func TestTheWriterOfTheFirstLayoutIsNotHeld(t *testing.T) {
 	b := fresh(3)
-	b.node(0).Held, b.Factor = "another disk", 2
+	b.node(0).Held, b.Factor = "identity conflict", 2
 	if w := b.world(); w.chooseWriter().Name != "g-storage-1" {
 		t.Errorf("writer %+v", w.chooseWriter())
 	}
 	b.node(0).Held, b.silent["g-storage-0"] = "", "no answer"
 	if w := b.world(); w.chooseWriter().Name != "g-storage-1" {
-		t.Errorf("writer %+v, which says nothing", w.chooseWriter())
+		t.Errorf("unreachable node chosen as writer: %+v", w.chooseWriter())
 	}
 }
 
@@ -677,27 +676,27 @@ func TestAtMost256StorageNodes(t *testing.T) {
 		if (plan.Action != nil) != allowed {
 			t.Errorf("%d storage nodes: %+v, %v", n, plan.Action, plan.Gates)
 		}
-		if !allowed && (len(plan.Gates) != 1 || plan.Gates[0] != (gates.Gate{Name: GateRoom, Why: "the layout would have 257 storage nodes, and Garage takes 256"})) {
+		if !allowed && (len(plan.Gates) != 1 || plan.Gates[0] != (gates.Gate{Name: GateRoom, Why: "the layout would have 257 storage nodes, but Garage supports at most 256"})) {
 			t.Errorf("gates %v", plan.Gates)
 		}
 	}
 }
 
-// Blocks that move hold a change of the layout, and nothing where there is none.
+// Pending block resync closes a gate only when a layout change is wanted.
 func TestBlocksThatMove(t *testing.T) {
 	b := settled(3)
 	b.Unmoved = "g-storage-0 still checks blocks"
 	if plan := Decide(b.world()); !plan.Settled || plan.WaitsForBlocks() || plan.Unmoved != b.Unmoved {
-		t.Errorf("nothing is wanted: %+v", plan)
+		t.Errorf("without a change: %+v", plan)
 	}
 	b.node(1).Role.Zone = "z2"
 	plan := Decide(b.world())
 	if plan.Action != nil || !plan.WaitsForBlocks() || plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.Unmoved}) {
-		t.Errorf("a change is wanted: %+v", plan)
+		t.Errorf("with a change: %+v", plan)
 	}
 	b.Unmoved = ""
 	if plan := Decide(b.world()); plan.Action == nil || plan.WaitsForBlocks() {
-		t.Errorf("they have moved: %+v", plan)
+		t.Errorf("after resync: %+v", plan)
 	}
 }
 
@@ -719,7 +718,7 @@ func TestJournalNamesTheChange(t *testing.T) {
 func TestHashIsOfContent(t *testing.T) {
 	b := fresh(3)
 	if Hash(assigned(b, 0, 1)) != Hash(assigned(b, 1, 0)) {
-		t.Error("the order of roles counts")
+		t.Error("hash depends on role order")
 	}
 	change, other := assigned(b, 0), assigned(b, 0)
 	other.Redundancy = &adminapi.ZoneRedundancy{}
@@ -738,10 +737,10 @@ func TestSettled(t *testing.T) {
 		history adminapi.LayoutHistory
 		want    bool
 	}{
-		"one version":                    {adminapi.LayoutHistory{CurrentVersion: 3}, true},
-		"everybody has given away":       {moved(4), true},
-		"one has not":                    {moved(3), false},
-		"trackers of nobody say nothing": {adminapi.LayoutHistory{CurrentVersion: 3, Trackers: map[adminapi.NodeID]adminapi.Tracker{}}, false},
+		"one version":         {adminapi.LayoutHistory{CurrentVersion: 3}, true},
+		"all nodes synced":    {moved(4), true},
+		"one node not synced": {moved(3), false},
+		"empty trackers":      {adminapi.LayoutHistory{CurrentVersion: 3, Trackers: map[adminapi.NodeID]adminapi.Tracker{}}, false},
 	} {
 		if got := Settled(c.history); got != c.want {
 			t.Errorf("%s: %v", name, got)

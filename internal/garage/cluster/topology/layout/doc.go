@@ -1,41 +1,40 @@
-// Package layout is the one writer of a Garage layout: it gives the nodes of a GarageCluster their roles
-// ("Additive node-local pools", Reversible live-node drain transaction; Garage server facts, 3.3 Staging and its races). It
-// takes no role away unless a drain has decided that (package drain), and changes nothing else during one.
+// Package layout is the only writer of a cluster's Garage layout. It assigns and updates the roles of the nodes. It
+// removes a role only on behalf of package drain, and changes nothing else during a drain.
 //
-// # What it promises
+// # Guarantees
 //
-// A version of the layout is made only from a change that this package has staged itself and read back whole, on one
-// node, while every member says of itself that it has the version before, that nothing moves any more, and that it is
-// connected to every other. What somebody else has staged is neither applied nor dropped: it is named, and everything
-// waits. The first version has all roles at once, since Garage wants as many as the replication factor; after that the
-// roles that exist are changed together, and new nodes that are up come together, in a version that settles before the next.
+// A change is applied only after this package has staged it and read it back unchanged on the same node. Every member
+// must report the previous version, have finished syncing it, and be connected to all others. Changes staged by another
+// writer are neither applied nor reverted; they are reported and block further changes. The first version assigns all
+// roles at once, because Garage requires as many nodes as the replication factor. Later, role updates are batched, new
+// reachable nodes are batched, and each version settles before the next.
 //
-// A node that had a role and has none any more, although no drain has taken it, is not given one here: it has begun to give away what
-// it holds, so that the way back of package drain comes first, and nothing else of the layout is changed until then.
+// A role that was removed outside a drain is not restored here, because the node has already begun to offload its data.
+// Package drain restores it, and other layout changes wait until then.
 //
-// A person may order three things: that all that is staged is dropped, that the first layout is made without the nodes that are
-// still to come, and that a version goes on without the word of nodes that are down. An order is judged once, and carried out on
-// what it was judged on: its hash is in the status before the first call, and as soon as that is not what is there any more, the
-// order is given up. A node that could come back is skipped only where the order names the version for which data may be missing.
+// The user can make three requests: revert all staged changes, apply the first layout without the missing nodes, or
+// skip dead nodes. Accepting a request records a hash of the affected state in status, and the request fails if that
+// state changes. A node that could still return is skipped only if the request allows missing data for the current
+// version.
 //
-// # Why that holds
+// # Crash safety
 //
-// A sequence is Update, read back, Preview, Apply, all on one node, with the number of the version that the members were
-// found at, plus one. Garage keeps that number: an Apply that was sent twice, or by two leaders, makes the version once.
-// Before the first call the hash of the change is written to the GarageCluster's status with the resourceVersion that was
-// decided on; of two leaders one fails there.
+// The sequence is update, read back, preview and apply, all on one node. Apply names the checked version plus one, so
+// Garage accepts it only once, even from two leaders. Before the first call, the hash of the change is written to
+// status with a resourceVersion precondition, so only one leader proceeds.
 //
-// After a crash the layout itself says where it stopped. Nothing is staged: the change is made again. The change is staged:
-// it is applied. The version is there: it is waited for. If the spec has changed in between, what is staged
-// has the hash in the status, so it is our own, and is withdrawn; only staging of that very hash ever is. A leader that stalls before it
-// stages, until another one has made a version, finds that when it reads back, and takes back what it has just staged itself. What arrives
-// later than its sender lives, and after another version, is nobody's any more, and a person has to say that it may go.
+// After a crash, the layout shows how far the sequence got: the operator stages the change again, applies it, or waits
+// for the new version. If the spec changed meanwhile, the journalled hash identifies the staged change as the
+// operator's own, and it is reverted. A stalled leader that stages after another has applied a version notices when it
+// reads back, and reverts its own change. If it dies before that, the change appears foreign and the user must revert
+// it.
 //
-// A stale cache can at worst make a plan that Act drops: it decides again on objects from the API server and on fresh
-// answers. A lost reply is an error that may have happened, after which nothing is done but look again. A reply that was
-// not understood is no fact, and no fact lets nothing pass.
+// A stale cache at worst produces a plan that is discarded, because the decision is repeated on fresh state before
+// acting. After a lost reply, the operator only observes again. An unparsable reply counts as unknown, and unknown
+// blocks.
 //
-// Garage has no way to say "apply if only this is staged": somebody who stages within the milliseconds between the last
-// read and Apply has it applied along. Whoever shares a layout with another writer is told so by the next pass, since the
-// roles are then not those that were meant.
+// # Limitation
+//
+// Garage has no conditional apply. A change that another writer stages in the milliseconds between the last read and
+// the apply is applied too. The next reconcile detects the unexpected roles.
 package layout

@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// A role that a drain takes away goes in a version of its own, made as every other.
+// A role removal uses the same write sequence as any other change.
 func TestWriteTakesARoleAway(t *testing.T) {
 	w := &writer{b: settled(4)}
 	change := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(3))}}
@@ -19,14 +19,14 @@ func TestWriteTakesARoleAway(t *testing.T) {
 	}
 }
 
-// During a drain nothing else is changed, and what is staged is nobody else's to drop but a person's.
+// During a drain the layout is not changed, and staged changes are reverted only at the user's request.
 func TestADrainHoldsTheLayout(t *testing.T) {
 	removal := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(0))}}
 	for name, change := range map[string]func(*bench){
-		"a role is wanted":      func(b *bench) { b.layout.Roles = b.layout.Roles[:3] },
-		"a role is another":     func(b *bench) { b.node(1).Role.Zone = "z2" },
-		"the removal is staged": func(b *bench) { b.stage(removal) },
-		"what an earlier change has the hash of is staged": func(b *bench) {
+		"new role":       func(b *bench) { b.layout.Roles = b.layout.Roles[:3] },
+		"changed role":   func(b *bench) { b.node(1).Role.Zone = "z2" },
+		"removal staged": func(b *bench) { b.stage(removal) },
+		"staged change matches the journal": func(b *bench) {
 			b.stage(removal)
 			b.Journal = &Journal{Version: 5, Hash: Hash(removal)}
 		},
@@ -46,26 +46,26 @@ func TestADrainHoldsTheLayout(t *testing.T) {
 	b.stage(removal)
 	b.Drained, b.Order = "g-storage-0", &Order{Kind: OrderRevert, Hash: Hash(removal)}
 	if plan := Decide(b.world()); plan.Action == nil || plan.Action.Kind != Withdraw {
-		t.Errorf("on a person's order: %+v, gates %v", plan.Action, plan.Gates)
+		t.Errorf("with a revert request: %+v, gates %v", plan.Action, plan.Gates)
 	}
 }
 
-// A node that had a role gets none from here, whatever else is wanted, and holds everything until it has one again.
+// A role removed outside a drain is not reassigned here, and blocks other changes until it is restored.
 func TestALostRole(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*bench)
 		lost   string
 	}{
-		"its role is gone":              {func(*bench) {}, "g-storage-3"},
-		"it has just gone":              {func(b *bench) { b.node(3).Since = 4 }, "g-storage-3"},
-		"and another is to be changed":  {func(b *bench) { b.node(1).Role.Zone = "z2" }, "g-storage-3"},
-		"and a node is new":             {func(b *bench) { b.node(2).Since, b.layout.Roles = 0, b.layout.Roles[:2] }, "g-storage-3"},
-		"two are gone":                  {func(b *bench) { b.layout.Roles = b.layout.Roles[:2] }, "g-storage-2 g-storage-3"},
-		"the next version is to be its": {func(b *bench) { b.node(3).Since = 5 }, ""},
-		"it never had one":              {func(b *bench) { b.node(3).Since = 0 }, ""},
-		"it runs elsewhere":             {func(b *bench) { b.node(3).External = true }, "g-storage-3"},
-		"no other can be asked":         {func(b *bench) { b.node(0).External, b.node(1).External, b.node(2).External = true, true, true }, ""},
-		"there is no layout":            {func(b *bench) { b.layout = adminapi.Layout{} }, ""},
+		"role removed":                 {func(*bench) {}, "g-storage-3"},
+		"role removed in this version": {func(b *bench) { b.node(3).Since = 4 }, "g-storage-3"},
+		"with a pending update":        {func(b *bench) { b.node(1).Role.Zone = "z2" }, "g-storage-3"},
+		"with a new node":              {func(b *bench) { b.node(2).Since, b.layout.Roles = 0, b.layout.Roles[:2] }, "g-storage-3"},
+		"two roles removed":            {func(b *bench) { b.layout.Roles = b.layout.Roles[:2] }, "g-storage-2 g-storage-3"},
+		"role not applied yet":         {func(b *bench) { b.node(3).Since = 5 }, ""},
+		"never had a role":             {func(b *bench) { b.node(3).Since = 0 }, ""},
+		"external node":                {func(b *bench) { b.node(3).External = true }, "g-storage-3"},
+		"all other nodes external":     {func(b *bench) { b.node(0).External, b.node(1).External, b.node(2).External = true, true, true }, ""},
+		"no layout":                    {func(b *bench) { b.layout = adminapi.Layout{} }, ""},
 	} {
 		b := settled(4)
 		b.layout.Roles = b.layout.Roles[:3]
@@ -84,16 +84,16 @@ func TestALostRole(t *testing.T) {
 	}
 }
 
-// Who cannot, or is not to, take the way back holds nothing, and gets no role either.
+// A node whose role cannot or should not be restored neither blocks changes nor gets a role.
 func TestNoLostRole(t *testing.T) {
 	for name, change := range map[string]func(*bench){
-		"it is not to have one":  func(b *bench) { b.node(3).Held = "it is not asked for any more" },
-		"it is to go":            func(b *bench) { b.node(3).Goes = true },
-		"it is new, and to go":   func(b *bench) { b.node(3).Goes, b.node(3).Since = true, 0 },
-		"its disk is too small":  func(b *bench) { b.node(3).Cramped = "its disk is too small" },
-		"it has not said its id": func(b *bench) { b.node(3).ID = "" },
-		"it does not answer":     func(b *bench) { b.silent["g-storage-3"] = "no answer" },
-		"it runs elsewhere, and nobody sees it": func(b *bench) {
+		"blocked":          func(b *bench) { b.node(3).Held = "scaled down" },
+		"leaving":          func(b *bench) { b.node(3).Goes = true },
+		"new and leaving":  func(b *bench) { b.node(3).Goes, b.node(3).Since = true, 0 },
+		"volume too small": func(b *bench) { b.node(3).Cramped = "its disk is too small" },
+		"no ID":            func(b *bench) { b.node(3).ID = "" },
+		"unreachable":      func(b *bench) { b.silent["g-storage-3"] = "no answer" },
+		"external and down": func(b *bench) {
 			b.node(3).External = true
 			for i := range 3 {
 				b.own[b.node(i).Name] = func(seen *View) { seen.Status.Nodes[3].Up = false }

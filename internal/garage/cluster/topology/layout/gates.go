@@ -8,13 +8,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// members are the nodes whose own view counts: those that can be asked and have a role, or are to get one now. Of a node that
-// is still to come nobody has to wait for anything but its own role.
+// members returns the managed nodes that have a role or get one in this change. Other nodes do not block it.
 func (v view) members() []Node {
 	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return n.External || !v.counts(n.ID) })
 }
 
-// counts says that a node has a role or is to get one; before anybody has said anything, that it has an identity.
+// counts reports whether a node has a role or gets one in this change. Without a writer, every node with an ID counts.
 func (v view) counts(id adminapi.NodeID) bool {
 	if v.writer == nil {
 		return id != ""
@@ -22,7 +21,7 @@ func (v view) counts(id adminapi.NodeID) bool {
 	return adminapi.HasRole(v.at.Roles, id) || slices.ContainsFunc(v.change.Roles, func(c adminapi.RoleChange) bool { return c.Node() == id })
 }
 
-// silent blocks until every member has said how it sees the layout.
+// silent blocks until every member has reported its layout.
 func silent(v view) (string, bool) {
 	var why []string
 	for _, node := range v.members() {
@@ -33,21 +32,21 @@ func silent(v view) (string, bool) {
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// unidentified blocks the first layout until every planned node is in it: with a part of them data would move twice. One that is to go is
-// not planned any more, and could not go without a layout that its drain proves itself against.
+// unidentified blocks the first layout until it can include every planned node, so that data does not move twice.
+// Leaving nodes are excluded, because their drain needs a layout to verify against.
 func unidentified(v view) (string, bool) {
 	var why, going []string
 	storage := 0
 	for _, node := range v.Nodes {
 		switch {
 		case v.mayKnowMore(node):
-			why = append(why, node.Name+" is to go, and may know another layout: "+node.View.Why())
+			why = append(why, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
 		case node.Goes:
 			going = append(going, node.Name)
 		case node.Held != "":
 			why = append(why, node.Name+": "+node.Held)
 		case node.ID == "":
-			why = append(why, node.Name+" has not said who it is")
+			why = append(why, node.Name+" has not reported its node ID")
 		case node.Cramped != "":
 			why = append(why, node.Cramped)
 		default:
@@ -58,23 +57,23 @@ func unidentified(v view) (string, bool) {
 		return "", false
 	}
 	if v.orders(OrderForce, Hash(v.change)) {
-		why = nil // the others come later
+		why = nil // the missing nodes join later
 	}
 	if len(why) == 0 && storage < v.Factor {
 		few := fmt.Sprintf("%d nodes are fewer than the replication factor of %d", storage, v.Factor)
 		if len(going) > 0 {
-			few += "; make another one, or keep " + msgfmt.Names(going)
+			few += "; add a node, or keep " + msgfmt.Names(going)
 		}
 		why = append(why, few)
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// mayKnowMore says that a node which is to go, and does not answer, had a role once. If the layout that it knows is a newer one, that takes the
-// place of the first when the node is back.
+// mayHaveNewerLayout reports whether a leaving, unreachable node once had a role. If it returned with a newer layout,
+// that layout would replace the initial one.
 func (v view) mayKnowMore(node Node) bool { return node.Goes && node.Since > 0 && !v.answers(node) }
 
-// differing blocks until every member shows the same version with the same roles.
+// differing blocks until every member reports the same version and roles.
 func differing(v view) (string, bool) {
 	var why []string
 	for _, node := range v.members() {
@@ -82,15 +81,15 @@ func differing(v view) (string, bool) {
 		switch {
 		case !known:
 		case seen.Layout.Version != v.at.Version:
-			why = append(why, fmt.Sprintf("%s shows version %d and %s version %d", node.Name, seen.Layout.Version, v.writer.Name, v.at.Version))
+			why = append(why, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name, seen.Layout.Version, v.writer.Name, v.at.Version))
 		case !SameRoles(seen.Layout, v.at):
-			why = append(why, fmt.Sprintf("%s and %s show version %d with different roles", node.Name, v.writer.Name, v.at.Version))
+			why = append(why, fmt.Sprintf("%s and %s report version %d with different roles", node.Name, v.writer.Name, v.at.Version))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// SameRoles says that two layouts give the same roles and have the same redundancy.
+// SameRoles reports whether two layouts have the same roles and zone redundancy.
 func SameRoles(a, b adminapi.Layout) bool {
 	if len(a.Roles) != len(b.Roles) || a.Redundancy != b.Redundancy {
 		return false
@@ -103,12 +102,12 @@ func SameRoles(a, b adminapi.Layout) bool {
 	return true
 }
 
-// lost blocks while a node is to get back a role that it has lost.
+// lost blocks while a role that was removed outside a drain has not been restored.
 func lost(v view) (string, bool) {
-	return msgfmt.Names(v.lost) + " had a role, which no drain has taken: what the others lack is copied before it comes back", len(v.lost) > 0
+	return msgfmt.Names(v.lost) + " lost its role outside a drain; the role is restored once the other nodes have copied its data", len(v.lost) > 0
 }
 
-// apart blocks until every member is connected to every node that has a role or is to get one.
+// disconnected blocks until every member is connected to every node that has or is getting a role.
 func apart(v view) (string, bool) {
 	var why []string
 	for _, node := range v.members() {
@@ -130,7 +129,7 @@ func apart(v view) (string, bool) {
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// expected are the nodes that have to be up: those in the layout, and those that are to be, by what to call them.
+// expected returns the display names of the nodes that must be up: those that have or are getting a role.
 func (v view) expected() map[adminapi.NodeID]string {
 	found := map[adminapi.NodeID]string{}
 	for _, role := range v.at.Roles {
@@ -144,18 +143,19 @@ func (v view) expected() map[adminapi.NodeID]string {
 	return found
 }
 
-// moving blocks until the version before has nothing left to do.
+// syncing blocks until every member has finished syncing the current version.
 func moving(v view) (string, bool) {
 	var why []string
 	for _, node := range v.members() {
 		if seen, known := node.View.Get(); known && !Settled(seen.History) {
-			why = append(why, fmt.Sprintf("%s sees version %d still being taken over", node.Name, seen.History.CurrentVersion))
+			why = append(why, fmt.Sprintf("%s reports that version %d is still syncing", node.Name, seen.History.CurrentVersion))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// taken says that one version is in use, by the word of every member. A node alone never says so, and has nobody to give anything to.
+// singleVersion reports whether every member has only one active layout version. A single-node cluster never reports
+// that, but has no data to move and so counts too.
 func (v view) taken() bool {
 	return v.version() > 0 && !slices.ContainsFunc(v.members(), func(node Node) bool {
 		seen, known := node.View.Get()
@@ -163,8 +163,8 @@ func (v view) taken() bool {
 	})
 }
 
-// Settled says that the version before has nothing left to do: one version is active, or every node has given away what it
-// had to and only the bookkeeping is behind, which on a cluster of one node it stays (Garage lab, One node, RF 1).
+// Settled reports whether the current layout version has finished syncing: it is the only active version, or every
+// node's sync tracker has reached it. A single-node cluster stays in the second state indefinitely.
 func Settled(history adminapi.LayoutHistory) bool {
 	if history.Settled() {
 		return true
@@ -177,8 +177,8 @@ func Settled(history adminapi.LayoutHistory) bool {
 	return len(history.Trackers) > 0
 }
 
-// foreign blocks while any node shows something as staged that is not the change: it may reach the others at any moment. During a
-// drain the drain says so, whose own it may be.
+// foreign blocks while any node has a staged change other than the desired one, which could propagate at any moment.
+// During a drain the change may be the drain's, so the drain checks this instead.
 func foreign(v view) (string, bool) {
 	if v.Drained != "" {
 		return "", false
@@ -187,13 +187,13 @@ func foreign(v view) (string, bool) {
 	for _, node := range v.Nodes {
 		seen, known := node.View.Get()
 		if staged := stagedIn(seen.Layout); known && !empty(staged) && !same(staged, v.change) {
-			why = append(why, fmt.Sprintf("%s has staged by somebody else: %s", node.Name, msgfmt.Names(describe(staged))))
+			why = append(why, fmt.Sprintf("%s has staged layout changes that the operator did not make: %s", node.Name, msgfmt.Names(describe(staged))))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// full blocks a role beyond Garage's limit.
+// full blocks a change that would exceed MaxStorageRoles.
 func full(v view) (string, bool) {
 	storage := map[adminapi.NodeID]bool{}
 	for _, role := range v.at.Roles {
@@ -210,10 +210,10 @@ func full(v view) (string, bool) {
 		}
 	}
 	if n > MaxStorageRoles {
-		return fmt.Sprintf("the layout would have %d storage nodes, and Garage takes %d", n, MaxStorageRoles), true
+		return fmt.Sprintf("the layout would have %d storage nodes, but Garage supports at most %d", n, MaxStorageRoles), true
 	}
 	return "", false
 }
 
-// replaced blocks until the node whose Pod is being replaced is back: one transaction at a time.
+// replaced blocks while a rollout step is in progress.
 func replaced(v view) (string, bool) { return v.Replaced + " is being replaced", v.Replaced != "" }

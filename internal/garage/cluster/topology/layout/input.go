@@ -5,72 +5,74 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// MaxStorageRoles is how many nodes with positive capacity a layout can have (Garage server facts, 3.1 Objects).
+// MaxStorageRoles is Garage's limit on the number of storage nodes in a layout.
 const MaxStorageRoles = 256
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Nodes are those that belong to the GarageCluster, by name.
+	// Nodes are the GarageCluster's nodes, sorted by name.
 	Nodes []Node
-	// Redundancy is the zone redundancy that the spec asks for.
+	// Redundancy is the desired zone redundancy.
 	Redundancy adminapi.ZoneRedundancy
 	// Factor is the replication factor.
 	Factor int
-	// Patient says that disks still grow, so that no role is to get more capacity yet: data then moves once.
+	// Expanding reports whether volumes are still being expanded. Capacity increases wait, so that data moves only
+	// once.
 	Patient bool
-	// Mixed says why the processes are of different minor versions, or that it is not known; empty when they are not.
+	// Mixed explains why the nodes are not known to run the same Garage minor version. It is empty if they do.
 	Mixed string
-	// Replaced is the node whose Pod is being replaced; empty for none.
+	// Replaced names the node whose Pod a rollout is replacing, if any.
 	Replaced string
-	// Unmoved says why blocks may still be on their way between nodes where that matters; empty when it does not, or none is.
+	// PendingResync explains why a layout change must wait for blocks to move between nodes, if it must.
 	Unmoved string
-	// Drained is the node that is being taken away: until that has ended the layout is the drain's to change. Empty for none.
+	// Drained names the node being drained, if any. Only the drain may change the layout until it ends.
 	Drained string
-	// Order is what a person has asked for; nil for nothing.
+	// Request is the user's pending layout request, or nil.
 	Order *Order
-	// Journal is what the status says; nil for nothing.
+	// Journal is the layout change recorded in status, or nil.
 	Journal *Journal
 }
 
-// A Node is a GarageNode, with the process that it stands for.
+// Node is the desired and observed layout state of one GarageNode.
 type Node struct {
-	// Name is the GarageNode's.
+	// Name is the name of the GarageNode.
 	Name string
-	// ID is the recorded identity; empty while there is none.
+	// ID is the recorded Garage node ID, or empty if none is recorded yet.
 	ID adminapi.NodeID
-	// Role is what the spec asks for.
+	// Role is the desired role.
 	Role adminapi.Role
-	// Since is the version since which it has had a role, or that was to give it one; 0 for none. Where it has none in that version or
-	// a later one, without a drain, the drain's way back gives it one: what it has begun to give away goes first.
+	// Since is the layout version that gave, or was about to give, the node its role, or 0 if there is none. A role
+	// that is missing from that version or a later one is restored by package drain.
 	Since uint64
-	// Goes says that a person wants it to go, or has deleted it: it is not given a role.
+	// Leaving reports whether the user has requested the node's removal or deleted it. It is not assigned a role.
 	Goes bool
-	// Held says why the node is to get no role now, for instance because its disk is another one; empty to give it one.
+	// Blocked explains why the node must not be assigned a role now, such as an identity conflict. It is empty
+	// otherwise.
 	Held string
-	// Cramped says why its disks have not the room for its role yet; empty when they have. It gets no role then, and one that it
-	// has does not get more capacity.
+	// Undersized explains why the node's volumes are not yet large enough for its role, if they are not. The node then
+	// gets no new role and no capacity increase.
 	Cramped string
-	// Returns says why its process could come back if it is down; empty when it cannot.
+	// MayReturn explains why the node could come back if it is down. It is empty if it cannot.
 	Returns string
-	// External says that nothing but the RPC port of the process can be reached: it has no view of its own.
+	// External reports whether the node is reachable only over RPC, and so has no View.
 	External bool
-	// View is the cluster as the process itself sees it. Unknown also when what answered is not ID.
+	// View is the node's view of the cluster. It is unknown if the node is unreachable or replied with another ID.
 	View fact.Fact[View]
 }
 
-// View is what one member says.
+// View is the layout and cluster status that one member reports.
 type View struct {
 	Layout  adminapi.Layout
 	History adminapi.LayoutHistory
 	Status  adminapi.ClusterStatus
 }
 
-// Journal is what the facts cannot tell: which staging is our own, and what was refused.
+// Journal records what cannot be observed: which staged change the operator made, and whether Garage rejected it.
 type Journal struct {
-	// Version is the one that the change was to make.
+	// Version is the layout version that the change creates.
 	Version uint64
-	// Hash is of the change.
+	// Hash identifies the change.
 	Hash string
-	// Refused is why Garage would not make that version of it; empty if it was not asked, or did.
+	// Refused is Garage's reason for rejecting the change, if it did.
 	Refused string
 }

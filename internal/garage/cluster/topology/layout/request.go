@@ -11,51 +11,52 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// An OrderKind is what a person may ask of the layout.
+// RequestKind is a layout operation that the user can request by annotation.
 type OrderKind string
 
 const (
-	// OrderRevert drops all that is staged, whoever staged it.
+	// RequestRevert reverts all staged changes, including those of other writers.
 	OrderRevert OrderKind = "Revert"
-	// OrderForce makes the first layout of the nodes that are there, without those that are still to come.
+	// RequestForce applies the first layout without waiting for missing nodes.
 	OrderForce OrderKind = "Force"
-	// OrderSkip has the layout go on without the word of nodes that are down.
+	// RequestSkip advances the layout without acknowledgement from dead nodes.
 	OrderSkip OrderKind = "Skip"
 )
 
-// An Order is what a person has asked for.
+// Request is a layout operation requested by the user.
 type Order struct {
 	Kind OrderKind
-	// AllowMissing is the version for which data may be missing, of OrderSkip; 0 for none.
+	// AllowMissing is the layout version for which a RequestSkip accepts missing data, or 0.
 	AllowMissing uint64
-	// Hash is of what it was taken up for, by which it is carried out on that and on nothing else; empty before.
+	// Hash identifies the state for which the request was accepted; it runs only against that state. It is empty before
+	// acceptance.
 	Hash string
 }
 
-// A Verdict is what may become of an order as things are.
+// Verdict is the result of evaluating a Request.
 type Verdict struct {
-	// Refused is why it cannot be carried out, or not any more; empty otherwise.
+	// Refused explains why the request cannot be executed. It is empty if it can.
 	Refused string
-	// Done says that there is nothing left to do for it.
+	// Done reports whether the request is already fulfilled.
 	Done bool
-	// Hash is of what it would be carried out on.
+	// Hash identifies the state that the request would act on.
 	Hash string
 }
 
-// Judge says what may become of the order in the World.
+// Evaluate returns whether the input's Request is done, refused or executable. The Request must not be nil.
 func Judge(w World) Verdict {
 	v := view{World: w, writer: w.chooseWriter()}
 	if v.writer == nil {
-		return w.Order.unless("no node answers")
+		return w.Order.unless("no node is reachable")
 	}
-	at, _ := v.writer.View.Get() // known: it was chosen for that
+	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
 	v.change, v.reason = w.next(v.at)
 	judge := map[OrderKind]func(view) Verdict{OrderRevert: judgeRevert, OrderForce: judgeForce, OrderSkip: judgeSkip}[w.Order.Kind]
 	return judge(v)
 }
 
-// unless refuses an order that was not taken up yet. One that was is not given up for what may pass.
+// refuseIfNew refuses a new request. An accepted request keeps waiting, because the obstacle may be transient.
 func (o *Order) unless(why string) Verdict {
 	if o.Hash != "" {
 		return Verdict{Hash: o.Hash}
@@ -63,7 +64,7 @@ func (o *Order) unless(why string) Verdict {
 	return Verdict{Refused: why}
 }
 
-// on is the verdict for an order that would be carried out on what has that hash.
+// bindTo accepts the request for the state with the given hash, unless it was accepted for a different state.
 func (o *Order) on(hash, moved string) Verdict {
 	if o.Hash != "" && o.Hash != hash {
 		return Verdict{Refused: moved}
@@ -71,7 +72,7 @@ func (o *Order) on(hash, moved string) Verdict {
 	return Verdict{Hash: hash}
 }
 
-// orders says that a person has ordered just that.
+// requested reports whether an accepted request has the given kind and hash.
 func (w World) orders(kind OrderKind, hash string) bool {
 	return w.Order != nil && w.Order.Kind == kind && w.Order.Hash != "" && w.Order.Hash == hash
 }
@@ -82,12 +83,12 @@ func judgeRevert(v view) Verdict {
 		return Verdict{Done: true}
 	}
 	if same(staged, v.change) {
-		return Verdict{Refused: "what is staged is what the spec asks for, and would be staged again"}
+		return Verdict{Refused: "the staged changes match the spec and would be staged again"}
 	}
 	if closed := gates.Closed(v, toWithdraw); len(closed) > 0 {
 		return v.Order.unless(closed[0].Why)
 	}
-	return v.Order.on(Hash(staged), "what is staged is not what was to be dropped any more: "+msgfmt.Names(describe(staged)))
+	return v.Order.on(Hash(staged), "the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
 }
 
 func judgeForce(v view) Verdict {
@@ -95,7 +96,7 @@ func judgeForce(v view) Verdict {
 		if v.Order.Hash != "" {
 			return Verdict{Done: true}
 		}
-		return Verdict{Refused: "there is a layout already, and only the first one waits for nodes that are still to come"}
+		return Verdict{Refused: "a layout already exists; force-layout-apply only affects the initial layout"}
 	}
 	hash := Hash(v.change)
 	forced := v
@@ -106,27 +107,27 @@ func judgeForce(v view) Verdict {
 	if j := v.Journal; j != nil && j.Version == v.at.Version+1 && j.Hash == hash && j.Refused != "" {
 		return Verdict{Refused: j.Refused}
 	}
-	return v.Order.on(hash, "it is not the nodes any more of which the layout was to be made")
+	return v.Order.on(hash, "the set of nodes for the initial layout changed after the request was accepted")
 }
 
-// judgeSkip refuses while a node could come back that would be skipped, unless the order names the version.
+// evaluateSkip refuses to skip a node that could return, unless the request allows missing data for this version.
 func judgeSkip(v view) Verdict {
 	allow, current := v.Order.AllowMissing, v.at.Version
 	switch {
 	case allow != 0 && allow != current:
-		return Verdict{Refused: fmt.Sprintf("data may be missing for version %d, and the layout's is %d", allow, current)}
+		return Verdict{Refused: fmt.Sprintf("allow-missing-data names version %d, but the current layout version is %d", allow, current)}
 	case len(v.behind()) == 0 && v.Order.Hash != "":
 		return Verdict{Done: true}
 	case len(v.behind()) == 0:
-		return Verdict{Refused: "the layout waits for no node that is down"}
+		return Verdict{Refused: "the layout is not waiting for any dead node"}
 	}
 	if why := v.unskippable(); why != "" {
 		return v.Order.unless(why)
 	}
-	return v.Order.on(v.skipHash(), "it is not the nodes any more that were to be skipped")
+	return v.Order.on(v.skipHash(), "the set of nodes to skip changed after the request was accepted")
 }
 
-// unskippable says why nobody may be skipped as things are.
+// unskippable returns why skipping is unsafe now, or "".
 func (v view) unskippable() string {
 	dead := v.dead()
 	for _, check := range []func(view, map[adminapi.NodeID]string) string{differently, connected, returning} {
@@ -137,9 +138,9 @@ func (v view) unskippable() string {
 	return ""
 }
 
-// behind are the nodes whose trackers the order would raise.
+// behind returns the nodes whose trackers the request would advance.
 func (v view) behind() []adminapi.NodeID {
-	said, _ := v.writer.View.Get() // known: it was chosen for that
+	said, _ := v.writer.View.Get() // the writer's view is always known
 	dead := v.dead()
 	var found []adminapi.NodeID
 	for id, tracker := range said.History.Trackers {
@@ -153,9 +154,9 @@ func (v view) behind() []adminapi.NodeID {
 	return found
 }
 
-// dead are the nodes of active layouts that the writer sees down, by what to call them.
+// dead returns the display names of the nodes in active layout versions that the writer sees as down.
 func (v view) dead() map[adminapi.NodeID]string {
-	said, _ := v.writer.View.Get() // known: it was chosen for that
+	said, _ := v.writer.View.Get() // the writer's view is always known
 	found := map[adminapi.NodeID]string{}
 	for id := range said.History.Trackers {
 		if !sees(said, id) {
@@ -174,8 +175,8 @@ func sees(said View, id adminapi.NodeID) bool {
 	return slices.ContainsFunc(said.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
 }
 
-// differently says which member shows another layout, or says nothing although it is not known to be dead: what one of them alone
-// takes for dead may be on the other side of a broken line.
+// liveMemberDisagrees returns a reason if a member that is not dead is unreachable or reports another layout. A node
+// that only the writer considers dead may just be partitioned from it.
 func differently(v view, dead map[adminapi.NodeID]string) string {
 	for _, node := range v.Nodes {
 		if _, down := dead[node.ID]; down || node.External || !adminapi.HasRole(v.at.Roles, node.ID) {
@@ -186,20 +187,20 @@ func differently(v view, dead map[adminapi.NodeID]string) string {
 		case !known:
 			return node.Name + ": " + node.View.Why()
 		case said.Layout.Version != v.at.Version || !SameRoles(said.Layout, v.at):
-			return fmt.Sprintf("%s and %s show different layouts", node.Name, v.writer.Name)
+			return fmt.Sprintf("%s and %s report different layouts", node.Name, v.writer.Name)
 		}
 	}
 	return ""
 }
 
-// connected says which member sees a node that others take for dead.
+// deadNodeAlive returns a reason if a supposedly dead node responds or is seen by another member.
 func connected(v view, dead map[adminapi.NodeID]string) string {
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
 		for _, node := range v.Nodes {
 			said, known := node.View.Get()
 			switch {
 			case known && node.ID == id:
-				return dead[id] + " answers, and the others do not see it"
+				return dead[id] + " is reachable, but disconnected from the other nodes"
 			case known && sees(said, id):
 				return fmt.Sprintf("%s sees %s, which %s does not", node.Name, dead[id], v.writer.Name)
 			}
@@ -208,15 +209,15 @@ func connected(v view, dead map[adminapi.NodeID]string) string {
 	return ""
 }
 
-// returning says which dead node could come back, or is one that the layout needs the word of whatever is skipped.
+// deadNodeNeeded returns a reason if a dead node could return or still has a role in the current layout.
 func returning(v view, dead map[adminapi.NodeID]string) string {
 	if v.Order.AllowMissing != 0 {
 		return ""
 	}
-	const anyway = "; a person who knows that it does not may set garage.rajsingh.info/allow-missing-data to the layout's version as well"
+	const anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the current layout version"
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
 		if adminapi.HasRole(v.at.Roles, id) {
-			return dead[id] + " is in the layout that is current, which waits for it whoever is skipped" + v.withoutRole(id)
+			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" + v.withoutRole(id)
 		}
 		for _, node := range v.Nodes {
 			if node.ID == id && node.Returns != "" {
@@ -227,20 +228,20 @@ func returning(v view, dead map[adminapi.NodeID]string) string {
 	return ""
 }
 
-// withoutRole is how a person takes the role of a node away that is lost for good.
+// removeRoleHint tells the user how to remove the role of a permanently lost node, or why that is impossible.
 func (v view) withoutRole(id adminapi.NodeID) string {
 	if StoringWithout(v.at.Roles, id) < v.Factor {
-		return fmt.Sprintf(", and Garage makes no layout of fewer than %d storage nodes", v.Factor)
+		return fmt.Sprintf(", and Garage requires at least %d storage nodes", v.Factor)
 	}
-	return fmt.Sprintf("; if it is lost for good, take its role away first, in one of the Pods: /garage layout remove %.16s; /garage layout apply --version %d", id, v.at.Version+1)
+	return fmt.Sprintf("; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove %.16s; /garage layout apply --version %d", id, v.at.Version+1)
 }
 
-// skipHash names a skip by its version, what may be missing and the nodes.
+// skipHash identifies a skip by its version, its allow-missing-data value and the affected nodes.
 func (v view) skipHash() string {
 	return digest.Of([]any{v.at.Version, v.Order.AllowMissing, v.behind(), slices.Sorted(maps.Keys(v.dead()))})
 }
 
-// skip is the action of an order that was taken up, nil when there is none that can be carried out as things are.
+// skip returns the action for an accepted skip request that is safe to run now, or nil.
 func (v view) skip() *Action {
 	if v.Order == nil || v.Order.Kind != OrderSkip {
 		return nil
@@ -255,6 +256,6 @@ func (v view) skip() *Action {
 	}
 	return &Action{
 		Kind: Skip, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, AllowMissing: v.Order.AllowMissing != 0,
-		For: "it goes on without the word of " + msgfmt.Names(names),
+		For: "continuing without acknowledgement from " + msgfmt.Names(names),
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// theirs is what somebody else has staged.
+// theirs is a change staged by another writer.
 var theirs = adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(1))}}
 
-// losing are four nodes of which the last has left the layout and is down, while a version before it is still active.
+// losing returns four nodes. The last is down and has lost its role, and the previous version is still active.
 func losing() *bench {
 	b := settled(4)
 	b.layout.Roles = b.layout.Roles[:3]
-	b.node(3).Held = "it is taken away"
+	b.node(3).Held = "it is draining"
 	b.history = moved(4)
 	b.history.Trackers = map[adminapi.NodeID]adminapi.Tracker{
 		id(0): {Ack: 4, Sync: 3, SyncAck: 3}, id(1): {Ack: 4, Sync: 4, SyncAck: 3}, id(2): {Ack: 4, Sync: 4, SyncAck: 3}, id(3): {Ack: 3, Sync: 3, SyncAck: 3},
@@ -26,7 +26,7 @@ func losing() *bench {
 	return b
 }
 
-// down has a node say nothing, and all others not see it.
+// down makes a node unreachable for the operator and its peers.
 func (b *bench) down(i int) {
 	b.silent[b.node(i).Name] = "no answer"
 	for j := range b.Nodes {
@@ -44,7 +44,7 @@ func (b *bench) down(i int) {
 	}
 }
 
-// sees changes what one node says, after all else.
+// sees applies a further change to one node's view.
 func (b *bench) sees(i int, do func(*View)) {
 	was := b.own[b.node(i).Name]
 	b.own[b.node(i).Name] = func(v *View) {
@@ -57,61 +57,61 @@ func (b *bench) sees(i int, do func(*View)) {
 
 func TestJudge(t *testing.T) {
 	const (
-		anyway = "; a person who knows that it does not may set garage.rajsingh.info/allow-missing-data to the layout's version as well"
-		nodes  = "it is not the nodes any more that were to be skipped"
+		anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the current layout version"
+		nodes  = "the set of nodes to skip changed after the request was accepted"
 	)
 	for name, c := range map[string]struct {
 		given func() *bench
 		order Order
-		// want is Refused, "done", or what is done once it is taken up; empty for nothing then.
+		// want is the refusal, "done", or the action that follows acceptance.
 		want string
-		// later is the verdict for one that was taken up for something else.
+		// later is the verdict if the request was accepted for a different state.
 		later string
 	}{
-		"nobody answers": {
+		"no node reachable": {
 			given: func() *bench { b := settled(1); b.silent["g-storage-0"] = "no answer"; return b },
-			order: Order{Kind: OrderRevert}, want: "no node answers", later: "waits",
+			order: Order{Kind: OrderRevert}, want: "no node is reachable", later: "waits",
 		},
 
-		"what somebody has staged is dropped": {
+		"revert foreign changes": {
 			given: func() *bench { b := settled(3); b.stage(theirs); return b }, order: Order{Kind: OrderRevert},
-			want: "Withdraw 4: what was staged is not wanted any more", later: "what is staged is not what was to be dropped any more: node 0202020202020202 without a role",
+			want: "Withdraw 4: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
-		"before the first layout too, which may wait for that": {
-			given: func() *bench { b := fresh(4); b.stage(theirs); b.node(3).Held = "another disk"; return b }, order: Order{Kind: OrderRevert},
-			want: "Withdraw 0: what was staged is not wanted any more", later: "what is staged is not what was to be dropped any more: node 0202020202020202 without a role",
+		"revert before the first layout": {
+			given: func() *bench { b := fresh(4); b.stage(theirs); b.node(3).Held = "identity conflict"; return b }, order: Order{Kind: OrderRevert},
+			want: "Withdraw 0: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
-		"nothing is staged": {given: func() *bench { return settled(3) }, order: Order{Kind: OrderRevert}, want: "done", later: "done"},
-		"what the spec asks for would be staged again": {
+		"revert with nothing staged": {given: func() *bench { return settled(3) }, order: Order{Kind: OrderRevert}, want: "done", later: "done"},
+		"revert of the desired change": {
 			given: func() *bench { b := grown(); b.stage(assigned(b, 3)); return b }, order: Order{Kind: OrderRevert},
-			want: "what is staged is what the spec asks for, and would be staged again", later: "what is staged is what the spec asks for, and would be staged again",
+			want: "the staged changes match the spec and would be staged again", later: "the staged changes match the spec and would be staged again",
 		},
-		"a member that is silent may show something else": {
+		"revert with an unreachable member": {
 			given: func() *bench { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b }, order: Order{Kind: OrderRevert},
 			want: "g-storage-2: no answer", later: "waits",
 		},
 
-		"the first layout without those that are still to come": {
+		"force without a missing node": {
 			given: func() *bench { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b }, order: Order{Kind: OrderForce},
-			want: "Apply 1: the first layout, of g-storage-0, g-storage-1, g-storage-2", later: "it is not the nodes any more of which the layout was to be made",
+			want: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2", later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
-		"or are held": {
-			given: func() *bench { b := fresh(4); b.node(1).Held = "another disk"; return b }, order: Order{Kind: OrderForce},
-			want: "Apply 1: the first layout, of g-storage-0, g-storage-2, g-storage-3", later: "it is not the nodes any more of which the layout was to be made",
+		"force without a blocked node": {
+			given: func() *bench { b := fresh(4); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
+			want: "Apply 1: initial layout with g-storage-0, g-storage-2, g-storage-3", later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
-		"not of fewer than copies": {
-			given: func() *bench { b := fresh(3); b.node(1).Held = "another disk"; return b }, order: Order{Kind: OrderForce},
+		"force below the replication factor": {
+			given: func() *bench { b := fresh(3); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
 			want: "2 nodes are fewer than the replication factor of 3", later: "waits",
 		},
-		"not past what somebody has staged": {
+		"force with foreign changes": {
 			given: func() *bench {
 				b := fresh(3)
 				b.own["g-storage-1"] = func(v *View) { v.Layout.Staged = theirs.Roles }
 				return b
 			}, order: Order{Kind: OrderForce},
-			want: "g-storage-1 has staged by somebody else: node 0202020202020202 without a role", later: "waits",
+			want: "g-storage-1 has staged layout changes that the operator did not make: removal of node 0202020202020202", later: "waits",
 		},
-		"not what Garage has refused": {
+		"force after Garage rejected the layout": {
 			given: func() *bench {
 				b := fresh(3)
 				b.Journal = &Journal{Version: 1, Hash: Hash(assigned(b, 0, 1, 2)), Refused: "too few zones"}
@@ -119,50 +119,50 @@ func TestJudge(t *testing.T) {
 			},
 			order: Order{Kind: OrderForce}, want: "too few zones", later: "too few zones",
 		},
-		"not where there is one": {
+		"force with an existing layout": {
 			given: func() *bench { return settled(3) }, order: Order{Kind: OrderForce},
-			want: "there is a layout already, and only the first one waits for nodes that are still to come", later: "done",
+			want: "a layout already exists; force-layout-apply only affects the initial layout", later: "done",
 		},
 
-		"a node that is down and cannot come back is skipped": {
-			given: losing, order: Order{Kind: OrderSkip}, want: "Skip 4: it goes on without the word of 0404040404040404", later: nodes,
+		"skip a permanently lost node": {
+			given: losing, order: Order{Kind: OrderSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
-		"and all, if data may be missing": {
-			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: it goes on without the word of 0101010101010101, 0404040404040404", later: nodes,
+		"skip all lagging nodes with allow-missing-data": {
+			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
-		"not for another version": {
-			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 3}, want: "data may be missing for version 3, and the layout's is 4",
-			later: "data may be missing for version 3, and the layout's is 4",
+		"allow-missing-data for another version": {
+			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 3}, want: "allow-missing-data names version 3, but the current layout version is 4",
+			later: "allow-missing-data names version 3, but the current layout version is 4",
 		},
-		"not where nobody is waited for": {given: func() *bench { return settled(3) }, order: Order{Kind: OrderSkip}, want: "the layout waits for no node that is down", later: "done"},
-		"not where only those are late that are up": {
-			given: func() *bench { b := settled(3); b.history = moved(3); return b }, order: Order{Kind: OrderSkip}, want: "the layout waits for no node that is down", later: "done",
+		"skip on a settled layout": {given: func() *bench { return settled(3) }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done"},
+		"skip when only live nodes lag": {
+			given: func() *bench { b := settled(3); b.history = moved(3); return b }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
-		"not where the one that is down is as far as the others": {
+		"skip when the dead node has acknowledged": {
 			given: func() *bench {
 				b := losing()
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 3, SyncAck: 3}
 				return b
 			},
-			order: Order{Kind: OrderSkip}, want: "the layout waits for no node that is down", later: "done",
+			order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
-		"unless data may be missing": {
+		"skip a lagging live node with allow-missing-data": {
 			given: func() *bench {
 				b := losing()
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 4, SyncAck: 3}
 				return b
 			},
-			order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: it goes on without the word of 0101010101010101", later: nodes,
+			order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101", later: nodes,
 		},
-		"not one that could come back": {
-			given: func() *bench { b := losing(); b.node(3).Returns = "its Pod is there"; return b }, order: Order{Kind: OrderSkip},
-			want: "g-storage-3 could come back: its Pod is there" + anyway, later: "waits",
+		"skip a node that may return": {
+			given: func() *bench { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip},
+			want: "g-storage-3 could come back: its Pod still exists" + anyway, later: "waits",
 		},
-		"but with a person's word": {
-			given: func() *bench { b := losing(); b.node(3).Returns = "its Pod is there"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
-			want: "Skip 4 missing: it goes on without the word of 0101010101010101, 0404040404040404", later: nodes,
+		"skip a node that may return with allow-missing-data": {
+			given: func() *bench { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
+			want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
-		"not one of the current layout": {
+		"skip a node with a role": {
 			given: func() *bench {
 				b := settled(4)
 				b.history = losing().history
@@ -170,9 +170,9 @@ func TestJudge(t *testing.T) {
 				return b
 			},
 			order: Order{Kind: OrderSkip},
-			want:  "g-storage-3 is in the layout that is current, which waits for it whoever is skipped; if it is lost for good, take its role away first, in one of the Pods: /garage layout remove 0404040404040404; /garage layout apply --version 5", later: "waits",
+			want:  "g-storage-3 still has a role in the current layout, so skipping it would not unblock the layout; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove 0404040404040404; /garage layout apply --version 5", later: "waits",
 		},
-		"nor where too few would be left": {
+		"skip a node needed for the replication factor": {
 			given: func() *bench {
 				b := settled(3)
 				b.history = losing().history
@@ -180,13 +180,13 @@ func TestJudge(t *testing.T) {
 				return b
 			},
 			order: Order{Kind: OrderSkip},
-			want:  "g-storage-2 is in the layout that is current, which waits for it whoever is skipped, and Garage makes no layout of fewer than 3 storage nodes", later: "waits",
+			want:  "g-storage-2 still has a role in the current layout, so skipping it would not unblock the layout, and Garage requires at least 3 storage nodes", later: "waits",
 		},
-		"one that no GarageNode is about": {
+		"skip a node without a GarageNode": {
 			given: func() *bench { b := losing(); b.Nodes = b.Nodes[:3]; return b }, order: Order{Kind: OrderSkip},
-			want: "Skip 4: it goes on without the word of 0404040404040404", later: nodes,
+			want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
-		"not one that some member sees": {
+		"skip a node that a member sees": {
 			given: func() *bench {
 				b := losing()
 				b.sees(2, func(v *View) { v.Status.Nodes[3].Up = true })
@@ -194,34 +194,34 @@ func TestJudge(t *testing.T) {
 			},
 			order: Order{Kind: OrderSkip}, want: "g-storage-2 sees g-storage-3, which g-storage-0 does not", later: "waits",
 		},
-		"not one that answers": {
+		"skip a reachable node": {
 			given: func() *bench { b := losing(); delete(b.silent, "g-storage-3"); return b }, order: Order{Kind: OrderSkip},
-			want: "g-storage-3 answers, and the others do not see it", later: "waits",
+			want: "g-storage-3 is reachable, but disconnected from the other nodes", later: "waits",
 		},
-		"not while a member is silent": {
+		"skip with an unreachable member": {
 			given: func() *bench { b := losing(); b.silent["g-storage-1"] = "no answer"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
 			want: "g-storage-1: no answer", later: "waits",
 		},
-		"whoever is to come": {
+		"skip ignores joining nodes": {
 			given: func() *bench {
 				b := losing()
 				b.Nodes = append(b.Nodes, Node{Name: "g-new", ID: id(7), Role: role("z1", gib), Held: "later"}, Node{Name: "g-far", ID: id(8), External: true, Held: "later"})
 				b.silent["g-new"] = "no answer"
 				return b
 			},
-			order: Order{Kind: OrderSkip}, want: "Skip 4: it goes on without the word of 0404040404040404", later: nodes,
+			order: Order{Kind: OrderSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
-		"not while members show different versions": {
+		"skip with differing versions": {
 			given: func() *bench { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b }, order: Order{Kind: OrderSkip},
-			want: "g-storage-1 and g-storage-0 show different layouts", later: "waits",
+			want: "g-storage-1 and g-storage-0 report different layouts", later: "waits",
 		},
-		"or different roles": {
+		"skip with differing roles": {
 			given: func() *bench {
 				b := losing()
 				b.sees(1, func(v *View) { v.Layout.Roles = v.Layout.Roles[1:] })
 				return b
 			}, order: Order{Kind: OrderSkip},
-			want: "g-storage-1 and g-storage-0 show different layouts", later: "waits",
+			want: "g-storage-1 and g-storage-0 report different layouts", later: "waits",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -230,13 +230,13 @@ func TestJudge(t *testing.T) {
 				t.Errorf("%s\nwant\n%s", got, c.want)
 			}
 			if got := judge(w, c.order, "another"); got != c.later {
-				t.Errorf("one that was taken up: %s\nwant\n%s", got, c.later)
+				t.Errorf("accepted for a different state: %s\nwant\n%s", got, c.later)
 			}
 		})
 	}
 }
 
-// judge is the verdict on an order, or what comes of it.
+// evaluate summarizes the verdict on a request, or the action that it leads to.
 func judge(w World, order Order, hash string) string {
 	order.Hash = hash
 	w.Order = &order
@@ -257,7 +257,7 @@ func judge(w World, order Order, hash string) string {
 	return did(Decide(taken(w, verdict.Hash)))
 }
 
-// taken is the World with the order taken up for what has that hash.
+// accepted returns the input with its request accepted for the given hash.
 func taken(w World, hash string) World {
 	order := *w.Order
 	order.Hash = hash
@@ -276,18 +276,18 @@ func did(plan Plan) string {
 	return string(plan.Action.Kind) + " " + string('0'+rune(plan.Action.Version)) + missing + ": " + plan.Action.For
 }
 
-// Nothing comes of an order that was not taken up, of another kind, or taken up for something else.
+// A request has no effect unless it was accepted with the matching kind and hash.
 func TestOrdersNeedTheirHash(t *testing.T) {
 	staged := settled(3)
 	staged.stage(theirs)
 	waiting := fresh(4)
-	waiting.node(3).Held = "another disk"
+	waiting.node(3).Held = "identity conflict"
 	for kind, b := range map[OrderKind]*bench{OrderRevert: staged, OrderForce: waiting, OrderSkip: losing()} {
 		w := b.world()
 		w.Order = &Order{Kind: kind}
 		hash := Judge(w).Hash
 		if did(Decide(taken(w, hash))) == "" {
-			t.Fatalf("%s does nothing", kind)
+			t.Fatalf("accepted request %s produced no action", kind)
 		}
 		for _, order := range []*Order{nil, {Kind: kind}, {Kind: kind, Hash: "another"}, {Kind: "other", Hash: hash}} {
 			w.Order = order
@@ -303,9 +303,9 @@ func TestActSkips(t *testing.T) {
 		given func(*writer)
 		calls string
 	}{
-		"those that it was decided on": {func(*writer) {}, "Skip 4 true"},
-		"not when one more is down":    {func(w *writer) { w.b.history.Trackers[id(7)] = adminapi.Tracker{Ack: 3} }, ""},
-		"not when one is back":         {func(w *writer) { delete(w.b.silent, "g-storage-3") }, ""},
+		"state unchanged":    {func(*writer) {}, "Skip 4 true"},
+		"another node died":  {func(w *writer) { w.b.history.Trackers[id(7)] = adminapi.Tracker{Ack: 3} }, ""},
+		"dead node returned": {func(w *writer) { delete(w.b.silent, "g-storage-3") }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := &writer{b: losing(), meanwhile: map[string]func(){}}

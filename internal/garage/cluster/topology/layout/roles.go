@@ -2,7 +2,7 @@ package layout
 
 import "github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 
-// MayHave says that the node has a role by the word of one member, or that none of them shows a layout.
+// MayHave reports whether the node may have a role: one of the reported layouts contains it, or none was reported.
 func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {
 	none := true
 	for _, one := range shown {
@@ -14,7 +14,7 @@ func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {
 	return none
 }
 
-// StoringWithout is how many nodes store data by these roles, the one of that identity aside.
+// StorageNodesExcept counts the storage roles other than that of id.
 func StoringWithout(roles []adminapi.NodeRole, id adminapi.NodeID) int {
 	storing := 0
 	for _, role := range roles {
