@@ -1,4 +1,4 @@
-# The budgets, the import rules and the API rules of docs/architecture.md. `make lint` runs this in every module.
+# Size limits, import rules and API conventions. `make lint` runs this in every module.
 version: "2"
 
 linters:
@@ -7,12 +7,13 @@ linters:
     # Sizes.
     - funlen
     - gocyclo
+    - lll
     - revive
-    # Who may import and call what.
+    # Allowed imports and calls.
     - depguard
     - forbidigo
     - importas
-    # The API's types.
+    # API types.
     - kubeapilinter
     # Errors and contexts.
     - bodyclose
@@ -21,7 +22,7 @@ linters:
     - errorlint
     - fatcontext
     - nilerr
-    # What is wrong, or does nothing.
+    # Bugs and dead code.
     - copyloopvar
     - dupword
     - durationcheck
@@ -49,15 +50,18 @@ linters:
 
   settings:
     funlen:
-      lines: 60
+      # The aim is 60 lines per function and 400 per file. The limits leave room for wrapped lines.
+      lines: 80
       statements: -1
+    lll:
+      line-length: 120
     gocyclo:
       # Reported when above.
       min-complexity: 12
     revive:
       rules:
         - name: file-length-limit
-          arguments: [{ max: 400 }]
+          arguments: [{ max: 550 }]
         - name: exported
           arguments: ["checkPrivateReceivers", "disableStutteringCheck"]
         - name: package-comments
@@ -77,37 +81,37 @@ linters:
             - $gostd
             - k8s.io/api/
             - k8s.io/apimachinery/
-            # The group whose kinds and value types all controllers of a service share.
+            # Kinds and value types shared by the NATS controllers.
             - github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1
-            # The version that a group's kinds are stored in, whose value types its other versions borrow.
+            # The storage version, whose value types the group's other versions reuse.
             - github.com/holdfast-dev/holdfast/api/garage/v1beta2
         kit:
           list-mode: lax
           files: ["**/internal/kit/**/*.go"]
           deny:
-            - { pkg: github.com/holdfast-dev/holdfast/internal/nats, desc: "the kit serves every service and knows none" }
-            - { pkg: github.com/holdfast-dev/holdfast/internal/garage, desc: "the kit serves every service and knows none" }
-            - { pkg: github.com/holdfast-dev/holdfast/api, desc: "the kit serves every service and knows none" }
+            - { pkg: github.com/holdfast-dev/holdfast/internal/nats, desc: "kit must not depend on any one system" }
+            - { pkg: github.com/holdfast-dev/holdfast/internal/garage, desc: "kit must not depend on any one system" }
+            - { pkg: github.com/holdfast-dev/holdfast/api, desc: "kit must not depend on any one system" }
         product:
           list-mode: lax
           files: ["**/internal/**/*.go", "**/cmd/*-controller/*.go", "!$test", "!**/test/**"]
           deny:
-            - { pkg: github.com/holdfast-dev/holdfast/test, desc: "what is shipped imports nothing that is for tests" }
-            - { pkg: github.com/holdfast-dev/holdfast/tools, desc: "what is shipped imports nothing that is for tests" }
+            - { pkg: github.com/holdfast-dev/holdfast/test, desc: "product code must not import test code" }
+            - { pkg: github.com/holdfast-dev/holdfast/tools, desc: "product code must not import test code" }
         everywhere:
           list-mode: lax
           files: ["$all"]
           deny:
-            - { pkg: github.com/onsi/ginkgo, desc: "tests are of the standard library's testing" }
+            - { pkg: github.com/onsi/ginkgo, desc: "use the testing package" }
             - { pkg: github.com/stretchr/testify, desc: "compare with go-cmp" }
-            - { pkg: github.com/pkg/errors, desc: "errors and fmt wrap" }
-            - { pkg: k8s.io/utils/pointer, desc: "new(value) makes a pointer" }
+            - { pkg: github.com/pkg/errors, desc: "use errors and fmt" }
+            - { pkg: k8s.io/utils/pointer, desc: "use new(value)" }
     forbidigo:
       analyze-types: true
       forbid:
         - pattern: ^time\.Sleep$
           pkg: ^time$
-          msg: "a sleep is not a wait: wait for the fact, or for the context's end"
+          msg: "wait for a condition or for the context instead"
         - pattern: ^print(ln)?$
     importas:
       no-unaliased: true
@@ -187,36 +191,39 @@ linters:
 
   exclusions:
     generated: strict
-    # An error of closing what was only read, or of printing, has nobody to tell.
+    # Errors from closing a read-only file or from printing need no handling.
     presets: [std-error-handling]
     rules:
+      # Markers and URLs cannot be wrapped.
+      - linters: [lll]
+        source: '^\s*// \+|https?://'
       # The API rules are for the API.
       - path-except: ^api/
         linters: [kubeapilinter]
-      # Optional structs that say by being there that a feature is on, or that something goes on: pointers.
+      # These optional structs are pointers because their presence has meaning.
       - path: ^api/
         linters: [kubeapilinter]
         text: field (NatsClusterSpec\.(TLS|Auth)|Auth\.SystemCredentials|NatsClusterStatus\.(Rollout|JetStream)|RolloutStatus\.Gate) does not allow the zero value
-      # Types of Kubernetes, whose own validation the linter does not know.
+      # The linter does not see the validation of upstream Kubernetes types.
       - path: ^api/
         linters: [kubeapilinter]
         text: field (NatsClusterSpec\.Resources|Auth\.TrustRef|VolumeClaimTemplate\.Spec|GateStatus\.Since) (has a valid zero value|should have the omitempty tag)
-      # The same of Garage's kinds. Embedded structs and types of another package are not looked into, either.
+      # The same exceptions for Garage. The linter also skips embedded structs and types from other packages.
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: field (GarageNodeSpec\.(Storage|External)|AdminSpec\.(Admin|Metrics)TokenSecretRef|NetworkSpec\.RPCSecretRef|GarageNodeStatus\.(Data|Metadata)Partition|GarageClusterStatus\.(Health|LayoutHistory|LastOperation)) does not allow the zero value
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: field (GarageNodeSpec\.(Logging|Maintenance)|GarageNodeStatus\.Phase|NodeStorage\.Metadata|NodeVolumeShape\.Type|LastOperation\.TriggeredAt|GarageClusterSpec\.Storage|DataPath\.Volume) (has a valid zero value|should have the omitempty tag)
-      # The published kinds have it.
+      # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: "nophase: naming convention .* field Garage(Cluster|Node)Status\\.Phase"
-      # A test's chance has to be the same every time.
+      # Tests need reproducible randomness.
       - path: _test\.go$
         linters: [gosec]
         text: G404
-      # The budgets of tests are in test/repocheck: 1,000 lines a file, and tables are as long as their cases.
+      # Table tests are as long as their cases.
       - path: _test\.go$
         linters: [funlen]
       - path: _test\.go$
@@ -224,8 +231,12 @@ linters:
         text: file-length-limit
 
 formatters:
-  enable: [gofmt, gci]
+  enable: [gofmt, gci, golines]
   settings:
+    golines:
+      max-len: 120
+      tab-len: 1
+      reformat-tags: false
     gci:
       sections: [standard, default, prefix(github.com/holdfast-dev/holdfast)]
   exclusions:
