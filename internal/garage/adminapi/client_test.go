@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// secret is the token of these tests, and what every message is searched for.
+// secret is the test token. It must not appear in any message.
 const secret = "5e1f0c3b9a7d42e8b6c4d1f2a3908765"
 
 // transport answers requests without a network.
@@ -26,7 +26,7 @@ type transport func(*http.Request) (*http.Response, error)
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t(r) }
 
-// replying answers every request the same.
+// replying returns a transport with a fixed response.
 func replying(status int, body string) transport {
 	return func(r *http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: status, Request: r, Body: io.NopCloser(strings.NewReader(body))}, nil
@@ -42,7 +42,7 @@ func client(t *testing.T, base string, transport http.RoundTripper) *Client {
 	return c
 }
 
-// calls has every call, without its value.
+// calls invokes each client method and discards its result.
 var calls = map[string]func(context.Context, *Client) error{
 	"GetClusterStatus":            func(ctx context.Context, c *Client) error { _, err := c.GetClusterStatus(ctx); return err },
 	"GetClusterHealth":            func(ctx context.Context, c *Client) error { _, err := c.GetClusterHealth(ctx); return err },
@@ -73,7 +73,7 @@ var calls = map[string]func(context.Context, *Client) error{
 	"SetWorkerVariable": func(ctx context.Context, c *Client) error { _, err := c.SetWorkerVariable(ctx, "v", "1"); return err },
 }
 
-// changing are the calls with an effect.
+// changing lists the mutating calls.
 var changing = map[string]bool{
 	"UpdateClusterLayout": true, "ApplyClusterLayout": true, "RevertClusterLayout": true, "ClusterLayoutSkipDeadNodes": true,
 	"ConnectClusterNodes": true, "CreateMetadataSnapshot": true, "LaunchRepairOperation": true, "SetWorkerVariable": true,
@@ -82,7 +82,7 @@ var changing = map[string]bool{
 const nodeA, nodeB = NodeID("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"), NodeID("bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb")
 
 func TestRequests(t *testing.T) {
-	type asked struct{ Method, URL, Body, Token string }
+	type sent struct{ Method, URL, Body, Token string }
 	roles := LayoutChange{Redundancy: &ZoneRedundancy{AtLeast: 2}, Roles: []RoleChange{
 		Assign(nodeA, Role{Zone: "z", Tags: []string{"t"}, Capacity: Bytes(4096)}),
 		Assign(nodeB, Role{Zone: "z", Capacity: Gateway()}),
@@ -90,47 +90,47 @@ func TestRequests(t *testing.T) {
 	}}
 	for name, tc := range map[string]struct {
 		call func(context.Context, *Client) error
-		want asked
+		want sent
 	}{
-		"read of the cluster": {calls["GetClusterStatus"], asked{Method: "GET", URL: "/v2/GetClusterStatus"}},
-		"read of the node":    {calls["GetNodeInfo"], asked{Method: "GET", URL: "/v2/GetNodeInfo?node=self"}},
-		"empty filter":        {calls["ListWorkers"], asked{Method: "POST", URL: "/v2/ListWorkers?node=self", Body: `{}`}},
-		"variable":            {calls["GetWorkerVariable"], asked{Method: "POST", URL: "/v2/GetWorkerVariable?node=self", Body: `{"variable":"v"}`}},
+		"read of the cluster": {calls["GetClusterStatus"], sent{Method: "GET", URL: "/v2/GetClusterStatus"}},
+		"read of the node":    {calls["GetNodeInfo"], sent{Method: "GET", URL: "/v2/GetNodeInfo?node=self"}},
+		"empty filter":        {calls["ListWorkers"], sent{Method: "POST", URL: "/v2/ListWorkers?node=self", Body: `{}`}},
+		"variable":            {calls["GetWorkerVariable"], sent{Method: "POST", URL: "/v2/GetWorkerVariable?node=self", Body: `{"variable":"v"}`}},
 		"another node": {func(ctx context.Context, c *Client) error { return calls["ListBlockErrors"](ctx, Through(c, nodeB)) },
-			asked{Method: "GET", URL: "/v2/ListBlockErrors?node=" + string(nodeB)}},
-		"the cluster, beside another node": {func(ctx context.Context, c *Client) error { return calls["GetClusterStatus"](ctx, Through(c, nodeB)) },
-			asked{Method: "GET", URL: "/v2/GetClusterStatus"}},
-		"no body":                {calls["RevertClusterLayout"], asked{Method: "POST", URL: "/v2/RevertClusterLayout"}},
-		"version":                {calls["ApplyClusterLayout"], asked{Method: "POST", URL: "/v2/ApplyClusterLayout", Body: `{"version":7}`}},
-		"missing data is a word": {calls["ClusterLayoutSkipDeadNodes"], asked{Method: "POST", URL: "/v2/ClusterLayoutSkipDeadNodes", Body: `{"version":7,"allowMissingData":false}`}},
-		"nodes":                  {calls["ConnectClusterNodes"], asked{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `["a@b:1"]`}},
+			sent{Method: "GET", URL: "/v2/ListBlockErrors?node=" + string(nodeB)}},
+		"cluster-wide call ignores Through": {func(ctx context.Context, c *Client) error { return calls["GetClusterStatus"](ctx, Through(c, nodeB)) },
+			sent{Method: "GET", URL: "/v2/GetClusterStatus"}},
+		"no body":                         {calls["RevertClusterLayout"], sent{Method: "POST", URL: "/v2/RevertClusterLayout"}},
+		"version":                         {calls["ApplyClusterLayout"], sent{Method: "POST", URL: "/v2/ApplyClusterLayout", Body: `{"version":7}`}},
+		"allowMissingData is always sent": {calls["ClusterLayoutSkipDeadNodes"], sent{Method: "POST", URL: "/v2/ClusterLayoutSkipDeadNodes", Body: `{"version":7,"allowMissingData":false}`}},
+		"nodes":                           {calls["ConnectClusterNodes"], sent{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `["a@b:1"]`}},
 		"no nodes": {func(ctx context.Context, c *Client) error { _, err := c.ConnectClusterNodes(ctx); return err },
-			asked{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `[]`}},
-		"repair": {calls["LaunchRepairOperation"], asked{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":"blocks"}`}},
+			sent{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `[]`}},
+		"repair": {calls["LaunchRepairOperation"], sent{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":"blocks"}`}},
 		"scrub": {func(ctx context.Context, c *Client) error {
 			_, err := c.LaunchRepairOperation(ctx, ScrubPause)
 			return err
 		},
-			asked{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":{"scrub":"pause"}}`}},
+			sent{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":{"scrub":"pause"}}`}},
 		"roles have all fields": {func(ctx context.Context, c *Client) error { _, err := c.UpdateClusterLayout(ctx, roles); return err },
-			asked{Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":{"atLeast":2}},"roles":[` +
+			sent{Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":{"atLeast":2}},"roles":[` +
 				`{"id":"` + string(nodeA) + `","zone":"z","tags":["t"],"capacity":4096},` +
 				`{"id":"` + string(nodeB) + `","zone":"z","tags":[],"capacity":null},` +
 				`{"id":"` + string(nodeB) + `","remove":true}]}`}},
 		"redundancy alone": {func(ctx context.Context, c *Client) error {
 			_, err := c.UpdateClusterLayout(ctx, LayoutChange{Redundancy: &ZoneRedundancy{}})
 			return err
-		}, asked{Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":"maximum"},"roles":[]}`}},
+		}, sent{Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":"maximum"},"roles":[]}`}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var got asked
+			var got sent
 			c := client(t, "http://member:3903/", transport(func(r *http.Request) (*http.Response, error) {
 				body, _ := io.ReadAll(r.Body)
-				got = asked{Method: r.Method, URL: r.URL.RequestURI(), Body: string(body), Token: r.Header.Get("Authorization")}
+				got = sent{Method: r.Method, URL: r.URL.RequestURI(), Body: string(body), Token: r.Header.Get("Authorization")}
 				return replying(500, "")(r)
 			}))
 			if err := tc.call(t.Context(), c); err == nil {
-				t.Error("a reply of 500 is no error")
+				t.Error("no error for status 500")
 			}
 			tc.want.Token = "Bearer " + secret
 			if diff := cmp.Diff(tc.want, got); diff != "" {
@@ -183,7 +183,7 @@ func faultOf(t *testing.T, err error) fault {
 	t.Helper()
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
-		t.Fatalf("%v is no *Error", err)
+		t.Fatalf("%v is not an *Error", err)
 	}
 	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
 		if text := fmt.Sprintf("%v %+v %#v", inner, inner, inner); strings.Contains(text, secret) {
@@ -196,8 +196,8 @@ func faultOf(t *testing.T, err error) fault {
 	return fault{Class: e.Class, MayHaveHappened: e.MayHaveHappened()}
 }
 
-// TestFaults has every way that a call can fail, for every call. What only reads never may have happened; of the others it
-// is said exactly when it is not certain.
+// TestFaults checks the class of every failure for every call. MayHaveHappened must be true only for a mutating call
+// with an uncertain outcome.
 func TestFaults(t *testing.T) {
 	garage := func(code, message string) string {
 		return fmt.Sprintf(`{"code":%q,"message":%q,"region":"garage","path":"/v2/X"}`, code, message)
@@ -213,31 +213,31 @@ func TestFaults(t *testing.T) {
 	for name, tc := range map[string]struct {
 		with            transport
 		reads, changes  Class
-		mayHaveHappened bool // of the calls with an effect
+		mayHaveHappened bool // for mutating calls
 	}{
-		"nobody listens":                 {with: failed(&net.OpError{Op: "dial", Err: errors.New("refused")}), reads: Unavailable, changes: Unavailable},
-		"the connection breaks":          {with: failed(&net.OpError{Op: "read", Err: errors.New("reset")}), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"an error that repeats the head": {with: failed(errors.New("bad header Bearer " + secret)), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"the body is cut":                {with: broken(`{"version":1`, io.ErrUnexpectedEOF), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"the body ends early":            {with: replying(200, `{"version":1`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"an empty body":                  {with: replying(200, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"null":                           {with: replying(200, `null`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"an empty object":                {with: replying(200, `{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"more than one value":            {with: replying(200, `{}{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a web page":                     {with: replying(200, `<html>`+secret), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a redirect":                     {with: replying(307, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"no content":                     {with: replying(204, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"another service's 404":          {with: replying(404, `not found`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"another token's 403":            {with: replying(403, garage("AccessDenied", "Forbidden: Invalid bearer token "+secret)), reads: AccessDenied, changes: AccessDenied},
-		"a 403 without a word":           {with: replying(403, ``), reads: AccessDenied, changes: AccessDenied},
-		"a bad request":                  {with: replying(400, garage("InvalidRequest", "Bad request: "+secret)), reads: Refused, changes: Refused},
-		"a success with an error":        {with: replying(201, garage("InternalError", "x")), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a fault of its own":             {with: replying(500, garage("InternalError", "Internal error: IO error: disk "+strings.Repeat("x\n", 900))), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a 500 that refuses":             {with: replying(500, garage("InternalError", "Internal error: Invalid new layout version")), reads: Refused, changes: Refused},
-		"a 500 that quotes a refusal":    {with: replying(500, garage("InternalError", "Internal error: after Invalid new layout version")), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a 503 that quotes a refusal":    {with: replying(503, garage("ServiceUnavailable", "Internal error: Invalid new layout version")), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a 500 of something else":        {with: replying(500, ``), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a gateway's 502":                {with: replying(502, `<html>`+secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"connection refused":          {with: failed(&net.OpError{Op: "dial", Err: errors.New("refused")}), reads: Unavailable, changes: Unavailable},
+		"the connection breaks":       {with: failed(&net.OpError{Op: "read", Err: errors.New("reset")}), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"error echoes the header":     {with: failed(errors.New("bad header Bearer " + secret)), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"the body is cut":             {with: broken(`{"version":1`, io.ErrUnexpectedEOF), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"the body ends early":         {with: replying(200, `{"version":1`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"an empty body":               {with: replying(200, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"null":                        {with: replying(200, `null`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"an empty object":             {with: replying(200, `{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"more than one value":         {with: replying(200, `{}{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"a web page":                  {with: replying(200, `<html>`+secret), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"a redirect":                  {with: replying(307, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"no content":                  {with: replying(204, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"another service's 404":       {with: replying(404, `not found`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"another token's 403":         {with: replying(403, garage("AccessDenied", "Forbidden: Invalid bearer token "+secret)), reads: AccessDenied, changes: AccessDenied},
+		"403 without a body":          {with: replying(403, ``), reads: AccessDenied, changes: AccessDenied},
+		"a bad request":               {with: replying(400, garage("InvalidRequest", "Bad request: "+secret)), reads: Refused, changes: Refused},
+		"a success with an error":     {with: replying(201, garage("InternalError", "x")), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"internal error":              {with: replying(500, garage("InternalError", "Internal error: IO error: disk "+strings.Repeat("x\n", 900))), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"a 500 that refuses":          {with: replying(500, garage("InternalError", "Internal error: Invalid new layout version")), reads: Refused, changes: Refused},
+		"a 500 that quotes a refusal": {with: replying(500, garage("InternalError", "Internal error: after Invalid new layout version")), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"a 503 that quotes a refusal": {with: replying(503, garage("ServiceUnavailable", "Internal error: Invalid new layout version")), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"500 without a body":          {with: replying(500, ``), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"a gateway's 502":             {with: replying(502, `<html>`+secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
 	} {
 		for call, do := range calls {
 			t.Run(name+"/"+call, func(t *testing.T) {
@@ -250,7 +250,7 @@ func TestFaults(t *testing.T) {
 					t.Errorf("%v\n%s", err, diff)
 				}
 				if !strings.Contains(err.Error(), call) || !strings.Contains(err.Error(), "http://member:3903") {
-					t.Errorf("%q does not say what was asked of whom", err)
+					t.Errorf("%q does not name the endpoint and URL", err)
 				}
 			})
 		}
@@ -263,30 +263,30 @@ type failing struct{ err error }
 // Read implements io.Reader.
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
-// TestFaultsOfNodes has the replies with status 200 that are errors.
-func TestFaultsOfNodes(t *testing.T) {
+// TestPerNodeErrors covers per-node errors, which have status 200.
+func TestPerNodeErrors(t *testing.T) {
 	failed := func(text string) string { return fmt.Sprintf(`{"success":{},"error":{%q:%q}}`, nodeA, text) }
 	for name, tc := range map[string]struct {
 		body            string
 		reads, changes  Class
 		mayHaveHappened bool
 	}{
-		"a bad request":         {body: failed("InvalidRequest (400): Bad request: no"), reads: Refused, changes: Refused},
-		"no such worker":        {body: failed("NoSuchWorker (404): Worker not found: 7"), reads: Refused, changes: Refused},
-		"no access":             {body: failed("AccessDenied (403): Forbidden: no"), reads: AccessDenied, changes: AccessDenied},
-		"a refusal":             {body: failed("InternalError (500): Internal error: variable does not exist"), reads: Refused, changes: Refused},
-		"a fault of its own":    {body: failed("InternalError (500): Internal error: DB error\n" + secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"out of time":           {body: failed("ServiceUnavailable (503): Internal error: Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"plain text":            {body: failed("Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"no text":               {body: failed(""), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"no node":               {body: `{"success":{},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"no list of errors":     {body: `{"success":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"success is null":       {body: `{"success":null,"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"one of each":           {body: fmt.Sprintf(`{"success":{%q:null},"error":{%q:"x"}}`, nodeA, nodeB), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"two nodes":             {body: fmt.Sprintf(`{"success":{%q:null,%q:null},"error":{}}`, nodeA, nodeB), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a node with no id":     {body: `{"success":{"self":null},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"an id in capitals":     {body: fmt.Sprintf(`{"success":{%q:null},"error":{}}`, strings.ToUpper(string(nodeA))), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a status out of order": {body: failed("Fine (200): x"), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"a bad request":               {body: failed("InvalidRequest (400): Bad request: no"), reads: Refused, changes: Refused},
+		"no such worker":              {body: failed("NoSuchWorker (404): Worker not found: 7"), reads: Refused, changes: Refused},
+		"no access":                   {body: failed("AccessDenied (403): Forbidden: no"), reads: AccessDenied, changes: AccessDenied},
+		"a refusal":                   {body: failed("InternalError (500): Internal error: variable does not exist"), reads: Refused, changes: Refused},
+		"internal error":              {body: failed("InternalError (500): Internal error: DB error\n" + secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"timeout":                     {body: failed("ServiceUnavailable (503): Internal error: Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"plain text":                  {body: failed("Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"no text":                     {body: failed(""), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"no node":                     {body: `{"success":{},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"no list of errors":           {body: `{"success":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"success is null":             {body: `{"success":null,"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"one of each":                 {body: fmt.Sprintf(`{"success":{%q:null},"error":{%q:"x"}}`, nodeA, nodeB), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"two nodes":                   {body: fmt.Sprintf(`{"success":{%q:null,%q:null},"error":{}}`, nodeA, nodeB), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"a node with no id":           {body: `{"success":{"self":null},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"an id in capitals":           {body: fmt.Sprintf(`{"success":{%q:null},"error":{}}`, strings.ToUpper(string(nodeA))), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"error with a success status": {body: failed("Fine (200): x"), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
 	} {
 		for call, do := range calls {
 			if !strings.Contains(call, "Node") && !strings.Contains(call, "Worker") && !strings.Contains(call, "Block") && !strings.Contains(call, "Repair") ||
@@ -307,7 +307,7 @@ func TestFaultsOfNodes(t *testing.T) {
 	}
 }
 
-// TestRefusals has what Garage refuses with a fault of its own, in its own words.
+// TestRefusals covers the validation failures that Garage reports as internal errors.
 func TestRefusals(t *testing.T) {
 	for _, text := range []string{
 		"Invalid new layout version",
@@ -322,12 +322,12 @@ func TestRefusals(t *testing.T) {
 		"Invalid number of resync workers, must be between 1 and 8",
 	} {
 		if !refusal("InternalError", "Internal error: "+text) {
-			t.Errorf("%q is not taken for a refusal", text)
+			t.Errorf("%q is not classified as a refusal", text)
 		}
 	}
 }
 
-func TestChangesThatAreNotSent(t *testing.T) {
+func TestInvalidChangesAreNotSent(t *testing.T) {
 	change := func(roles ...RoleChange) func(*Client) error {
 		return func(c *Client) error {
 			_, err := c.UpdateClusterLayout(t.Context(), LayoutChange{Roles: roles})
@@ -335,20 +335,20 @@ func TestChangesThatAreNotSent(t *testing.T) {
 		}
 	}
 	for name, do := range map[string]func(*Client) error{
-		"nothing":             change(),
-		"the zero change":     change(RoleChange{}),
-		"no capacity":         change(Assign(nodeA, Role{Zone: "z"})),
-		"0 bytes":             change(Assign(nodeA, Role{Zone: "z", Capacity: Bytes(0)})),
-		"1023 bytes":          change(Assign(nodeA, Role{Zone: "z", Capacity: Bytes(1023)})),
-		"no zone":             change(Assign(nodeA, Role{Capacity: Bytes(4096)})),
-		"a prefix of an id":   change(Remove("aaaa")),
-		"a good and a bad":    change(Remove(nodeA), Assign(nodeB, Role{Zone: "z"})),
-		"an unknown repair":   func(c *Client) error { _, err := c.LaunchRepairOperation(t.Context(), "clearResyncQueue"); return err },
-		"a context that ends": func(c *Client) error { return calls["ApplyClusterLayout"](ended(t), c) },
+		"nothing":           change(),
+		"the zero change":   change(RoleChange{}),
+		"no capacity":       change(Assign(nodeA, Role{Zone: "z"})),
+		"0 bytes":           change(Assign(nodeA, Role{Zone: "z", Capacity: Bytes(0)})),
+		"1023 bytes":        change(Assign(nodeA, Role{Zone: "z", Capacity: Bytes(1023)})),
+		"no zone":           change(Assign(nodeA, Role{Capacity: Bytes(4096)})),
+		"a prefix of an id": change(Remove("aaaa")),
+		"a good and a bad":  change(Remove(nodeA), Assign(nodeB, Role{Zone: "z"})),
+		"an unknown repair": func(c *Client) error { _, err := c.LaunchRepairOperation(t.Context(), "clearResyncQueue"); return err },
+		"cancelled context": func(c *Client) error { return calls["ApplyClusterLayout"](ended(t), c) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := client(t, "http://member:3903", transport(func(*http.Request) (*http.Response, error) {
-				t.Error("it is sent")
+				t.Error("unexpected request")
 				return nil, errors.New("sent")
 			}))
 			if got := faultOf(t, do(c)); got.MayHaveHappened || got.Class != Refused && got.Class != Unavailable {
@@ -365,7 +365,7 @@ func ended(t *testing.T) context.Context {
 	return ctx
 }
 
-// TestOverTheNetwork has what only a real connection shows.
+// TestOverTheNetwork covers failures that need a real connection.
 func TestOverTheNetwork(t *testing.T) {
 	hung := make(chan struct{})
 	mux := http.NewServeMux()
@@ -385,12 +385,12 @@ func TestOverTheNetwork(t *testing.T) {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	t.Cleanup(func() { close(hung) }) // before Close, which waits for the handlers
-	nobody, err := net.Listen("tcp", "127.0.0.1:0")
+	unused, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	closed := "http://" + nobody.Addr().String()
-	if err := nobody.Close(); err != nil {
+	closed := "http://" + unused.Addr().String()
+	if err := unused.Close(); err != nil {
 		t.Fatal(err)
 	}
 	for name, tc := range map[string]struct {
@@ -398,12 +398,12 @@ func TestOverTheNetwork(t *testing.T) {
 		want       fault
 		cause      error
 	}{
-		"a read that hangs":     {base: server.URL, call: "GetNodeStatistics", want: fault{Class: Unavailable}, cause: context.DeadlineExceeded},
-		"a change that hangs":   {base: server.URL, call: "ApplyClusterLayout", want: fault{Class: Ambiguous, MayHaveHappened: true}, cause: context.DeadlineExceeded},
-		"a body that is cut":    {base: server.URL, call: "GetClusterLayout", want: fault{Class: Unavailable}},
-		"a redirect":            {base: server.URL, call: "GetClusterStatus", want: fault{Class: NotUnderstood}},
-		"nobody, for a read":    {base: closed, call: "GetClusterStatus", want: fault{Class: Unavailable}},
-		"nobody, for an effect": {base: closed, call: "ApplyClusterLayout", want: fault{Class: Unavailable}},
+		"a read that hangs":       {base: server.URL, call: "GetNodeStatistics", want: fault{Class: Unavailable}, cause: context.DeadlineExceeded},
+		"a change that hangs":     {base: server.URL, call: "ApplyClusterLayout", want: fault{Class: Ambiguous, MayHaveHappened: true}, cause: context.DeadlineExceeded},
+		"a body that is cut":      {base: server.URL, call: "GetClusterLayout", want: fault{Class: Unavailable}},
+		"a redirect":              {base: server.URL, call: "GetClusterStatus", want: fault{Class: NotUnderstood}},
+		"read from a closed port": {base: closed, call: "GetClusterStatus", want: fault{Class: Unavailable}},
+		"write to a closed port":  {base: closed, call: "ApplyClusterLayout", want: fault{Class: Unavailable}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := client(t, tc.base, nil)
@@ -419,9 +419,8 @@ func TestOverTheNetwork(t *testing.T) {
 	}
 }
 
-// TestSilentAddress: who neither takes a connection nor refuses it, as the address of a Pod that is gone, is not waited for as long
-// as one who has taken it.
-func TestSilentAddress(t *testing.T) {
+// An address that drops packets, like that of a deleted Pod, must fail after the dial timeout.
+func TestDialTimeout(t *testing.T) {
 	t.Parallel()
 	listener, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -436,7 +435,7 @@ func TestSilentAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", at.(*syscall.SockaddrInet4).Port)
-	last, err := net.Dial("tcp", address) // which nobody accepts: there is no room for another
+	last, err := net.Dial("tcp", address) // fills the accept backlog
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -446,8 +445,8 @@ func TestSilentAddress(t *testing.T) {
 	if diff := cmp.Diff(fault{Class: Unavailable}, faultOf(t, err)); diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	if waited := time.Since(begun); waited < dialing || waited > quick/2 {
-		t.Errorf("it was waited for %s", waited)
+	if waited := time.Since(begun); waited < dialTimeout || waited > quickTimeout/2 {
+		t.Errorf("the call took %s", waited)
 	}
 }
 
@@ -455,7 +454,7 @@ func TestReplyIsBounded(t *testing.T) {
 	const body = `{"version":1,"roles":[],"parameters":{"zoneRedundancy":"maximum"},"partitionSize":0,"stagedRoleChanges":[],"stagedParameters":null}`
 	c := client(t, "http://member:3903", replying(200, body))
 	if c.bound != 10<<20 {
-		t.Errorf("a reply may have %d bytes", c.bound)
+		t.Errorf("the response limit is %d bytes", c.bound)
 	}
 	c.bound = len(body)
 	if _, err := c.GetClusterLayout(t.Context()); err != nil {
@@ -472,7 +471,6 @@ func TestReplyIsBounded(t *testing.T) {
 	}
 }
 
-// TestPrintsWithoutItsToken prints a client in every way, alone and in a struct.
 func TestPrintsWithoutItsToken(t *testing.T) {
 	c := client(t, "http://member:3903", nil)
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {

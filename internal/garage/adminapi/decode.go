@@ -9,13 +9,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// An object is a JSON object that is being read. Reading goes on after a mistake, and the first one is kept: so a reader is
-// a list of fields, and a reply with any mistake in it is dropped as a whole. Names are compared exactly.
+// An object is a JSON value being decoded. Decoding continues after an error and keeps only the first, so decoders need
+// no error handling. Any error rejects the entire response. Field names are case-sensitive.
 type object struct {
 	fields map[string]json.RawMessage
-	// whole is the value itself where it is not an object.
-	whole json.RawMessage
-	// node is the node that the value is about, in the reply of a call about a node.
+	// raw is the undecoded value, which may also be a list or null.
+	raw json.RawMessage
+	// node is the responding node of a per-node call.
 	node NodeID
 	err  *error
 }
@@ -24,97 +24,97 @@ type object struct {
 func decode(text []byte, read func(*object)) error { return decodeValue(text, "", read) }
 
 func decodeValue(text []byte, node NodeID, read func(*object)) error {
-	var mistake error
-	o := &object{whole: text, node: node, err: &mistake}
-	var whole json.RawMessage
-	if err := json.Unmarshal(text, &whole); err != nil {
+	var firstErr error
+	o := &object{raw: text, node: node, err: &firstErr}
+	var raw json.RawMessage
+	if err := json.Unmarshal(text, &raw); err != nil {
 		return fmt.Errorf("the reply is not JSON: %w", err)
 	}
-	if bytes.HasPrefix(bytes.TrimSpace(whole), []byte("{")) {
-		if err := json.Unmarshal(whole, &o.fields); err != nil {
+	if bytes.HasPrefix(bytes.TrimSpace(raw), []byte("{")) {
+		if err := json.Unmarshal(raw, &o.fields); err != nil {
 			return err
 		}
 	}
 	read(o)
-	return mistake
+	return firstErr
 }
 
-// wrong keeps the first mistake.
-func (o *object) wrong(format string, args ...any) {
+// errorf records an error unless one is already recorded.
+func (o *object) errorf(format string, args ...any) {
 	if *o.err == nil {
 		*o.err = fmt.Errorf(format, args...)
 	}
 }
 
-// inner is a value inside of this one.
-func (o *object) inner(text json.RawMessage, called string) *object {
-	i := &object{whole: text, node: o.node, err: o.err}
+// inner returns a nested object that shares o's error.
+func (o *object) inner(text json.RawMessage, label string) *object {
+	i := &object{raw: text, node: o.node, err: o.err}
 	if err := json.Unmarshal(text, &i.fields); err != nil || i.fields == nil {
-		o.wrong("%s is not an object", called)
+		o.errorf("%s is not an object", label)
 	}
 	return i
 }
 
 func null(text json.RawMessage) bool { return string(bytes.TrimSpace(text)) == "null" }
 
-// as decodes a value that must be one.
-func as[T any](o *object, text json.RawMessage, called string) T {
+// as decodes a value that must not be null.
+func as[T any](o *object, text json.RawMessage, label string) T {
 	var value T
 	err := json.Unmarshal(text, &value)
 	if null(text) {
-		err = errors.New("it is null")
+		err = errors.New("unexpected null")
 	}
 	if err != nil {
-		o.wrong("%s: %v", called, err)
+		o.errorf("%s: %v", label, err)
 		var none T
 		return none
 	}
 	return value
 }
 
-// need reads a field that every version sends, and that is never null.
-func need[T any](o *object, field string) T {
-	text, there := o.fields[field]
-	if !there {
-		o.wrong("the reply lacks %s", field)
+// required decodes a field that must be present and not null.
+func required[T any](o *object, field string) T {
+	text, present := o.fields[field]
+	if !present {
+		o.errorf("the reply lacks %s", field)
 		var none T
 		return none
 	}
 	return as[T](o, text, field)
 }
 
-// orNull reads a field that every version sends, and for which null has a meaning: then the result is nil.
+// orNull decodes a field that must be present, and returns nil if it is null.
 func orNull[T any](o *object, field string) *T {
-	text, there := o.fields[field]
-	if !there {
-		o.wrong("the reply lacks %s", field)
+	text, present := o.fields[field]
+	if !present {
+		o.errorf("the reply lacks %s", field)
 	}
-	if !there || null(text) {
+	if !present || null(text) {
 		return nil
 	}
 	value := as[T](o, text, field)
 	return &value
 }
 
-// maybe reads a field that some versions do not send, or send as null when they do not know.
+// maybe decodes an optional field. A missing or null field is unknown.
 func maybe[T any](o *object, field string) fact.Fact[T] {
-	text, there := o.fields[field]
-	if !there {
-		return fact.Unknown[T]("this version of Garage does not say " + field)
+	text, present := o.fields[field]
+	if !present {
+		return fact.Unknown[T]("this Garage version does not report " + field)
 	}
 	if null(text) {
-		return fact.Unknown[T]("the node does not know " + field)
+		return fact.Unknown[T]("the node has no value for " + field)
 	}
 	return fact.Known(as[T](o, text, field))
 }
 
-// under reads a field that is an object in every version.
-func under[T any](o *object, field string, read func(*object) T) T {
-	return read(o.inner(need[json.RawMessage](o, field), field))
+// nested decodes a required object field.
+func nested[T any](o *object, field string, read func(*object) T) T {
+	return read(o.inner(required[json.RawMessage](o, field), field))
 }
 
-// underOrNull is under for a field of which null has a meaning: then the result is nil.
-func underOrNull[T any](o *object, field string, read func(*object) T) *T {
+// nestedOrNull is like nested, but returns nil if the field is null.
+func nestedOrNull[T any](o *object, field string, read func(*object) T) *T {
 	text := orNull[json.RawMessage](o, field)
 	if text == nil {
 		return nil
@@ -123,8 +123,8 @@ func underOrNull[T any](o *object, field string, read func(*object) T) *T {
 	return &value
 }
 
-// maybeUnder is maybe for a field that is an object.
-func maybeUnder[T any](o *object, field string, read func(*object) T) fact.Fact[T] {
+// maybeNested decodes an optional object field.
+func maybeNested[T any](o *object, field string, read func(*object) T) fact.Fact[T] {
 	text, known := maybe[json.RawMessage](o, field).Get()
 	if !known {
 		return fact.Unknown[T](maybe[json.RawMessage](o, field).Why())
@@ -134,24 +134,24 @@ func maybeUnder[T any](o *object, field string, read func(*object) T) fact.Fact[
 
 // listOf reads a field that is a list of objects.
 func listOf[T any](o *object, field string, read func(*object) T) []T {
-	return list(o, need[json.RawMessage](o, field), field, read)
+	return list(o, required[json.RawMessage](o, field), field, read)
 }
 
 // list reads a list of objects.
-func list[T any](o *object, text json.RawMessage, called string, read func(*object) T) []T {
+func list[T any](o *object, text json.RawMessage, label string, read func(*object) T) []T {
 	values := []T{}
-	for i, item := range as[[]json.RawMessage](o, text, called) {
-		values = append(values, read(o.inner(item, fmt.Sprintf("%s[%d]", called, i))))
+	for i, item := range as[[]json.RawMessage](o, text, label) {
+		values = append(values, read(o.inner(item, fmt.Sprintf("%s[%d]", label, i))))
 	}
 	return values
 }
 
-// texts reads a field that is a list of strings in every version.
-func texts(o *object, field string) []string {
+// stringList decodes a required list of strings.
+func stringList(o *object, field string) []string {
 	values := []string{}
-	for _, item := range need[[]*string](o, field) {
+	for _, item := range required[[]*string](o, field) {
 		if item == nil {
-			o.wrong("%s has a null in it", field)
+			o.errorf("%s contains null", field)
 			continue
 		}
 		values = append(values, *item)

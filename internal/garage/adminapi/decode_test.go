@@ -17,20 +17,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// inside compares facts and capacities by what is in them.
+// inside lets cmp compare unexported fields.
 var inside = cmp.Exporter(func(of reflect.Type) bool {
 	return strings.HasPrefix(of.String(), "fact.Fact[") || of == reflect.TypeFor[Capacity]() || of == reflect.TypeFor[RoleChange]()
 })
 
-func notSaid[T any](field string) fact.Fact[T] {
-	return fact.Unknown[T]("this version of Garage does not say " + field)
+func notReported[T any](field string) fact.Fact[T] {
+	return fact.Unknown[T]("this Garage version does not report " + field)
 }
 
 func notKnown[T any](field string) fact.Fact[T] {
-	return fact.Unknown[T]("the node does not know " + field)
+	return fact.Unknown[T]("the node has no value for " + field)
 }
 
-// get makes a call whose value is to be looked at.
+// get adapts a client method for the shapes table.
 func get[T any](do func(*Client, context.Context) (T, error)) func(context.Context, *Client) (any, error) {
 	return func(ctx context.Context, c *Client) (any, error) { return do(c, ctx) }
 }
@@ -39,14 +39,14 @@ func of(text string) string {
 	return fmt.Sprintf(`{"success":{%q:%s},"error":{}}`, nodeA, text)
 }
 
-// shape is a reply as some version sends it, and what is read from it.
+// shape is a sample response and its decoded value.
 type shape struct {
 	call func(context.Context, *Client) (any, error)
 	body string
 	want any
-	// optional are the fields that may be missing or null. Their names are those of the reply.
+	// optional lists the JSON fields that may be missing or null.
 	optional string
-	// nullable are the fields that may be null, which has a meaning.
+	// nullable lists the fields that must be present but may be null.
 	nullable string
 	// ignored are fields that are sent and not read.
 	ignored string
@@ -108,7 +108,7 @@ var shapes = map[string]shape{
 		want: ClusterStatus{Nodes: []NodeStatus{{
 			ID: nodeB, GarageVersion: notKnown[string]("garageVersion"), Addr: notKnown[string]("addr"), Hostname: notKnown[string]("hostname"),
 			LastSeenSecondsAgo: notKnown[uint64]("lastSeenSecsAgo"), Draining: true,
-			Data: notSaid[Space]("dataPartition"), Metadata: notSaid[Space]("metadataPartition"),
+			Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
 		}}},
 		optional: "garageVersion addr hostname lastSeenSecsAgo", nullable: "role"},
 	"health of 2.0": {call: get((*Client).GetClusterHealth),
@@ -117,13 +117,13 @@ var shapes = map[string]shape{
 	"health since 2.1": {call: get((*Client).GetClusterHealth),
 		body: `{"status":"degraded","knownNodes":1,"connectedNodes":2,"storageNodes":3,"storageNodesUp":4,"partitions":256,"partitionsQuorum":255,"partitionsAllOk":7}`,
 		want: ClusterHealth{Status: Degraded, KnownNodes: 1, ConnectedNodes: 2, StorageNodes: 3, StorageNodesUp: 4, Partitions: 256, PartitionsQuorum: 255, PartitionsAllOK: 7}},
-	"layout":   {call: get((*Client).GetClusterLayout), body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"update":   {call: changingLayout, body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"revert":   {call: get((*Client).RevertClusterLayout), body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"apply":    {call: applying, body: `{"message":["m",""],"layout":` + layoutBody + `}`, want: Computation{Message: []string{"m", ""}, Layout: layout, MovedPartitions: notSaid[uint64]("statistics")}, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"preview":  {call: get((*Client).PreviewClusterLayoutChanges), body: `{"message":["m"],"newLayout":` + layoutBody + `}`, want: Computation{Message: []string{"m"}, Layout: layout, MovedPartitions: notSaid[uint64]("statistics")}, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"2.4":      {call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":9},"layout":` + layoutBody + `}`, want: Computation{Message: []string{}, Layout: layout, MovedPartitions: fact.Known(uint64(9))}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"2.4 anew": {call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":null},"layout":` + layoutBody + `}`, want: Computation{Message: []string{}, Layout: layout, MovedPartitions: notKnown[uint64]("totalMovedPartitions")}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"layout":           {call: get((*Client).GetClusterLayout), body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"update":           {call: changingLayout, body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"revert":           {call: get((*Client).RevertClusterLayout), body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"apply":            {call: applying, body: `{"message":["m",""],"layout":` + layoutBody + `}`, want: Computation{Message: []string{"m", ""}, Layout: layout, MovedPartitions: notReported[uint64]("statistics")}, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"preview":          {call: get((*Client).PreviewClusterLayoutChanges), body: `{"message":["m"],"newLayout":` + layoutBody + `}`, want: Computation{Message: []string{"m"}, Layout: layout, MovedPartitions: notReported[uint64]("statistics")}, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"2.4":              {call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":9},"layout":` + layoutBody + `}`, want: Computation{Message: []string{}, Layout: layout, MovedPartitions: fact.Known(uint64(9))}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+	"2.4 first layout": {call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":null},"layout":` + layoutBody + `}`, want: Computation{Message: []string{}, Layout: layout, MovedPartitions: notKnown[uint64]("totalMovedPartitions")}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
 	"history that is settled": {call: get((*Client).GetClusterLayoutHistory),
 		body: `{"currentVersion":2,"minAck":2,"versions":[{"version":2,"status":"Current","storageNodes":3,"gatewayNodes":1},{"version":1,"status":"Historical","storageNodes":2,"gatewayNodes":0}],"updateTrackers":null}`,
 		want: LayoutHistory{CurrentVersion: 2, MinAck: 2, Versions: []LayoutVersion{{Version: 2, Status: Current, StorageNodes: 3, GatewayNodes: 1}, {Version: 1, Status: Historical, StorageNodes: 2}}},
@@ -139,12 +139,12 @@ var shapes = map[string]shape{
 	"info of 2.0": {call: get((*Client).GetNodeInfo), body: of(`{"nodeId":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","garageVersion":"git:deadbeef","garageFeatures":null,"rustVersion":"1","dbEngine":"sqlite3"}`),
 		want: Answer[NodeInfo]{Node: nodeA, Value: NodeInfo{
 			GarageVersion: "git:deadbeef", Version: fact.Unknown[Version](`"git:deadbeef" has no version in it`), DBEngine: "sqlite3",
-			Hostname: notSaid[string]("hostname"), Addr: notSaid[string]("addr"), Draining: notSaid[bool]("draining"), Data: notSaid[Space]("dataPartition"), Metadata: notSaid[Space]("metadataPartition"),
+			Hostname: notReported[string]("hostname"), Addr: notReported[string]("addr"), Draining: notReported[bool]("draining"), Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
 		}}, ignored: "garageFeatures rustVersion"},
 	"info of 2.3": {call: get((*Client).GetNodeInfo), body: of(`{` + nodeInfo23 + `}`),
 		want: Answer[NodeInfo]{Node: nodeA, Value: NodeInfo{
 			GarageVersion: "cargo:2.3.0", Version: fact.Known(Version{2, 3, 0}), DBEngine: "LMDB (using Heed crate)",
-			Hostname: fact.Known("h"), Addr: notSaid[string]("addr"), Draining: notSaid[bool]("draining"), Data: notSaid[Space]("dataPartition"), Metadata: notSaid[Space]("metadataPartition"),
+			Hostname: fact.Known("h"), Addr: notReported[string]("addr"), Draining: notReported[bool]("draining"), Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
 		}}, optional: "hostname", ignored: "garageFeatures rustVersion"},
 	"info of 2.4": {call: get((*Client).GetNodeInfo), body: of(`{` + nodeInfo23 + `,"addr":"127.0.0.1:3901","isUp":true,"draining":false,"dataPartition":{"available":1,"total":2},"metadataPartition":{"available":3,"total":4}}`),
 		want: Answer[NodeInfo]{Node: nodeA, Value: NodeInfo{
@@ -152,7 +152,7 @@ var shapes = map[string]shape{
 			Addr: fact.Known("127.0.0.1:3901"), Draining: fact.Known(false), Data: fact.Known(Space{Available: 1, Total: 2}), Metadata: fact.Known(Space{Available: 3, Total: 4}),
 		}}, optional: "hostname addr draining dataPartition metadataPartition", ignored: "garageFeatures rustVersion isUp"},
 	"statistics before 2.3": {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"text"}`),
-		want: Answer[NodeStatistics]{Node: nodeA, Value: NodeStatistics{Tables: notSaid[map[string]TableStatistics]("tableStats"), Blocks: notSaid[BlockStatistics]("blockManagerStats")}}},
+		want: Answer[NodeStatistics]{Node: nodeA, Value: NodeStatistics{Tables: notReported[map[string]TableStatistics]("tableStats"), Blocks: notReported[BlockStatistics]("blockManagerStats")}}},
 	"statistics since 2.3": {call: get((*Client).GetNodeStatistics),
 		body: of(`{"freeform":"","tableStats":[{"tableName":"object","items":1,"merkleItems":2,"merkleQueueLen":3,"insertQueueLen":4,"gcQueueLen":5}],"blockManagerStats":{"rcEntries":6,"resyncQueueLen":7,"resyncErrors":8}}`),
 		want: Answer[NodeStatistics]{Node: nodeA, Value: NodeStatistics{
@@ -190,28 +190,28 @@ func TestShapes(t *testing.T) {
 	}
 }
 
-// TestDamagedShapes takes each field of each reply away, and puts null and values of other types in its place. Then the reply
-// is not understood, or the field is one that may be unknown and is so.
+// TestDamagedShapes removes each field, sets it to null and changes its type. The call must fail with NotUnderstood
+// unless the field is optional, nullable or ignored.
 func TestDamagedShapes(t *testing.T) {
 	for name, tc := range shapes {
 		t.Run(name, func(t *testing.T) {
-			var whole any
-			if err := json.Unmarshal([]byte(tc.body), &whole); err != nil {
+			var raw any
+			if err := json.Unmarshal([]byte(tc.body), &raw); err != nil {
 				t.Fatal(err)
 			}
-			each(whole, "", func(field string, value any, put func(any), remove func()) {
+			each(raw, "", func(field string, value any, put func(any), remove func()) {
 				optional := among(tc.optional, field)
 				for _, other := range others(value) {
 					put(other)
-					tc.damaged(t, whole, fmt.Sprintf("%s is %v", field, other), among(tc.ignored, field), false)
+					tc.damaged(t, raw, fmt.Sprintf("%s is %v", field, other), among(tc.ignored, field), false)
 				}
 				if value != nil {
 					put(nil)
-					tc.damaged(t, whole, field+" is null", among(tc.ignored, field), optional || among(tc.nullable, field))
+					tc.damaged(t, raw, field+" is null", among(tc.ignored, field), optional || among(tc.nullable, field))
 				}
 				if remove != nil {
 					remove()
-					tc.damaged(t, whole, field+" is missing", among(tc.ignored, field) || value == nil && optional, optional)
+					tc.damaged(t, raw, field+" is missing", among(tc.ignored, field) || value == nil && optional, optional)
 				}
 				put(value)
 			})
@@ -219,22 +219,22 @@ func TestDamagedShapes(t *testing.T) {
 	}
 }
 
-// among finds a field in a list of them. What a list holds is called as the list.
+// among reports whether the space-separated list contains field. List items match the name of their list.
 func among(list, field string) bool {
 	return slices.Contains(strings.Fields(list), strings.TrimSuffix(field, "[]"))
 }
 
-// others are values of other types.
+// others returns values of other JSON types.
 func others(value any) []any {
 	all := []any{-1, 1.5, true, []any{nil}, map[string]any{"?": 0}}
-	if value != nil { // in place of null a text may be a value
+	if value != nil { // a null may stand for a valid string
 		all = append(all, "?")
 	}
 	return slices.DeleteFunc(all, func(other any) bool { return reflect.TypeOf(other) == reflect.TypeOf(value) })
 }
 
-// damaged reads a reply in which something was changed. It must not be understood, unless it may pass; then the value must
-// be another one, unless the damage does not matter.
+// damaged decodes a modified response and expects NotUnderstood. With mayPass it also accepts a changed value, and with
+// ignored it accepts any value.
 func (s shape) damaged(t *testing.T, reply any, how string, ignored, mayPass bool) {
 	t.Helper()
 	body, err := json.Marshal(reply)
@@ -249,14 +249,14 @@ func (s shape) damaged(t *testing.T, reply any, how string, ignored, mayPass boo
 		}
 	case ignored:
 	case !mayPass:
-		t.Errorf("%s, and it reads as %+v", how, got)
+		t.Errorf("%s, but it decoded as %+v", how, got)
 	case cmp.Equal(s.want, got, inside):
-		t.Errorf("%s, and nobody notices", how)
+		t.Errorf("%s, but the decoded value is unchanged", how)
 	}
 }
 
 // each visits every value of a reply but the outermost.
-func each(value any, under string, visit func(field string, value any, put func(any), remove func())) {
+func each(value any, nested string, visit func(field string, value any, put func(any), remove func())) {
 	switch value := value.(type) {
 	case map[string]any:
 		for _, field := range slices.Sorted(maps.Keys(value)) {
@@ -265,8 +265,8 @@ func each(value any, under string, visit func(field string, value any, put func(
 		}
 	case []any:
 		for i := range value {
-			each(value[i], under, visit)
-			visit(under+"[]", value[i], func(other any) { value[i] = other }, nil)
+			each(value[i], nested, visit)
+			visit(nested+"[]", value[i], func(other any) { value[i] = other }, nil)
 		}
 	}
 }
@@ -280,32 +280,32 @@ func TestContradictions(t *testing.T) {
 		return shape{call: get((*Client).GetClusterLayout), body: strings.Replace(layoutBody, old, replacement, 1)}
 	}
 	for name, tc := range map[string]shape{
-		"settled and draining":       history(`"versions":[` + current + `,` + draining + `],"updateTrackers":null`),
-		"trackers for one version":   history(`"versions":[` + current + `],"updateTrackers":{}`),
-		"no version is current":      history(`"versions":[],"updateTrackers":null`),
-		"two versions are current":   history(`"versions":[` + current + `,` + current + `],"updateTrackers":null`),
-		"another one is current":     history(`"versions":[{"version":3,"status":"Current","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
-		"a tracker of nobody":        history(`"versions":[` + current + `,` + draining + `],"updateTrackers":{"x":{"ack":1,"sync":1,"syncAck":1}}`),
-		"remove false":               layoutWith(`"remove":true`, `"remove":false`),
-		"another redundancy":         layoutWith(`"maximum"`, `"minimum"`),
-		"redundancy of 0":            layoutWith(`"atLeast":2`, `"atLeast":0`),
-		"a node with another id":     {call: get((*Client).GetNodeInfo), body: strings.Replace(shapes["info of 2.3"].body, `"nodeId":"aa`, `"nodeId":"ab`, 1)},
-		"another variable":           {call: variable, body: of(`{"resync-tranquility":"1"}`)},
-		"another one was set":        {call: setting, body: of(`{"variable":"scrub-tranquility","value":"0"}`)},
-		"one result for two nodes":   {call: connecting, body: `[{"success":true,"error":null}]`},
-		"a status that is none":      {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "healthy", "fine", 1)},
-		"no tables":                  {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"","tableStats":[]}`)},
-		"a table twice":              {call: get((*Client).GetNodeStatistics), body: strings.Replace(shapes["statistics since 2.3"].body, `"tableStats":[`, `"tableStats":[{"tableName":"object","items":0,"merkleItems":2,"merkleQueueLen":3,"insertQueueLen":4,"gcQueueLen":5},`, 1)},
-		"a worker that hides":        {call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `"idle"`, `"hidden"`, 1)},
-		"a worker with two states":   {call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `{"throttled":`, `{"rested":`, 1)},
-		"a name in other case":       {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "storageNodesOk", "storageNodesOK", 1)},
-		"a number that is too large": {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, `"knownNodes":1`, `"knownNodes":99999999999999999999`, 1)},
-		"a status of a version":      history(`"versions":[` + current + `,{"version":1,"status":"Gone","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
+		"settled and draining":            history(`"versions":[` + current + `,` + draining + `],"updateTrackers":null`),
+		"trackers for one version":        history(`"versions":[` + current + `],"updateTrackers":{}`),
+		"no version is current":           history(`"versions":[],"updateTrackers":null`),
+		"two versions are current":        history(`"versions":[` + current + `,` + current + `],"updateTrackers":null`),
+		"another one is current":          history(`"versions":[{"version":3,"status":"Current","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
+		"tracker with an invalid node ID": history(`"versions":[` + current + `,` + draining + `],"updateTrackers":{"x":{"ack":1,"sync":1,"syncAck":1}}`),
+		"remove false":                    layoutWith(`"remove":true`, `"remove":false`),
+		"another redundancy":              layoutWith(`"maximum"`, `"minimum"`),
+		"redundancy of 0":                 layoutWith(`"atLeast":2`, `"atLeast":0`),
+		"a node with another id":          {call: get((*Client).GetNodeInfo), body: strings.Replace(shapes["info of 2.3"].body, `"nodeId":"aa`, `"nodeId":"ab`, 1)},
+		"another variable":                {call: variable, body: of(`{"resync-tranquility":"1"}`)},
+		"another one was set":             {call: setting, body: of(`{"variable":"scrub-tranquility","value":"0"}`)},
+		"one result for two nodes":        {call: connecting, body: `[{"success":true,"error":null}]`},
+		"unknown health status":           {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "healthy", "fine", 1)},
+		"no tables":                       {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"","tableStats":[]}`)},
+		"a table twice":                   {call: get((*Client).GetNodeStatistics), body: strings.Replace(shapes["statistics since 2.3"].body, `"tableStats":[`, `"tableStats":[{"tableName":"object","items":0,"merkleItems":2,"merkleQueueLen":3,"insertQueueLen":4,"gcQueueLen":5},`, 1)},
+		"unknown worker state":            {call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `"idle"`, `"hidden"`, 1)},
+		"unknown structured worker state": {call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `{"throttled":`, `{"rested":`, 1)},
+		"a name in other case":            {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "storageNodesOk", "storageNodesOK", 1)},
+		"a number that is too large":      {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, `"knownNodes":1`, `"knownNodes":99999999999999999999`, 1)},
+		"unknown layout status":           history(`"versions":[` + current + `,{"version":1,"status":"Gone","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := tc.call(t.Context(), client(t, "http://member:3903", replying(200, tc.body)))
 			if err == nil {
-				t.Fatalf("it reads as %+v", got)
+				t.Fatalf("decoded as %+v, want an error", got)
 			}
 			if class := faultOf(t, err).Class; class != NotUnderstood {
 				t.Error(err)
@@ -314,7 +314,7 @@ func TestContradictions(t *testing.T) {
 	}
 }
 
-// TestRefusedPreview has the refusal that comes with status 200.
+// Garage rejects a preview with status 200.
 func TestRefusedPreview(t *testing.T) {
 	c := client(t, "http://member:3903", replying(200, `{"error":"The number of nodes with positive capacity (2) is smaller than the replication factor (3)."}`))
 	_, err := c.PreviewClusterLayoutChanges(t.Context())
@@ -323,7 +323,7 @@ func TestRefusedPreview(t *testing.T) {
 	}
 }
 
-// TestGarbage cuts replies and changes bytes of them: no call panics, and what fails to be read has no value.
+// TestGarbage truncates and corrupts responses. No call may panic or return both a value and an error.
 func TestGarbage(t *testing.T) {
 	names := slices.Sorted(maps.Keys(shapes))
 	rapid.Check(t, func(r *rapid.T) {
@@ -378,10 +378,10 @@ func TestRoles(t *testing.T) {
 		}
 	}
 	if !Assign(nodeA, Role{Zone: "z", Tags: []string{}, Capacity: Gateway()}).Equal(Assign(nodeA, Role{Zone: "z", Capacity: Gateway()})) {
-		t.Error("no tags are not the same as no tags")
+		t.Error("nil and empty tags are not equal")
 	}
 	if role, assigned := Assign(nodeA, storage).Role(); !assigned || !role.Equal(storage) || Remove(nodeB).Node() != nodeB {
-		t.Error("a change is not what it was made of")
+		t.Error("the accessors do not return the constructor's arguments")
 	}
 	if _, assigned := Remove(nodeA).Role(); assigned {
 		t.Error("a removal assigns a role")
@@ -392,7 +392,7 @@ func TestRoles(t *testing.T) {
 }
 
 func TestWorkersOfRepairs(t *testing.T) {
-	for repair := range forms {
+	for repair := range repairTypes {
 		name, starts := repair.Worker()
 		if starts == (repair == RepairTables || repair == RepairAliases || strings.HasPrefix(string(repair), "scrub")) || starts != strings.HasSuffix(name, "worker") {
 			t.Errorf("%s starts %q", repair, name)

@@ -12,71 +12,71 @@ import (
 	"strings"
 )
 
-// Class is what is known after a call that failed.
+// Class categorizes a failed call by what is known about its effect.
 type Class string
 
 const (
-	// Refused means: Garage understood the request and said no. Nothing was done, and asking again changes nothing.
+	// Refused means that the request was rejected and changed nothing. An immediate retry will not help.
 	Refused Class = "refused"
-	// AccessDenied means: the token is not this member's. Nothing was done.
+	// AccessDenied means that the member rejected the token. Nothing changed.
 	AccessDenied Class = "access denied"
-	// Unavailable means: no answer, and nothing was done: the member was not reached, or what failed only reads.
+	// Unavailable means that the member was unreachable or that a read-only call failed. Nothing changed.
 	Unavailable Class = "unavailable"
-	// Ambiguous means: the request was sent, and what became of it is not known: time ran out, the connection broke, or the
-	// member spoke of a fault of its own. Read what the call would have changed before doing anything else.
+	// Ambiguous means that a mutating request was sent and then timed out, lost its connection or got an internal
+	// error. Read the affected state before retrying.
 	Ambiguous Class = "ambiguous"
-	// NotUnderstood means: something answered, and not as Garage 2.0 to 2.4 would.
+	// NotUnderstood means that the response does not match the API of Garage 2.0 to 2.4.
 	NotUnderstood Class = "not understood"
 )
 
-// An Error is why a call failed. It never contains the token.
+// An Error describes a failed call. It never contains the token.
 type Error struct {
 	Class Class
-	// Call is the name of the endpoint, and Base the address that was asked.
+	// Call is the endpoint name, and Base is the member's URL.
 	Call, Base string
-	// Message says more, mostly in the member's own words: one line of at most 500 bytes.
+	// Message gives the details, usually from Garage, as one line of at most 500 bytes.
 	Message string
 
-	effect bool
-	cause  error
+	mutates bool
+	cause   error
 }
 
-// Error says which member was asked for what, and what came of it.
+// Error returns the endpoint, URL, class and message.
 func (e *Error) Error() string {
-	return fmt.Sprintf("ask Garage at %s for %s: %s: %s", e.Base, e.Call, e.Class, e.Message)
+	return fmt.Sprintf("call %s on Garage at %s: %s: %s", e.Call, e.Base, e.Class, e.Message)
 }
 
-// Unwrap is context.DeadlineExceeded or context.Canceled when that ended the call, else nil. It is nothing else, since the
-// errors of net/http repeat what was sent.
+// Unwrap returns context.DeadlineExceeded or context.Canceled if the context ended the call, and nil otherwise. Errors
+// from net/http are not wrapped because they can contain the token.
 func (e *Error) Unwrap() error { return e.cause }
 
-// MayHaveHappened says whether the call may have changed something although it failed. It is false for calls that only
-// read, and whenever it is certain that the call was refused or never arrived.
+// MayHaveHappened reports whether the call may have changed the cluster despite the error. It is false for read-only
+// calls and for requests that were rejected or never sent.
 func (e *Error) MayHaveHappened() bool {
-	return e.effect && (e.Class == Ambiguous || e.Class == NotUnderstood)
+	return e.mutates && (e.Class == Ambiguous || e.Class == NotUnderstood)
 }
 
-// maxMessage bounds what is repeated of a member's own words, in bytes.
+// maxMessage limits Error.Message, in bytes.
 const maxMessage = 500
 
-// fail makes the error of a call. This is the only place that does, so that the token is taken out of every message.
-func (c *Client) fail(of call, class Class, message string) *Error {
+// fail creates an Error. All call errors must be created here, so that the token is always redacted.
+func (c *Client) fail(op call, class Class, message string) *Error {
 	message = strings.ReplaceAll(message, c.token(), "[token]")
 	message = strings.Join(strings.Fields(strings.ToValidUTF8(message, "?")), " ")
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
 	}
-	return &Error{Class: class, Call: of.endpoint, Base: c.base, Message: cmp.Or(message, "without a word"), effect: of.effect}
+	return &Error{Class: class, Call: op.endpoint, Base: c.base, Message: cmp.Or(message, "no error message"), mutates: op.mutates}
 }
 
-// lost is the error of a request that got no whole answer.
-func (c *Client) lost(of call, err error) *Error {
+// transportError classifies a request that got no complete response.
+func (c *Client) transportError(op call, err error) *Error {
 	class := Unavailable
 	var network *net.OpError
-	if of.effect && (!errors.As(err, &network) || network.Op != "dial") {
+	if op.mutates && (!errors.As(err, &network) || network.Op != "dial") {
 		class = Ambiguous
 	}
-	e := c.fail(of, class, err.Error())
+	e := c.fail(op, class, err.Error())
 	for _, cause := range []error{context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, cause) {
 			e.cause = cause
@@ -85,54 +85,53 @@ func (c *Client) lost(of call, err error) *Error {
 	return e
 }
 
-// status is the error of a reply with a status other than 200.
-func (c *Client) status(of call, status int, body []byte) *Error {
+// status classifies a response with a status other than 200.
+func (c *Client) status(op call, status int, body []byte) *Error {
 	if status == 403 {
-		return c.fail(of, AccessDenied, "check that the token is the admin_token of this member")
+		return c.fail(op, AccessDenied, "check that the token is the admin_token of this member")
 	}
-	var said struct{ Code, Message string }
+	var parsed struct{ Code, Message string }
 	if err := decode(body, func(o *object) {
-		said.Code = need[string](o, "code")
-		said.Message = need[string](o, "message")
+		parsed.Code = required[string](o, "code")
+		parsed.Message = required[string](o, "message")
 	}); err != nil {
 		if status >= 500 {
-			return c.fail(of, of.unsure(), fmt.Sprintf("status %d", status))
+			return c.fail(op, op.uncertainClass(), fmt.Sprintf("status %d", status))
 		}
-		return c.fail(of, NotUnderstood, fmt.Sprintf("status %d without an error of Garage", status))
+		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d without a Garage error body", status))
 	}
-	return c.said(of, status, said.Code, said.Message)
+	return c.apiError(op, status, parsed.Code, parsed.Message)
 }
 
-// remote is what a node says in the list of errors of a reply, for instance "InvalidRequest (400): Bad request: …". What
-// has another form is a fault of the transport between nodes.
-var remote = regexp.MustCompile(`^([A-Za-z]+) \(([0-9]{3})\): (?s:(.*))$`)
+// nodeErrorPattern matches a per-node error such as "InvalidRequest (400): Bad request: …". Other text indicates an RPC
+// failure between nodes.
+var nodeErrorPattern = regexp.MustCompile(`^([A-Za-z]+) \(([0-9]{3})\): (?s:(.*))$`)
 
-// listed is the error of a reply with status 200 that lists an error instead of a success.
-func (c *Client) listed(of call, text string) *Error {
-	parts := remote.FindStringSubmatch(text)
+// nodeError classifies the error entry in a per-node response with status 200.
+func (c *Client) nodeError(op call, text string) *Error {
+	parts := nodeErrorPattern.FindStringSubmatch(text)
 	if parts == nil {
-		return c.fail(of, of.unsure(), text)
+		return c.fail(op, op.uncertainClass(), text)
 	}
 	status, _ := strconv.Atoi(parts[2]) // three digits
-	return c.said(of, status, parts[1], parts[3])
+	return c.apiError(op, status, parts[1], parts[3])
 }
 
-// said is the error that Garage itself names.
-func (c *Client) said(of call, status int, code, message string) *Error {
+// apiError classifies an error by Garage's status, code and message.
+func (c *Client) apiError(op call, status int, code, message string) *Error {
 	switch {
 	case code == "AccessDenied":
-		return c.fail(of, AccessDenied, message)
+		return c.fail(op, AccessDenied, message)
 	case status < 400:
-		return c.fail(of, NotUnderstood, fmt.Sprintf("status %d with the error %s: %s", status, code, message))
+		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d with the error %s: %s", status, code, message))
 	case status < 500 || refusal(code, message):
-		return c.fail(of, Refused, message)
+		return c.fail(op, Refused, message)
 	}
-	return c.fail(of, of.unsure(), message)
+	return c.fail(op, op.uncertainClass(), message)
 }
 
-// refusals are how the texts begin with which Garage refuses something although it reports a fault of its own. All of
-// them are said before anything is changed (Garage server facts, 2.2 Errors and 3.2 What Apply rejects). What is missing
-// here reads as Ambiguous, which is the safe mistake.
+// refusals lists the prefixes of validation failures that Garage reports as internal errors. Garage returns all of them
+// before changing anything. An unlisted failure of a mutating call is Ambiguous, which is safe.
 var refusals = []string{
 	// ApplyClusterLayout.
 	"Invalid new layout version",

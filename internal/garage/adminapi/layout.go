@@ -8,18 +8,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// Layout is who stores what: the version that is current to one member, and the changes staged for the next (Garage server
-// facts, 2.5 Layout).
+// Layout is a member's current layout version, together with the changes staged for the next one.
 type Layout struct {
 	// Version is 0 before the first layout.
 	Version uint64
 	// Roles are the nodes of this version.
 	Roles []NodeRole
-	// Redundancy is what this version was computed with.
+	// Redundancy is the zone redundancy of this version.
 	Redundancy ZoneRedundancy
 	// PartitionSize is the size of one partition in bytes.
 	PartitionSize uint64
-	// Staged are the changes of roles for the next version, whoever asked for them, in no order.
+	// Staged lists the role changes staged by any client, in no particular order.
 	Staged []RoleChange
 	// StagedRedundancy is the redundancy of the next version, nil when it does not change.
 	StagedRedundancy *ZoneRedundancy
@@ -33,14 +32,14 @@ type NodeRole struct {
 	StoredPartitions, UsableCapacity fact.Fact[uint64]
 }
 
-// HasRole says that one of the roles is the node's.
+// HasRole reports whether roles contains the node id.
 func HasRole(roles []NodeRole, id NodeID) bool {
 	return slices.ContainsFunc(roles, func(role NodeRole) bool { return role.ID == id })
 }
 
 func readLayout(o *object) Layout {
 	return Layout{
-		Version: need[uint64](o, "version"),
+		Version: required[uint64](o, "version"),
 		Roles: listOf(o, "roles", func(o *object) NodeRole {
 			return NodeRole{
 				ID: nodeID(o, "id"), Role: readRole(o),
@@ -48,45 +47,45 @@ func readLayout(o *object) Layout {
 				UsableCapacity:   maybe[uint64](o, "usableCapacity"),
 			}
 		}),
-		Redundancy:       under(o, "parameters", readParameters),
-		PartitionSize:    need[uint64](o, "partitionSize"),
+		Redundancy:       nested(o, "parameters", readParameters),
+		PartitionSize:    required[uint64](o, "partitionSize"),
 		Staged:           listOf(o, "stagedRoleChanges", readRoleChange),
-		StagedRedundancy: underOrNull(o, "stagedParameters", readParameters),
+		StagedRedundancy: nestedOrNull(o, "stagedParameters", readParameters),
 	}
 }
 
-var getClusterLayout = call{endpoint: "GetClusterLayout", method: http.MethodGet, timeout: quick}
+var getClusterLayout = call{endpoint: "GetClusterLayout", method: http.MethodGet, timeout: quickTimeout}
 
-// GetClusterLayout reads the layout that the member takes for the current one, and what is staged.
+// GetClusterLayout returns the member's current layout and the staged changes.
 func (c *Client) GetClusterLayout(ctx context.Context) (Layout, error) {
-	return ask(ctx, c, getClusterLayout, nil, readLayout)
+	return invoke(ctx, c, getClusterLayout, nil, readLayout)
 }
 
-// LayoutStatus says what a version of the layout is good for.
+// LayoutStatus is the lifecycle state of a layout version.
 type LayoutStatus string
 
 const (
-	// Current means: the newest version.
+	// Current is the newest version.
 	Current LayoutStatus = "Current"
-	// Draining means: an older version that still counts, because data is on its way from it.
+	// Draining is an older version that stays active until its metadata has been synced.
 	Draining LayoutStatus = "Draining"
-	// Historical means: an older version that is only remembered. Garage remembers five.
+	// Historical is a retired version. Garage keeps the last five.
 	Historical LayoutStatus = "Historical"
 )
 
-// LayoutHistory is which layouts are active, and how far the nodes are (Garage server facts, 3.4 Trackers).
+// LayoutHistory lists the layout versions and each node's progress towards the current one.
 type LayoutHistory struct {
 	CurrentVersion uint64
-	// MinAck is the version up to which every node has acknowledged.
+	// MinAck is the highest version that every node has acknowledged.
 	MinAck uint64
-	// Versions are the newest first.
+	// Versions is ordered newest first.
 	Versions []LayoutVersion
-	// Trackers are how far each node of the active versions is. They are nil exactly when one version is active: then the
-	// metadata is settled, which says nothing about blocks.
+	// Trackers has the progress of each node in the active versions. It is nil if and only if a single version is
+	// active. Trackers cover metadata only: data blocks may still be moving.
 	Trackers map[NodeID]Tracker
 }
 
-// Settled says that only one version is active, so that no metadata moves.
+// Settled reports whether only one layout version is active.
 func (h LayoutHistory) Settled() bool { return h.Trackers == nil }
 
 // LayoutVersion is one version of the layout.
@@ -96,29 +95,29 @@ type LayoutVersion struct {
 	StorageNodes, GatewayNodes uint64
 }
 
-// Tracker is up to which version one node has gone.
+// Tracker is one node's progress in a layout change. Each field is a layout version.
 type Tracker struct {
-	// Ack: the node knows the version, and has no older write in flight. Sync: it has given away what it had to. SyncAck:
-	// it knows that every node has.
+	// Ack is the version that the node knows, with no older writes in flight. Sync is the version for which it has
+	// synced its tables. SyncAck is the version for which it knows that the cluster has synced.
 	Ack, Sync, SyncAck uint64
 }
 
-var getClusterLayoutHistory = call{endpoint: "GetClusterLayoutHistory", method: http.MethodGet, timeout: quick}
+var getClusterLayoutHistory = call{endpoint: "GetClusterLayoutHistory", method: http.MethodGet, timeout: quickTimeout}
 
-// GetClusterLayoutHistory reads which versions are active.
+// GetClusterLayoutHistory returns the member's view of the layout versions and trackers.
 func (c *Client) GetClusterLayoutHistory(ctx context.Context) (LayoutHistory, error) {
-	return ask(ctx, c, getClusterLayoutHistory, nil, func(o *object) LayoutHistory {
+	return invoke(ctx, c, getClusterLayoutHistory, nil, func(o *object) LayoutHistory {
 		history := LayoutHistory{
-			CurrentVersion: need[uint64](o, "currentVersion"),
-			MinAck:         need[uint64](o, "minAck"),
+			CurrentVersion: required[uint64](o, "currentVersion"),
+			MinAck:         required[uint64](o, "minAck"),
 			Versions: listOf(o, "versions", func(o *object) LayoutVersion {
 				return LayoutVersion{
-					Version: need[uint64](o, "version"), Status: LayoutStatus(need[string](o, "status")),
-					StorageNodes: need[uint64](o, "storageNodes"), GatewayNodes: need[uint64](o, "gatewayNodes"),
+					Version: required[uint64](o, "version"), Status: LayoutStatus(required[string](o, "status")),
+					StorageNodes: required[uint64](o, "storageNodes"), GatewayNodes: required[uint64](o, "gatewayNodes"),
 				}
 			}),
 		}
-		if trackers := underOrNull(o, "updateTrackers", readTrackers); trackers != nil {
+		if trackers := nestedOrNull(o, "updateTrackers", readTrackers); trackers != nil {
 			history.Trackers = *trackers
 		}
 		history.check(o)
@@ -129,21 +128,21 @@ func (c *Client) GetClusterLayoutHistory(ctx context.Context) (LayoutHistory, er
 func readTrackers(o *object) map[NodeID]Tracker {
 	trackers := map[NodeID]Tracker{}
 	if len(o.fields) == 0 {
-		o.wrong("updateTrackers has no node")
+		o.errorf("updateTrackers has no node")
 	}
 	for field := range o.fields {
 		node, err := ParseNodeID(field)
 		if err != nil {
-			o.wrong("updateTrackers: %v", err)
+			o.errorf("updateTrackers: %v", err)
 		}
-		trackers[node] = under(o, field, func(o *object) Tracker {
-			return Tracker{Ack: need[uint64](o, "ack"), Sync: need[uint64](o, "sync"), SyncAck: need[uint64](o, "syncAck")}
+		trackers[node] = nested(o, field, func(o *object) Tracker {
+			return Tracker{Ack: required[uint64](o, "ack"), Sync: required[uint64](o, "sync"), SyncAck: required[uint64](o, "syncAck")}
 		})
 	}
 	return trackers
 }
 
-// check holds that a history agrees with itself. One that is settled and draining at once must not be taken for settled.
+// check rejects an inconsistent history, so that a draining layout is never mistaken for a settled one.
 func (h LayoutHistory) check(o *object) {
 	current, draining := 0, 0
 	for _, version := range h.Versions {
@@ -151,33 +150,34 @@ func (h LayoutHistory) check(o *object) {
 		case Current:
 			current++
 			if version.Version != h.CurrentVersion {
-				o.wrong("version %d is current, and currentVersion is %d", version.Version, h.CurrentVersion)
+				o.errorf("version %d is current, and currentVersion is %d", version.Version, h.CurrentVersion)
 			}
 		case Draining:
 			draining++
 		case Historical:
 		default:
-			o.wrong("the status %.40q of version %d is not known", version.Status, version.Version)
+			o.errorf("unknown status %.40q of layout version %d", version.Status, version.Version)
 		}
 	}
 	if current != 1 || (draining == 0) != h.Settled() {
-		o.wrong("%d versions are current and %d are draining, and updateTrackers is null: %t", current, draining, h.Settled())
+		o.errorf("%d versions are current and %d are draining, and updateTrackers is null: %t", current, draining, h.Settled())
 	}
 }
 
-// LayoutChange is what to stage for the next version of the layout.
+// LayoutChange is a set of changes to stage for the next layout version.
 type LayoutChange struct {
 	Roles []RoleChange
-	// Redundancy is nil to leave it as it is.
+	// Redundancy is the new zone redundancy, or nil to keep the current one.
 	Redundancy *ZoneRedundancy
 }
 
-var updateClusterLayout = call{endpoint: "UpdateClusterLayout", method: http.MethodPost, effect: true, timeout: quick}
+var updateClusterLayout = call{endpoint: "UpdateClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout}
 
-// UpdateClusterLayout stages a change, and returns the layout as the member had it then. What others have staged stays and
-// is applied along; and what is staged is lost without an error when another member applies or reverts at the same time.
-// So there must be one writer, who reads back (Garage server facts, 3.3 Staging and its races). A change that is empty, or
-// that has a role with no zone or with the zero Capacity, is Refused before anything is sent.
+// UpdateClusterLayout stages a change and returns the resulting layout. An empty change or an invalid role is Refused
+// without sending a request.
+//
+// Changes staged by other clients are kept and will be applied too. A concurrent apply or revert on another member
+// silently discards staged changes. Use a single writer, and read the staged changes back before applying them.
 func (c *Client) UpdateClusterLayout(ctx context.Context, change LayoutChange) (Layout, error) {
 	if len(change.Roles) == 0 && change.Redundancy == nil {
 		return Layout{}, c.fail(updateClusterLayout, Refused, "the change is empty")
@@ -191,42 +191,43 @@ func (c *Client) UpdateClusterLayout(ctx context.Context, change LayoutChange) (
 	if change.Redundancy != nil {
 		body["parameters"] = map[string]ZoneRedundancy{"zoneRedundancy": *change.Redundancy}
 	}
-	return ask(ctx, c, updateClusterLayout, body, readLayout)
+	return invoke(ctx, c, updateClusterLayout, body, readLayout)
 }
 
-// Computation is a new version of the layout, computed from what is staged.
+// Computation is a layout version computed from the staged changes.
 type Computation struct {
-	// Message is Garage's report for people, one line each.
+	// Message has the lines of Garage's human-readable report.
 	Message []string
 	// Layout is the new version.
 	Layout Layout
-	// MovedPartitions is how many copies of partitions have to move. It is unknown before Garage 2.4, and for the first layout.
+	// MovedPartitions is the number of partition replicas that must move. It is unknown before Garage 2.4 and for the
+	// first layout.
 	MovedPartitions fact.Fact[uint64]
 }
 
-// readComputation reads a new version, whose layout is in that field.
+// readComputation returns a decoder for a response that has its layout in field.
 func readComputation(field string) func(*object) Computation {
 	return func(o *object) Computation {
-		statistics := maybeUnder(o, "statistics", func(o *object) fact.Fact[uint64] {
+		statistics := maybeNested(o, "statistics", func(o *object) fact.Fact[uint64] {
 			return maybe[uint64](o, "totalMovedPartitions")
 		})
 		moved, known := statistics.Get()
 		if !known {
 			moved = fact.Unknown[uint64](statistics.Why())
 		}
-		return Computation{Message: texts(o, "message"), Layout: under(o, field, readLayout), MovedPartitions: moved}
+		return Computation{Message: stringList(o, "message"), Layout: nested(o, field, readLayout), MovedPartitions: moved}
 	}
 }
 
-var previewClusterLayoutChanges = call{endpoint: "PreviewClusterLayoutChanges", method: http.MethodPost, timeout: slow}
+var previewClusterLayoutChanges = call{endpoint: "PreviewClusterLayoutChanges", method: http.MethodPost, timeout: slowTimeout}
 
-// PreviewClusterLayoutChanges computes the version that ApplyClusterLayout would make, and changes nothing. What Apply
-// would refuse is Refused.
+// PreviewClusterLayoutChanges returns the layout that ApplyClusterLayout would create, without changing anything. The
+// error is Refused if the staged layout is invalid.
 func (c *Client) PreviewClusterLayoutChanges(ctx context.Context) (Computation, error) {
 	var refused *string
-	computed, err := ask(ctx, c, previewClusterLayoutChanges, nil, func(o *object) Computation {
-		if _, there := o.fields["error"]; there {
-			text := need[string](o, "error")
+	computed, err := invoke(ctx, c, previewClusterLayoutChanges, nil, func(o *object) Computation {
+		if _, present := o.fields["error"]; present {
+			text := required[string](o, "error")
 			refused = &text
 			return Computation{}
 		}
@@ -238,54 +239,54 @@ func (c *Client) PreviewClusterLayoutChanges(ctx context.Context) (Computation, 
 	return computed, err
 }
 
-var applyClusterLayout = call{endpoint: "ApplyClusterLayout", method: http.MethodPost, effect: true, timeout: slow}
+var applyClusterLayout = call{endpoint: "ApplyClusterLayout", method: http.MethodPost, mutates: true, timeout: slowTimeout}
 
-// ApplyClusterLayout makes what is staged on the member the version with this number, which must be the next one. It makes
-// a version even when nothing is staged. That it succeeds means that this member has taken it: whether the others have,
-// they have to say. After an error that MayHaveHappened, read the version before anything else.
+// ApplyClusterLayout commits the member's staged changes as version, which must be the current version plus one. It
+// creates a version even if nothing is staged. Success applies only to this member, so query the others to confirm that
+// they received it. After an error that MayHaveHappened, read the layout version before retrying.
 func (c *Client) ApplyClusterLayout(ctx context.Context, version uint64) (Computation, error) {
 	body := struct {
 		Version uint64 `json:"version"`
 	}{version}
-	return ask(ctx, c, applyClusterLayout, body, readComputation("layout"))
+	return invoke(ctx, c, applyClusterLayout, body, readComputation("layout"))
 }
 
-var revertClusterLayout = call{endpoint: "RevertClusterLayout", method: http.MethodPost, effect: true, timeout: quick}
+var revertClusterLayout = call{endpoint: "RevertClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout}
 
-// RevertClusterLayout drops everything that is staged, whoever staged it, in the whole cluster, and returns the layout as
-// the member had it then.
+// RevertClusterLayout discards all staged changes in the cluster, including those of other clients, and returns the
+// resulting layout.
 func (c *Client) RevertClusterLayout(ctx context.Context) (Layout, error) {
-	return ask(ctx, c, revertClusterLayout, nil, readLayout)
+	return invoke(ctx, c, revertClusterLayout, nil, readLayout)
 }
 
-// SkipDeadNodes says up to which version nodes that are down are taken to have gone.
+// SkipDeadNodes is a request to treat disconnected nodes as having acknowledged Version.
 type SkipDeadNodes struct {
 	Version uint64 `json:"version"`
-	// AllowMissingData also declares all nodes synced, live ones too. What only they have is lost to readers then: it takes
-	// a person's order (Garage server facts, 3.5 Skip dead nodes).
+	// AllowMissingData also marks all nodes as synced, including live ones. Data that they have not synced can be lost,
+	// so set it only on the user's explicit request.
 	AllowMissingData bool `json:"allowMissingData"`
 }
 
-// SkippedNodes are the nodes whose trackers were raised.
+// SkippedNodes lists the nodes whose Ack and Sync trackers were advanced.
 type SkippedNodes struct{ Ack, Sync []NodeID }
 
-var clusterLayoutSkipDeadNodes = call{endpoint: "ClusterLayoutSkipDeadNodes", method: http.MethodPost, effect: true, timeout: quick}
+var clusterLayoutSkipDeadNodes = call{endpoint: "ClusterLayoutSkipDeadNodes", method: http.MethodPost, mutates: true, timeout: quickTimeout}
 
-// ClusterLayoutSkipDeadNodes raises the trackers of the nodes that the member sees down, so that a change does not wait for
-// their word.
+// ClusterLayoutSkipDeadNodes advances the trackers of nodes that are disconnected from the member, so that a layout
+// change stops waiting for their acknowledgement.
 func (c *Client) ClusterLayoutSkipDeadNodes(ctx context.Context, skip SkipDeadNodes) (SkippedNodes, error) {
 	ids := func(o *object, field string) []NodeID {
 		nodes := []NodeID{}
-		for _, text := range texts(o, field) {
+		for _, text := range stringList(o, field) {
 			node, err := ParseNodeID(text)
 			if err != nil {
-				o.wrong("%s: %v", field, err)
+				o.errorf("%s: %v", field, err)
 			}
 			nodes = append(nodes, node)
 		}
 		return nodes
 	}
-	return ask(ctx, c, clusterLayoutSkipDeadNodes, skip, func(o *object) SkippedNodes {
+	return invoke(ctx, c, clusterLayoutSkipDeadNodes, skip, func(o *object) SkippedNodes {
 		return SkippedNodes{Ack: ids(o, "ackUpdated"), Sync: ids(o, "syncUpdated")}
 	})
 }

@@ -9,49 +9,49 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// NodeInfo is what a node says of itself (Garage server facts, 2.6 Node, workers, repair, blocks).
+// NodeInfo is a node's description of itself.
 type NodeInfo struct {
-	// GarageVersion is what the node calls its version, and Version the version in it.
+	// GarageVersion is the reported version string, and Version is its parsed form.
 	GarageVersion string
 	Version       fact.Fact[Version]
 	// DBEngine begins with "LMDB", "sqlite3" or "Fjall".
 	DBEngine string
-	// Hostname is the name of its machine. It is unknown before Garage 2.3.
+	// Hostname is unknown before Garage 2.3.
 	Hostname fact.Fact[string]
-	// Addr is its address and port for RPC. It is unknown before Garage 2.4, and to a node without one.
+	// Addr is the public RPC host and port. It is unknown before Garage 2.4 or if the node has none.
 	Addr fact.Fact[string]
-	// Draining says that the node had a role in an older layout that is still active, and has none now. It is unknown before
-	// Garage 2.4, and no proof of anything when it is false.
+	// Draining reports whether the node has a role only in an older active layout version. It is unknown before Garage
+	// 2.4. False does not mean that the node is empty.
 	Draining fact.Fact[bool]
 	// Data and Metadata are its file systems. They are unknown before Garage 2.4.
 	Data, Metadata fact.Fact[Space]
 }
 
-var getNodeInfo = call{endpoint: "GetNodeInfo", method: http.MethodGet, node: true, timeout: quick}
+var getNodeInfo = call{endpoint: "GetNodeInfo", method: http.MethodGet, node: true, timeout: quickTimeout}
 
-// GetNodeInfo reads what the node is.
+// GetNodeInfo returns the node's ID, version and database engine.
 func (c *Client) GetNodeInfo(ctx context.Context) (Answer[NodeInfo], error) {
-	return askNode(ctx, c, getNodeInfo, nil, func(o *object) NodeInfo {
+	return invokeNode(ctx, c, getNodeInfo, nil, func(o *object) NodeInfo {
 		if id := nodeID(o, "nodeId"); id != o.node {
-			o.wrong("node %s calls itself %s", o.node, id)
+			o.errorf("the result for node %s has nodeId %s", o.node, id)
 		}
-		name := need[string](o, "garageVersion")
+		name := required[string](o, "garageVersion")
 		return NodeInfo{
 			GarageVersion: name,
 			Version:       ParseVersion(name),
-			DBEngine:      need[string](o, "dbEngine"),
+			DBEngine:      required[string](o, "dbEngine"),
 			Hostname:      maybe[string](o, "hostname"),
 			Addr:          maybe[string](o, "addr"),
 			Draining:      maybe[bool](o, "draining"),
-			Data:          maybeUnder(o, "dataPartition", readSpace),
-			Metadata:      maybeUnder(o, "metadataPartition", readSpace),
+			Data:          maybeNested(o, "dataPartition", readSpace),
+			Metadata:      maybeNested(o, "metadataPartition", readSpace),
 		}
 	})
 }
 
-// NodeStatistics are the counts of a node. They are exact on LMDB and SQLite, not on Fjall.
+// NodeStatistics has a node's table and block counts. They are exact on LMDB and SQLite, and approximate on Fjall.
 type NodeStatistics struct {
-	// Tables are by their names, for instance "block_ref". They are unknown before Garage 2.3.
+	// Tables is keyed by table name, such as "block_ref". It is unknown before Garage 2.3.
 	Tables fact.Fact[map[string]TableStatistics]
 	// Blocks are unknown before Garage 2.3.
 	Blocks fact.Fact[BlockStatistics]
@@ -60,31 +60,31 @@ type NodeStatistics struct {
 // TableStatistics counts the rows of one table, and of its queues.
 type TableStatistics struct{ Items, MerkleItems, MerkleQueue, InsertQueue, GCQueue uint64 }
 
-// Queued counts the rows that are on their way into the table, or into the tree by which nodes compare their tables.
+// Queued returns the number of rows waiting to enter the table or the Merkle tree that table sync compares.
 func (t TableStatistics) Queued() uint64 { return t.InsertQueue + t.MerkleQueue }
 
-// BlockStatistics counts what the node knows of blocks.
+// BlockStatistics has the counters of a node's block manager.
 type BlockStatistics struct {
-	// RCEntries are reference counts, some of them of blocks that are gone.
+	// RCEntries is the number of reference count entries. It can include blocks that were already deleted.
 	RCEntries uint64
-	// ResyncQueue has also the checks that are due in the future.
+	// ResyncQueue is the resync queue length, including entries that are not due yet.
 	ResyncQueue uint64
-	// ResyncErrors are blocks whose last check failed.
+	// ResyncErrors is the number of blocks whose last resync failed.
 	ResyncErrors uint64
 }
 
 // On SQLite Garage counts every row for this.
-var getNodeStatistics = call{endpoint: "GetNodeStatistics", method: http.MethodGet, node: true, timeout: slow}
+var getNodeStatistics = call{endpoint: "GetNodeStatistics", method: http.MethodGet, node: true, timeout: slowTimeout}
 
-// GetNodeStatistics reads how much the node has of everything.
+// GetNodeStatistics returns the node's table and block counts.
 func (c *Client) GetNodeStatistics(ctx context.Context) (Answer[NodeStatistics], error) {
-	return askNode(ctx, c, getNodeStatistics, nil, func(o *object) NodeStatistics {
-		need[string](o, "freeform") // which all versions have: without it this is another endpoint's reply
-		statistics := NodeStatistics{Blocks: maybeUnder(o, "blockManagerStats", func(o *object) BlockStatistics {
+	return invokeNode(ctx, c, getNodeStatistics, nil, func(o *object) NodeStatistics {
+		required[string](o, "freeform") // the only field in all versions; rejects unrelated responses
+		statistics := NodeStatistics{Blocks: maybeNested(o, "blockManagerStats", func(o *object) BlockStatistics {
 			return BlockStatistics{
-				RCEntries:    need[uint64](o, "rcEntries"),
-				ResyncQueue:  need[uint64](o, "resyncQueueLen"),
-				ResyncErrors: need[uint64](o, "resyncErrors"),
+				RCEntries:    required[uint64](o, "rcEntries"),
+				ResyncQueue:  required[uint64](o, "resyncQueueLen"),
+				ResyncErrors: required[uint64](o, "resyncErrors"),
 			}
 		})}
 		rows := maybe[json.RawMessage](o, "tableStats")
@@ -97,40 +97,40 @@ func (c *Client) GetNodeStatistics(ctx context.Context) (Answer[NodeStatistics],
 	})
 }
 
-// readTables wants rows: a node without any table is not empty, it is something else.
+// readTables rejects an empty list, which could otherwise be mistaken for a fully drained node.
 func readTables(o *object, text json.RawMessage) map[string]TableStatistics {
 	tables := map[string]TableStatistics{}
 	rows := list(o, text, "tableStats", func(o *object) struct{} {
-		tables[need[string](o, "tableName")] = TableStatistics{
-			Items:       need[uint64](o, "items"),
-			MerkleItems: need[uint64](o, "merkleItems"),
-			MerkleQueue: need[uint64](o, "merkleQueueLen"),
-			InsertQueue: need[uint64](o, "insertQueueLen"),
-			GCQueue:     need[uint64](o, "gcQueueLen"),
+		tables[required[string](o, "tableName")] = TableStatistics{
+			Items:       required[uint64](o, "items"),
+			MerkleItems: required[uint64](o, "merkleItems"),
+			MerkleQueue: required[uint64](o, "merkleQueueLen"),
+			InsertQueue: required[uint64](o, "insertQueueLen"),
+			GCQueue:     required[uint64](o, "gcQueueLen"),
 		}
 		return struct{}{}
 	})
 	if len(rows) == 0 || len(rows) != len(tables) {
-		o.wrong("tableStats has %d rows for %d tables", len(rows), len(tables))
+		o.errorf("tableStats has %d rows for %d tables", len(rows), len(tables))
 	}
 	return tables
 }
 
 var createMetadataSnapshot = call{
-	endpoint: "CreateMetadataSnapshot", method: http.MethodPost, node: true, effect: true, timeout: copying,
+	endpoint: "CreateMetadataSnapshot", method: http.MethodPost, node: true, mutates: true, timeout: snapshotTimeout,
 }
 
-// CreateMetadataSnapshot has the node copy its metadata to a new directory beside the newest one before it, and returns the
-// node when that is done. It is Refused while another one goes on.
+// CreateMetadataSnapshot copies the node's metadata database to a new snapshot directory and returns the node's ID when
+// it has finished. It is Refused while another snapshot is running.
 func (c *Client) CreateMetadataSnapshot(ctx context.Context) (NodeID, error) {
-	answer, err := askNode(ctx, c, createMetadataSnapshot, nil, nothing)
+	answer, err := invokeNode(ctx, c, createMetadataSnapshot, nil, readNull)
 	return answer.Node, err
 }
 
-// nothing reads the success of a call that has nothing to say.
-func nothing(o *object) struct{} {
-	if !null(o.whole) {
-		o.wrong("the success is not null")
+// readNull decodes the result of a call that returns no value.
+func readNull(o *object) struct{} {
+	if !null(o.raw) {
+		o.errorf("expected a null result")
 	}
 	return struct{}{}
 }
@@ -138,7 +138,7 @@ func nothing(o *object) struct{} {
 // Repair is a kind of repair.
 type Repair string
 
-// The repairs that Holdfast launches (Garage server facts, 3.9 Repair types).
+// The supported repairs. See docs/design/garage-server.md.
 const (
 	RepairTables           Repair = "tables"
 	RepairBlocks           Repair = "blocks"
@@ -154,8 +154,8 @@ const (
 	ScrubCancel            Repair = "scrub cancel"
 )
 
-// forms is how Garage spells each repair.
-var forms = map[Repair]any{
+// repairTypes maps each repair to its repairType value in the request.
+var repairTypes = map[Repair]any{
 	RepairTables: RepairTables, RepairBlocks: RepairBlocks, RepairVersions: RepairVersions,
 	RepairMultipartUploads: RepairMultipartUploads, RepairBlockRefs: RepairBlockRefs, RepairBlockRC: RepairBlockRC,
 	RepairRebalance: RepairRebalance, RepairAliases: RepairAliases,
@@ -171,31 +171,31 @@ var workers = map[Repair]string{
 	RepairBlockRC: "Block refcount repair worker", RepairRebalance: "Block rebalance worker",
 }
 
-// Repaired says that RepairTables has a node look at the rows of this table. Those of the others wait until the node looks by itself, which is every
-// ten minutes where each node has a part of the table, and every ten seconds where each has all of it.
+// SyncedByRepair reports whether RepairTables triggers a sync of table. Other tables sync only periodically: every ten
+// minutes if sharded, and every ten seconds if fully replicated.
 func Repaired(table string) bool {
 	return slices.Contains([]string{"block_ref", "bucket_v2", "key", "object", "version"}, table)
 }
 
-// Worker is the name of the worker that the repair starts, and false for one that starts none: tables are synced by workers
-// that are always there, aliases are repaired before the call returns, and scrubs have one worker that is always there.
+// Worker returns the name of the worker that the repair starts, and whether it starts one. Table syncs and scrubs use
+// permanent workers, and the alias repair is synchronous.
 func (r Repair) Worker() (string, bool) {
 	name, starts := workers[r]
 	return name, starts
 }
 
 var launchRepairOperation = call{
-	endpoint: "LaunchRepairOperation", method: http.MethodPost, node: true, effect: true, timeout: slow,
+	endpoint: "LaunchRepairOperation", method: http.MethodPost, node: true, mutates: true, timeout: slowTimeout,
 }
 
-// LaunchRepairOperation starts a repair on the node, and returns the node. Which worker carries it out is not said: it is
-// a new one of the repair's name in ListWorkers, a moment later. A scrub command that does not fit, such as to resume what
-// is not paused, succeeds and does nothing. A Repair that is none is Refused before anything is sent.
+// LaunchRepairOperation starts a repair and returns the node's ID. Garage does not return the worker ID, so poll
+// ListWorkers for a new worker with the repair's name. An inapplicable scrub command, such as resuming a scrub that is
+// not paused, succeeds without effect. An unknown Repair is Refused without sending a request.
 func (c *Client) LaunchRepairOperation(ctx context.Context, repair Repair) (NodeID, error) {
-	form, known := forms[repair]
+	form, known := repairTypes[repair]
 	if !known {
-		return "", c.fail(launchRepairOperation, Refused, "there is no such repair")
+		return "", c.fail(launchRepairOperation, Refused, "unknown repair type")
 	}
-	answer, err := askNode(ctx, c, launchRepairOperation, map[string]any{"repairType": form}, nothing)
+	answer, err := invokeNode(ctx, c, launchRepairOperation, map[string]any{"repairType": form}, readNull)
 	return answer.Node, err
 }

@@ -6,18 +6,17 @@ import (
 	"slices"
 )
 
-// Capacity is the capacity of a role: so many bytes, or explicitly none. The zero Capacity is neither, and is refused
-// before anything is sent: to Garage a role without a capacity is a gateway, and a storage node that becomes one is drained
-// (Garage server facts, 6 Traps for an operator).
+// Capacity is either a size in bytes or the explicit marker for a gateway. The zero value is invalid, because Garage
+// treats a role without a capacity as a gateway and would drain the node.
 type Capacity struct {
 	bytes   uint64
 	gateway bool
 }
 
-// Bytes is the capacity of a storage node. Garage wants at least 1024.
+// Bytes returns the capacity of a storage node. Garage requires at least 1024.
 func Bytes(n uint64) Capacity { return Capacity{bytes: n} }
 
-// Gateway is the capacity of a node that stores nothing.
+// Gateway returns the capacity of a node that stores no data.
 func Gateway() Capacity { return Capacity{gateway: true} }
 
 // Storage returns the bytes of a storage node, and false for a gateway.
@@ -27,51 +26,50 @@ func (c Capacity) Storage() (uint64, bool) { return c.bytes, !c.gateway }
 type Role struct {
 	// Zone is the failure domain that the node is in.
 	Zone string
-	// Tags are free words; nil and empty are the same.
+	// Tags are free-form labels. Nil and empty are equivalent.
 	Tags []string
-	// Capacity says what the node stores.
+	// Capacity is the storage size, or Gateway().
 	Capacity Capacity
 }
 
-// Equal says whether two roles are the same to Garage.
+// Equal reports whether the roles have the same zone, tags and capacity.
 func (r Role) Equal(other Role) bool {
 	return r.Zone == other.Zone && slices.Equal(r.Tags, other.Tags) && r.Capacity == other.Capacity
 }
 
 func readRole(o *object) Role {
-	role := Role{Zone: need[string](o, "zone"), Tags: texts(o, "tags"), Capacity: Gateway()}
+	role := Role{Zone: required[string](o, "zone"), Tags: stringList(o, "tags"), Capacity: Gateway()}
 	if bytes := orNull[uint64](o, "capacity"); bytes != nil {
 		role.Capacity = Bytes(*bytes)
 	}
 	return role
 }
 
-// RoleChange gives a node a role, or takes it away. Assign and Remove make one.
+// RoleChange assigns or removes a node's role. Create one with Assign or Remove.
 type RoleChange struct {
 	node   NodeID
 	role   Role
 	remove bool
 }
 
-// Assign gives a node a role, in place of the one it has.
+// Assign returns a change that sets or replaces the node's role.
 func Assign(node NodeID, role Role) RoleChange { return RoleChange{node: node, role: role} }
 
-// Remove takes the role of a node away. A storage node is drained then.
+// Remove returns a change that removes the node's role. Applying it drains a storage node.
 func Remove(node NodeID) RoleChange { return RoleChange{node: node, remove: true} }
 
-// Node is the node whose role changes.
+// Node returns the node whose role changes.
 func (c RoleChange) Node() NodeID { return c.node }
 
-// Role returns the role that the node is given, and false when its role is taken away.
+// Role returns the assigned role, or false for a removal.
 func (c RoleChange) Role() (Role, bool) { return c.role, !c.remove }
 
-// Equal says whether two changes do the same. What was read back as staged is compared with what was meant before it is
-// applied (Garage server facts, 3.3 Staging and its races).
+// Equal reports whether two changes are identical. Use it to verify staged changes before applying them.
 func (c RoleChange) Equal(other RoleChange) bool {
 	return c.node == other.node && c.remove == other.remove && c.role.Equal(other.role)
 }
 
-// check says what Garage would take in another way than it was meant, or refuse.
+// check returns an error for a change that Garage would reject or misinterpret.
 func (c RoleChange) check() error {
 	if _, err := ParseNodeID(string(c.node)); err != nil {
 		return err
@@ -87,7 +85,7 @@ func (c RoleChange) check() error {
 	return nil
 }
 
-// MarshalJSON writes all four fields of a role, whatever they are.
+// MarshalJSON encodes the change. An assignment always includes id, zone, tags and capacity.
 func (c RoleChange) MarshalJSON() ([]byte, error) {
 	if c.remove {
 		return json.Marshal(struct {
@@ -108,18 +106,18 @@ func (c RoleChange) MarshalJSON() ([]byte, error) {
 }
 
 func readRoleChange(o *object) RoleChange {
-	if _, there := o.fields["remove"]; !there {
+	if _, present := o.fields["remove"]; !present {
 		return Assign(nodeID(o, "id"), readRole(o))
 	}
-	if !need[bool](o, "remove") {
-		o.wrong("a staged change has remove false")
+	if !required[bool](o, "remove") {
+		o.errorf("a staged change has remove false")
 	}
 	return Remove(nodeID(o, "id"))
 }
 
-// ZoneRedundancy is in how many zones each partition must have a copy.
+// ZoneRedundancy is the number of zones across which each partition must be replicated.
 type ZoneRedundancy struct {
-	// AtLeast is that number, at most the replication factor. 0 means as many zones as possible.
+	// AtLeast is the minimum number of zones, up to the replication factor. Zero means as many as possible.
 	AtLeast uint64
 }
 
@@ -133,19 +131,19 @@ func (z ZoneRedundancy) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]uint64{"atLeast": z.AtLeast})
 }
 
-// readParameters reads layout parameters, of which there is one.
+// readParameters decodes the layout parameters, which consist only of the zone redundancy.
 func readParameters(o *object) ZoneRedundancy {
-	text := need[json.RawMessage](o, "zoneRedundancy")
+	text := required[json.RawMessage](o, "zoneRedundancy")
 	var word string
 	if err := json.Unmarshal(text, &word); err == nil {
 		if word != maximum {
-			o.wrong("the zone redundancy %.40q is not known", word)
+			o.errorf("unknown zone redundancy %.40q", word)
 		}
 		return ZoneRedundancy{}
 	}
-	z := ZoneRedundancy{AtLeast: need[uint64](o.inner(text, "zoneRedundancy"), "atLeast")}
+	z := ZoneRedundancy{AtLeast: required[uint64](o.inner(text, "zoneRedundancy"), "atLeast")}
 	if z.AtLeast == 0 {
-		o.wrong("the zone redundancy is at least 0")
+		o.errorf("zoneRedundancy.atLeast must be positive")
 	}
 	return z
 }

@@ -11,32 +11,32 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// WorkerState is what a worker does.
+// WorkerState is the current activity of a worker.
 type WorkerState string
 
 const (
-	// WorkerBusy means: it works.
+	// WorkerBusy means that the worker is running.
 	WorkerBusy WorkerState = "busy"
-	// WorkerThrottled means: it pauses, to go easy or after an error.
+	// WorkerThrottled means that the worker is pausing to limit load or after an error.
 	WorkerThrottled WorkerState = "throttled"
-	// WorkerIdle means: it waits. Its queue may have work that is due later.
+	// WorkerIdle means that no work is due. The queue may still have entries that are due later.
 	WorkerIdle WorkerState = "idle"
-	// WorkerDone means: it has ended.
+	// WorkerDone means that the worker has finished.
 	WorkerDone WorkerState = "done"
 )
 
-// ResyncWorker is how the names of the workers begin that check blocks, before a number from 1 to 8.
+// ResyncWorker is the name prefix of the block resync workers, which are numbered 1 to 8.
 const ResyncWorker = "Block resync worker #"
 
-// SyncWorker is how the names of the workers end that send a table's rows to other nodes, after the name of the table.
+// SyncWorker is the name suffix of the table sync workers, as in "object sync".
 const SyncWorker = " sync"
 
-// Worker is a background task of a node (Garage server facts, 3.8 Workers).
+// Worker is a background task of a Garage node.
 type Worker struct {
-	// ID counts from 1 in each process: it tells workers apart until the process ends.
+	// ID is unique only within one Garage process. It restarts from 1.
 	ID   uint64
 	Name string
-	// State is one of the four.
+	// State is the worker's current activity.
 	State WorkerState
 	// Errors counts since the process started, ConsecutiveErrors since the last success.
 	Errors, ConsecutiveErrors uint64
@@ -46,7 +46,7 @@ type Worker struct {
 	// that are not enabled.
 	QueueLength, PersistentErrors, Tranquility fact.Fact[uint64]
 	Progress                                   fact.Fact[string]
-	// Freeform are lines for people.
+	// Freeform has human-readable status lines.
 	Freeform []string
 }
 
@@ -56,7 +56,7 @@ type WorkerError struct {
 	SecondsAgo uint64
 }
 
-// ResyncWorkers are those that check blocks: they have a queue, which a worker that is not enabled has not.
+// ResyncWorkers returns the enabled block resync workers. Disabled ones report no queue length.
 func ResyncWorkers(workers []Worker) []Worker {
 	return slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool {
 		_, enabled := w.QueueLength.Get()
@@ -64,117 +64,117 @@ func ResyncWorkers(workers []Worker) []Worker {
 	})
 }
 
-// SyncWorkers are those that send a table's rows to other nodes.
+// SyncWorkers returns the table sync workers.
 func SyncWorkers(workers []Worker) []Worker {
 	return slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return !strings.HasSuffix(w.Name, SyncWorker) })
 }
 
-// Sends says that the worker, which is one of these, has rows to send.
+// Syncing reports whether a table sync worker is active or has queued work.
 func (w Worker) Sends() bool {
 	queue, _ := w.QueueLength.Get()
 	return w.State != WorkerIdle || queue > 0
 }
 
-// SendsRows says that a table's rows are on their way to other nodes, or are to be sent again after an error, or that it is not known.
+// TableSyncPending reports whether any table sync is active, queued or failing. It also returns true if workers has no
+// sync workers, because the state is then unknown.
 func SendsRows(workers []Worker) bool {
 	tables := SyncWorkers(workers)
 	return len(tables) == 0 || slices.ContainsFunc(tables, func(w Worker) bool { return w.Sends() || w.ConsecutiveErrors > 0 })
 }
 
-var listWorkers = call{endpoint: "ListWorkers", method: http.MethodPost, node: true, timeout: quick}
+var listWorkers = call{endpoint: "ListWorkers", method: http.MethodPost, node: true, timeout: quickTimeout}
 
-// ListWorkers reads the workers of the node's process, in no order.
+// ListWorkers returns the node's workers, in no particular order.
 func (c *Client) ListWorkers(ctx context.Context) (Answer[[]Worker], error) {
-	return askNode(ctx, c, listWorkers, struct{}{}, func(o *object) []Worker {
-		return list(o, o.whole, "the reply", readWorker)
+	return invokeNode(ctx, c, listWorkers, struct{}{}, func(o *object) []Worker {
+		return list(o, o.raw, "the reply", readWorker)
 	})
 }
 
 func readWorker(o *object) Worker {
 	return Worker{
-		ID:                need[uint64](o, "id"),
-		Name:              need[string](o, "name"),
+		ID:                required[uint64](o, "id"),
+		Name:              required[string](o, "name"),
 		State:             readState(o),
-		Errors:            need[uint64](o, "errors"),
-		ConsecutiveErrors: need[uint64](o, "consecutiveErrors"),
-		LastError: underOrNull(o, "lastError", func(o *object) WorkerError {
-			return WorkerError{Message: need[string](o, "message"), SecondsAgo: need[uint64](o, "secsAgo")}
+		Errors:            required[uint64](o, "errors"),
+		ConsecutiveErrors: required[uint64](o, "consecutiveErrors"),
+		LastError: nestedOrNull(o, "lastError", func(o *object) WorkerError {
+			return WorkerError{Message: required[string](o, "message"), SecondsAgo: required[uint64](o, "secsAgo")}
 		}),
 		QueueLength:      maybe[uint64](o, "queueLength"),
 		PersistentErrors: maybe[uint64](o, "persistentErrors"),
 		Tranquility:      maybe[uint64](o, "tranquility"),
 		Progress:         maybe[string](o, "progress"),
-		Freeform:         texts(o, "freeform"),
+		Freeform:         stringList(o, "freeform"),
 	}
 }
 
-// readState reads a word, or {"throttled": {"durationSecs": n}}.
+// readState decodes either a string or {"throttled": {"durationSecs": n}}.
 func readState(o *object) WorkerState {
-	text := need[json.RawMessage](o, "state")
+	text := required[json.RawMessage](o, "state")
 	var word WorkerState
 	if err := json.Unmarshal(text, &word); err != nil {
-		under(o.inner(text, "state"), string(WorkerThrottled), func(o *object) float64 {
-			return need[float64](o, "durationSecs")
+		nested(o.inner(text, "state"), string(WorkerThrottled), func(o *object) float64 {
+			return required[float64](o, "durationSecs")
 		})
 		return WorkerThrottled
 	}
 	switch word {
 	case WorkerBusy, WorkerIdle, WorkerDone:
 	default:
-		o.wrong("the state %.40q of a worker is not known", word)
+		o.errorf("unknown worker state %.40q", word)
 	}
 	return word
 }
 
-var getWorkerVariable = call{endpoint: "GetWorkerVariable", method: http.MethodPost, node: true, timeout: quick}
+var getWorkerVariable = call{endpoint: "GetWorkerVariable", method: http.MethodPost, node: true, timeout: quickTimeout}
 
-// GetWorkerVariable reads one variable of the node's workers, for instance "resync-worker-count". One that the node does
-// not have is Refused.
+// GetWorkerVariable returns a worker setting, such as "resync-worker-count". An unknown name is Refused.
 func (c *Client) GetWorkerVariable(ctx context.Context, name string) (Answer[string], error) {
-	return askNode(ctx, c, getWorkerVariable, map[string]string{"variable": name}, func(o *object) string {
-		return need[string](o, name)
+	return invokeNode(ctx, c, getWorkerVariable, map[string]string{"variable": name}, func(o *object) string {
+		return required[string](o, name)
 	})
 }
 
-// ResyncTranquility is the variable that says for how many times as long as it has worked a resync worker rests: a whole number from 0.
+// ResyncTranquility is the variable that throttles block resync. With the integer value n, a worker sleeps n times as
+// long as it worked. Zero disables throttling.
 const ResyncTranquility = "resync-tranquility"
 
-var setWorkerVariable = call{endpoint: "SetWorkerVariable", method: http.MethodPost, node: true, effect: true, timeout: quick}
+var setWorkerVariable = call{endpoint: "SetWorkerVariable", method: http.MethodPost, node: true, mutates: true, timeout: quickTimeout}
 
-// SetWorkerVariable sets a variable of the node's workers, and returns the node. Those of resync workers last over a
-// restart.
+// SetWorkerVariable changes a worker setting and returns the node's ID. Resync settings persist across restarts.
 func (c *Client) SetWorkerVariable(ctx context.Context, name, value string) (NodeID, error) {
 	body := map[string]string{"variable": name, "value": value}
-	answer, err := askNode(ctx, c, setWorkerVariable, body, func(o *object) struct{} {
-		if set := need[string](o, "variable"); set != name {
-			o.wrong("%q was set instead of %q", set, name)
+	answer, err := invokeNode(ctx, c, setWorkerVariable, body, func(o *object) struct{} {
+		if set := required[string](o, "variable"); set != name {
+			o.errorf("%q was set instead of %q", set, name)
 		}
 		return struct{}{}
 	})
 	return answer.Node, err
 }
 
-// BlockError is a block whose last check failed.
+// BlockError describes a block whose last resync failed.
 type BlockError struct {
-	// Hash is the block, as 64 hexadecimal digits.
+	// Hash identifies the block with 64 hexadecimal digits.
 	Hash string
-	// References counts what needs the block, Errors the checks that failed in a row.
+	// References is the block's reference count. Errors counts consecutive failures.
 	References, Errors uint64
 	// LastTryAgo and NextTryIn are in whole seconds.
 	LastTryAgo, NextTryIn time.Duration
 }
 
-var listBlockErrors = call{endpoint: "ListBlockErrors", method: http.MethodGet, node: true, timeout: quick}
+var listBlockErrors = call{endpoint: "ListBlockErrors", method: http.MethodGet, node: true, timeout: quickTimeout}
 
-// ListBlockErrors reads the blocks of the node whose last check failed.
+// ListBlockErrors returns the node's blocks whose last resync failed.
 func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], error) {
 	seconds := func(o *object, field string) time.Duration {
-		return time.Duration(need[uint32](o, field)) * time.Second
+		return time.Duration(required[uint32](o, field)) * time.Second
 	}
-	return askNode(ctx, c, listBlockErrors, nil, func(o *object) []BlockError {
-		return list(o, o.whole, "the reply", func(o *object) BlockError {
+	return invokeNode(ctx, c, listBlockErrors, nil, func(o *object) []BlockError {
+		return list(o, o.raw, "the reply", func(o *object) BlockError {
 			return BlockError{
-				Hash: need[string](o, "blockHash"), References: need[uint64](o, "refcount"), Errors: need[uint64](o, "errorCount"),
+				Hash: required[string](o, "blockHash"), References: required[uint64](o, "refcount"), Errors: required[uint64](o, "errorCount"),
 				LastTryAgo: seconds(o, "lastTrySecsAgo"), NextTryIn: seconds(o, "nextTryInSecs"),
 			}
 		})

@@ -89,7 +89,7 @@ func (l *lab) isHeldBy(cluster *v1beta2.GarageCluster, between *proxy, by *flaw)
 	if by.writes || by.says == "context deadline exceeded" {
 		looks = 1
 	}
-	says := gomega.MatchRegexp("ask Garage at http://[0-9.]+:3903 for [A-Za-z]+: .*" + by.says)
+	says := gomega.MatchRegexp("call [A-Za-z]+ on Garage at http://[0-9.]+:3903: .*" + by.says)
 	l.Eventually(func(g gomega.Gomega) {
 		l.wake()
 		g.Expect(between.count()).To(gomega.BeNumerically(">=", looks))

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// data is what a node has on its disks. Each object has one row in each table, and one block.
+// data is a node's stored state. Each object has one row per table and one block.
 type data struct {
 	rows, blocks map[int]bool
-	// unneeded is since when nothing refers to a block.
+	// unneeded records when each block's reference count reached zero.
 	unneeded map[int]time.Time
 	queue    []check
 	failed   map[int]failure
 }
 
-// check is that a block is to be looked at, at a time that may be in the future.
+// check is a resync queue entry.
 type check struct {
 	object int
 	due    time.Time
@@ -32,7 +32,7 @@ func newData() data {
 	return data{rows: map[int]bool{}, blocks: map[int]bool{}, unneeded: map[int]time.Time{}, failed: map[int]failure{}}
 }
 
-// Store writes so many objects of one block each, as clients do: every node that should have them has them.
+// Store writes the given number of single-block objects to all their replicas. It fails if a replica is stopped.
 func (c *Cluster) Store(objects int) error {
 	return do(c, func() error {
 		for range objects {
@@ -44,9 +44,9 @@ func (c *Cluster) Store(objects int) error {
 						continue
 					}
 					if !n.running {
-						return fmt.Errorf("node %d does not run", n.at)
+						return fmt.Errorf("node %d is not running", n.at)
 					}
-					n.learn(object, c.last)
+					n.addRows(object, c.last)
 					n.blocks[object] = true
 				}
 			}
@@ -55,10 +55,10 @@ func (c *Cluster) Store(objects int) error {
 	})
 }
 
-// Blocks is how many blocks are on the disk of node number i.
+// Blocks returns the number of blocks on node i's disk.
 func (c *Cluster) Blocks(i int) int { return do(c, func() int { return len(c.nodes[i].blocks) }) }
 
-// LoseBlock takes one block from the disk of node number i.
+// LoseBlock deletes one block from node i's disk.
 func (c *Cluster) LoseBlock(i int) {
 	do(c, func() struct{} {
 		n := c.nodes[i]
@@ -67,8 +67,8 @@ func (c *Cluster) LoseBlock(i int) {
 	})
 }
 
-// learn adds the rows of an object, and has its block looked at later.
-func (n *node) learn(object int, now time.Time) {
+// addRows adds an object's rows and queues a resync of its block.
+func (n *node) addRows(object int, now time.Time) {
 	if !n.rows[object] {
 		n.rows[object] = true
 		delete(n.unneeded, object)
@@ -76,12 +76,12 @@ func (n *node) learn(object int, now time.Time) {
 	}
 }
 
-// stores says whether the node should have an object by its own view.
+// stores reports whether the node's current layout assigns the object to it.
 func (n *node) stores(object int) bool {
 	return slices.Contains(n.history.current().set(object%partitions), n.id)
 }
 
-// offload gives the rows away that are not the node's any more, some time after one layout is active. Their blocks stay.
+// offload moves rows that the node no longer owns, shortly after the layout settles. It keeps their blocks.
 func (n *node) offload(now time.Time) {
 	if len(n.history.active) > 1 {
 		n.settled = time.Time{}
@@ -94,7 +94,7 @@ func (n *node) offload(now time.Time) {
 		return
 	}
 	for _, object := range slices.Sorted(maps.Keys(n.rows)) {
-		if !n.stores(object) && n.give(object, now) {
+		if !n.stores(object) && n.sendRows(object, now) {
 			delete(n.rows, object)
 			n.unneeded[object] = now
 			n.queue = append(n.queue, check{object, now.Add(BlockDelay + 10*time.Second)})
@@ -102,7 +102,7 @@ func (n *node) offload(now time.Time) {
 	}
 }
 
-// resync looks at the blocks that are due.
+// resync processes the queue entries that are due.
 func (n *node) resync(now time.Time) {
 	worker := n.workers[0]
 	worker.state = "idle"
@@ -115,7 +115,7 @@ func (n *node) resync(now time.Time) {
 		case failed && now.Before(failure.last.Add(retryAfter)):
 			check.due = failure.last.Add(retryAfter)
 			later = append(later, check)
-		case n.settle(check.object, now):
+		case n.resyncBlock(check.object, now):
 			delete(n.failed, check.object)
 			if slow > 10 {
 				worker.state = throttled
@@ -129,12 +129,12 @@ func (n *node) resync(now time.Time) {
 	n.queue = later
 }
 
-// settle does with a block what its rows say, or fails.
-func (n *node) settle(object int, now time.Time) bool {
+// resyncBlock fetches a missing block or offloads an unreferenced one, and reports whether it succeeded.
+func (n *node) resyncBlock(object int, now time.Time) bool {
 	since, unneeded := n.unneeded[object]
 	switch {
 	case n.blocks[object] && unneeded && !now.Before(since.Add(BlockDelay)):
-		return n.hand(object)
+		return n.offloadBlock(object)
 	case n.rows[object] && !n.blocks[object] && n.stores(object):
 		for _, other := range n.cluster.nodes {
 			if other != n && n.reaches(other) && other.blocks[object] {
@@ -147,8 +147,8 @@ func (n *node) settle(object int, now time.Time) bool {
 	return true
 }
 
-// hand gives a block to the nodes that lack it, all of which must be there, and deletes it.
-func (n *node) hand(object int) bool {
+// offloadBlock copies a block to all its replicas and deletes it locally. It fails if a replica is unreachable.
+func (n *node) offloadBlock(object int) bool {
 	for _, id := range n.history.current().set(object % partitions) {
 		other := n.cluster.withID(id)
 		if other == nil || !n.reaches(other) {

@@ -1,9 +1,7 @@
-// Package garagefake is a Garage cluster in memory, for tests that cannot wait for a real one: its clock is theirs. It
-// answers the Admin API as Garage of a given version does, each node with its own view, and lets what takes time take time:
-// layouts that settle, tables that empty, blocks that stay for 600 s and more.
+// Package garagefake is an in-memory Garage cluster driven by a test clock. Each node serves the Admin API of a chosen
+// Garage version from its own view. Layout changes, table offloading and block deletion take simulated time.
 //
-// What it does is what the rows of package contract show that real servers do, and no more. It has no S3 API: Store puts
-// objects where they would be.
+// The tests in test/contract/garage check it against real servers. It has no S3 API; use Store to add objects.
 package garagefake
 
 import (
@@ -22,18 +20,17 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// How long things take. A test that counts on a figure of these, and not on the order, is wrong; but for those of blocks,
-// which are Garage's own constants.
+// The exported delays are Garage's own. The others are arbitrary, and tests may rely only on their order.
 const (
-	// BlockDelay is how long a block stays that nothing refers to any more; it is looked at 10 s later.
+	// BlockDelay is how long an unreferenced block is kept. Its resync is queued for 10 s later.
 	BlockDelay = 600 * time.Second
-	// PullDelay is how long after a block should be there the node checks whether it is.
+	// PullDelay is how long a node waits after a new block reference before it fetches a missing block.
 	PullDelay = 600 * time.Second
 
-	tick        = 100 * time.Millisecond // everything happens at a multiple of it
-	linkAfter   = 300 * time.Millisecond // from a start to connections to the others
+	tick        = 100 * time.Millisecond // simulation step
+	linkAfter   = 300 * time.Millisecond // until a started node connects to its peers
 	linkedAfter = 1300 * time.Millisecond
-	noticeAfter = time.Second // from a death to the neighbours' notice of it
+	noticeAfter = time.Second // until peers detect a dead node
 	redialAfter = 30 * time.Second
 	syncAfter   = time.Second     // from the last acknowledgement to a table sync
 	emptyAfter  = 2 * time.Second // from a settled layout to empty tables
@@ -43,34 +40,34 @@ const (
 // Token is the static admin token of every node.
 const Token = "1a2b3c4d5e6f708192a3b4c5d6e7f801"
 
-// Options are what a cluster is made with.
+// Options configure a Cluster.
 type Options struct {
-	// Version is that of Garage, for instance "2.3.0".
+	// Version is the Garage version to imitate, such as "2.3.0".
 	Version string
-	// Nodes is how many there are.
+	// Nodes is the number of nodes.
 	Nodes int
-	// ReplicationFactor is 0 for 3.
+	// ReplicationFactor defaults to 3.
 	ReplicationFactor int
-	// Clock tells the time.
+	// Clock drives the simulation.
 	Clock clock.PassiveClock
 	// Degraded is consistency_mode = "degraded" on every node, and DisableScrub is disable_scrub.
 	Degraded, DisableScrub bool
 }
 
-// Cluster is nodes that know of each other, all running, without a layout. It is safe for concurrent use.
+// Cluster is a set of simulated Garage nodes. It is safe for concurrent use.
 type Cluster struct {
 	options Options
 	minor   int
 
 	mu      sync.Mutex
 	nodes   []*node
-	last    time.Time // up to which everything has happened
+	last    time.Time // how far the simulation has advanced
 	objects int
 }
 
 var _ http.RoundTripper = &Cluster{}
 
-// New starts a cluster.
+// New starts a cluster whose nodes know each other and have no layout.
 func New(options Options) (*Cluster, error) {
 	options.ReplicationFactor = cmp.Or(options.ReplicationFactor, 3)
 	c := &Cluster{options: options, last: options.Clock.Now()}
@@ -93,29 +90,29 @@ type node struct {
 	cluster *Cluster
 	at      int
 
-	// On the disk.
+	// Persistent state.
 	lives     int // identities so far
 	id        string
 	saved     history
 	variables map[string]string
 	data
 
-	// In the process.
+	// State lost on restart.
 	running bool
 	cut     bool
 	history history
 	peers   map[string]*peer
 	workers []*worker
-	settled time.Time // since when one layout is active, zero while several are
-	acked   time.Time // since when every node has acknowledged the current layout
+	settled time.Time // when the layout settled; zero while several versions are active
+	acked   time.Time // when the last node acknowledged the current layout
 }
 
-// peer is another node, as one node knows it.
+// peer is one node's view of another.
 type peer struct {
 	up     bool
 	addr   string    // while it is up
 	seen   time.Time // zero for never
-	lost   time.Time // since when it is not there, while that is not noticed yet
+	lost   time.Time // when it became unreachable, until that is detected
 	redial time.Time
 }
 
@@ -144,10 +141,10 @@ func (n *node) start(now time.Time) {
 			}
 		}
 	}
-	n.own()
+	n.updateTrackers()
 }
 
-// firstID is the identity that the others have as a bootstrap peer.
+// firstID returns the node's original ID, which its peers have in bootstrap_peers.
 func (n *node) firstID() string {
 	first := &node{at: n.at}
 	first.wipe()
@@ -161,48 +158,48 @@ func (n *node) peer(id string) *peer {
 	return n.peers[id]
 }
 
-// up says whether the node has a connection to another one, or is it.
+// up reports whether id is this node or a connected peer.
 func (n *node) up(id string) bool {
 	return id == n.id || n.peers[id] != nil && n.peers[id].up
 }
 
-// ID is the identity of node number i, as it is on its disk now.
+// ID returns the current node ID of node i.
 func (c *Cluster) ID(i int) string { return do(c, func() string { return c.nodes[i].id }) }
 
-// Admin is the base URL of the Admin API of node number i, which the cluster answers as a transport.
+// Admin returns the Admin API URL of node i. It works only with the Cluster as the HTTP transport.
 func (c *Cluster) Admin(i int) string { return "http://" + adminAddress(i) }
 
 func adminAddress(i int) string { return fmt.Sprintf("10.0.0.%d:3903", i+1) }
 
-// RPC is the address and port at which other nodes reach node number i.
+// RPC returns the RPC host and port of node i.
 func (c *Cluster) RPC(i int) string { return fmt.Sprintf("10.0.0.%d:3901", i+1) }
 
-// Stop ends the process of node number i, cleanly or not: the neighbours notice as late. It may start again.
+// Stop stops node i. Its peers detect that after a delay.
 func (c *Cluster) Stop(i int) {
 	do(c, func() struct{} { c.nodes[i].running = false; return struct{}{} })
 }
 
-// Start starts the process of node number i.
+// Start starts node i.
 func (c *Cluster) Start(i int) {
 	do(c, func() struct{} { c.nodes[i].start(c.last); return struct{}{} })
 }
 
-// Wipe empties the disk of node number i, which does not run. It starts with another identity then.
+// Wipe erases the disk of the stopped node i, which gives it a new node ID.
 func (c *Cluster) Wipe(i int) {
 	do(c, func() struct{} { c.nodes[i].wipe(); return struct{}{} })
 }
 
-// Cut breaks the connections between node number i and all others. Clients still reach it.
+// Cut partitions node i from its peers. Clients can still reach it.
 func (c *Cluster) Cut(i int) {
 	do(c, func() struct{} { c.nodes[i].cut = true; return struct{}{} })
 }
 
-// Heal lets connections through again. The nodes try half a minute later, or when they are told to connect.
+// Heal ends the partition of node i. Nodes reconnect within 30 s, or on ConnectClusterNodes.
 func (c *Cluster) Heal(i int) {
 	do(c, func() struct{} { c.nodes[i].cut = false; return struct{}{} })
 }
 
-// do lets everything happen that is due, and then something more.
+// do advances the simulation to the current time and then calls what, all under the lock.
 func do[T any](c *Cluster, what func() T) T {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,7 +207,7 @@ func do[T any](c *Cluster, what func() T) T {
 	return what()
 }
 
-// RoundTrip carries a request to the node with that address, and fails as a dialler does when none runs there.
+// RoundTrip serves a request on the addressed node, or returns a dial error if no such node is running.
 func (c *Cluster) RoundTrip(request *http.Request) (*http.Response, error) {
 	if err := request.Context().Err(); err != nil {
 		return nil, err
@@ -232,7 +229,7 @@ func (c *Cluster) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// Handler serves node number i over connections of the caller's.
+// Handler returns the Admin API of node i, for use with a real HTTP server.
 func (c *Cluster) Handler(i int) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !do(c, func() bool {
@@ -242,12 +239,12 @@ func (c *Cluster) Handler(i int) http.Handler {
 			}
 			return n.running
 		}) {
-			panic(http.ErrAbortHandler) // nobody is there: the connection breaks
+			panic(http.ErrAbortHandler) // a stopped node breaks the connection
 		}
 	})
 }
 
-// garageVersion is the version's name as a published crate has it.
+// garageVersion returns the version string of a binary built from crates.io.
 func (c *Cluster) garageVersion() string {
 	return "cargo:" + strings.TrimPrefix(c.options.Version, "v")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
 )
 
-// What the cluster answers is in package contract.
+// The API responses are tested in test/contract/garage.
 
 func cluster(t *testing.T) *garagefake.Cluster {
 	t.Helper()
@@ -25,8 +25,7 @@ func cluster(t *testing.T) *garagefake.Cluster {
 	return c
 }
 
-// TestOverConnections has a node that answers over a connection, and whose death breaks it.
-func TestOverConnections(t *testing.T) {
+func TestStoppedNodeBreaksConnection(t *testing.T) {
 	c := cluster(t)
 	server := httptest.NewServer(c.Handler(1))
 	t.Cleanup(server.Close)
@@ -45,8 +44,7 @@ func TestOverConnections(t *testing.T) {
 	}
 }
 
-// TestAsTransport has a node that is not there as a dialler sees it.
-func TestAsTransport(t *testing.T) {
+func TestStoppedNodeFailsDial(t *testing.T) {
 	c := cluster(t)
 	for base, class := range map[string]adminapi.Class{c.Admin(0): "", c.Admin(1): adminapi.Unavailable, "http://10.9.9.9:3903": adminapi.Unavailable} {
 		c.Stop(1)
@@ -64,7 +62,7 @@ func TestAsTransport(t *testing.T) {
 func TestVersionsOfGarage2(t *testing.T) {
 	for _, version := range []string{"", "1.3.0", "3.0.0", "2"} {
 		if _, err := garagefake.New(garagefake.Options{Version: version, Clock: clocktesting.NewFakeClock(time.Now())}); err == nil {
-			t.Errorf("%q is taken", version)
+			t.Errorf("version %q was accepted", version)
 		}
 	}
 }

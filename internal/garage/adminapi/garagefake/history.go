@@ -8,7 +8,6 @@ import (
 	"time"
 )
 
-// partitions is how many partitions there are.
 const partitions = 256
 
 type role struct {
@@ -30,7 +29,7 @@ func (r *role) equal(other *role) bool {
 	return r.Zone == other.Zone && slices.Equal(r.Tags, other.Tags) && capacity(r) == capacity(other)
 }
 
-// version is one version of the layout. It does not change.
+// version is an immutable layout version.
 type version struct {
 	number  uint64
 	roles   map[string]role
@@ -39,7 +38,7 @@ type version struct {
 	size    uint64
 }
 
-// storage are the nodes that store, in order.
+// storage returns the sorted IDs of the storage nodes.
 func (v *version) storage() []string {
 	var ids []string
 	for _, id := range slices.Sorted(maps.Keys(v.roles)) {
@@ -50,8 +49,8 @@ func (v *version) storage() []string {
 	return ids
 }
 
-// set are the nodes of a partition: neighbours in the order of their ids. Garage computes something better, which nobody
-// may count on.
+// set returns the replicas of a partition: consecutive nodes in ID order. Garage places them differently, so tests must
+// not depend on this.
 func (v *version) set(partition int) []string {
 	all := v.storage()
 	var set []string
@@ -61,7 +60,7 @@ func (v *version) set(partition int) []string {
 	return set
 }
 
-// stored is how many partitions a node has.
+// stored returns the number of partitions assigned to a node.
 func (v *version) stored(id string) (n uint64) {
 	for partition := range partitions {
 		if slices.Contains(v.set(partition), id) {
@@ -79,7 +78,7 @@ type change struct {
 	stamp int64
 }
 
-// staging is what is staged. Between two of which one was made by an Apply or a Revert, the newer wins as a whole.
+// staging has the staged changes. Apply and Revert advance stamp, and a newer stamp replaces all older changes.
 type staging struct {
 	stamp   int64
 	roles   map[string]change
@@ -87,7 +86,7 @@ type staging struct {
 	params  int64 // stamp of atLeast
 }
 
-// history is the layouts as one node knows them.
+// history is one node's view of the layout versions.
 type history struct {
 	active, old []*version // the oldest first
 	trackers    map[string]tracker
@@ -108,7 +107,7 @@ func (h *history) clone() history {
 func (h *history) current() *version { return h.active[len(h.active)-1] }
 func (h *history) oldest() uint64    { return h.active[0].number }
 
-// members are all nodes with a role in an active version.
+// members returns the nodes with a role in any active version.
 func (h *history) members(storageOnly bool) []string {
 	ids := map[string]bool{}
 	for _, v := range h.active {
@@ -121,7 +120,7 @@ func (h *history) members(storageOnly bool) []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// least is the smallest value of a tracker among nodes.
+// least returns the minimum of one tracker over the given nodes.
 func (h *history) least(ids []string, of func(tracker) uint64) uint64 {
 	least := h.current().number
 	for _, id := range ids {
@@ -134,8 +133,8 @@ func (h *history) minAck() uint64 {
 	return h.least(h.members(false), func(t tracker) uint64 { return t.ack })
 }
 
-// minSync is the version up to which data was given away: by every node where each of them is needed for a write, else by
-// enough nodes of each set of an older version.
+// minSync returns the highest synced version. It needs a write quorum of every older replica set, which is all nodes
+// for replication factors 1 and 2.
 func (h *history) minSync(factor int) uint64 {
 	sync := func(t tracker) uint64 { return t.sync }
 	quorum := factor + 1 - (factor+1)/2
@@ -156,7 +155,7 @@ func (h *history) minSync(factor int) uint64 {
 	return least
 }
 
-// retire ends versions that no node of the current one reads from, and forgets all but five.
+// retire deactivates versions that no current node reads from, and keeps the last five of them.
 func (h *history) retire(onlyCurrent bool) {
 	if len(h.active) > 1 && h.oldest() == 0 {
 		h.active = h.active[1:] // the version before the first never held anything
@@ -172,7 +171,7 @@ func (h *history) retire(onlyCurrent bool) {
 	h.old = h.old[max(0, len(h.old)-5):]
 }
 
-// merge takes over what another node knows, and says whether that was news.
+// merge adds another node's history and reports whether anything changed.
 func (h *history) merge(other *history) bool {
 	if h.current().number < other.oldest() {
 		*h = other.clone()
@@ -216,7 +215,6 @@ func (s *staging) merge(other *staging) bool {
 	return changed
 }
 
-// stage adds changes to what is staged.
 func (h *history) stage(roles map[string]*role, atLeast *int, now time.Time) {
 	for id, role := range roles {
 		h.staging.roles[id] = change{role: role, stamp: max(now.UnixMilli(), h.staging.roles[id].stamp+1)}
@@ -226,14 +224,14 @@ func (h *history) stage(roles map[string]*role, atLeast *int, now time.Time) {
 	}
 }
 
-// unstage drops everything that is staged, whoever staged it.
+// unstage discards all staged changes.
 func (h *history) unstage(atLeast int, now time.Time) {
 	h.staging = staging{
 		stamp: max(now.UnixMilli(), h.staging.stamp+1), roles: map[string]change{}, atLeast: atLeast, params: h.staging.params + 1,
 	}
 }
 
-// next computes the version that an Apply makes, or says why there is none.
+// next returns the version that Apply would create, or Garage's error message.
 func (h *history) next(factor int) (*version, string) {
 	v := &version{number: h.current().number + 1, roles: maps.Clone(h.current().roles), atLeast: h.staging.atLeast, factor: factor}
 	if v.roles == nil {
@@ -264,7 +262,7 @@ func (h *history) next(factor int) (*version, string) {
 	return v, ""
 }
 
-// moved is how many copies of partitions a version has at nodes that had none of it.
+// moved returns the number of partition replicas that v assigns to a different node.
 func (h *history) moved(v *version) (n int) {
 	for partition := range partitions {
 		for _, id := range v.set(partition) {

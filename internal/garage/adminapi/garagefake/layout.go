@@ -15,7 +15,7 @@ func redundancy(atLeast int) object {
 	return object{"zoneRedundancy": map[string]int{"atLeast": atLeast}}
 }
 
-// layout is how a history is shown: its newest version, and what is staged.
+// layout returns the GetClusterLayout response for h.
 func (n *node) layout(h *history) object {
 	v := h.current()
 	roles, staged := []object{}, []object{}
@@ -30,7 +30,7 @@ func (n *node) layout(h *history) object {
 		change := h.staging.roles[id]
 		has, there := v.roles[id]
 		switch {
-		case change.role == nil && (there || n.cluster.minor < 4): // a role that is not there is removed for ever before 2.4
+		case change.role == nil && (there || n.cluster.minor < 4): // before 2.4, removing a missing role stays staged
 			staged = append(staged, object{"id": id, "remove": true})
 		case change.role == nil, there && has.equal(change.role):
 		default:
@@ -82,24 +82,24 @@ func (n *node) getHistory([]byte) (any, error) {
 
 var hex64 = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
-// roleChange is a role as it is asked for.
+// roleChange is one entry of an UpdateClusterLayout request.
 type roleChange struct {
 	ID     string
 	Remove *bool
 	role
 }
 
-// wanted is the role that a change asks for, nil for none.
+// wanted validates the change and returns its role, or nil for a removal.
 func (c roleChange) wanted() (*role, error) {
 	switch {
 	case !hex64.MatchString(c.ID):
-		return nil, badly("Invalid node identifier")
+		return nil, badRequestf("Invalid node identifier")
 	case c.Remove != nil && !*c.Remove:
-		return nil, badly("Invalid layout change")
+		return nil, badRequestf("Invalid layout change")
 	case c.Remove != nil:
 		return nil, nil
 	case c.Capacity != nil && *c.Capacity < 1024:
-		return nil, badly("Capacity should be at least 1K (1024)")
+		return nil, badRequestf("Capacity should be at least 1K (1024)")
 	}
 	return &c.role, nil
 }
@@ -125,21 +125,21 @@ func (n *node) update(body []byte) (any, error) {
 		}
 	}
 	n.history.stage(roles, atLeast, n.cluster.last)
-	n.own()
+	n.updateTrackers()
 	return n.layout(&n.history), nil
 }
 
-// zones is a zone redundancy as it is asked for, 0 for the maximum.
+// zones parses a zone redundancy. Zero stands for "maximum".
 func (n *node) zones(text json.RawMessage) (*int, error) {
 	var zones struct{ AtLeast int }
 	if string(text) == `"maximum"` {
 		return &zones.AtLeast, nil
 	}
 	if err := json.Unmarshal(text, &zones); err != nil {
-		return nil, bad{err}
+		return nil, badRequest{err}
 	}
 	if factor := n.cluster.options.ReplicationFactor; zones.AtLeast > factor {
-		return nil, badly("The zone redundancy must be smaller or equal to the replication factor (%d).", factor)
+		return nil, badRequestf("The zone redundancy must be smaller or equal to the replication factor (%d).", factor)
 	}
 	return &zones.AtLeast, nil
 }
@@ -157,12 +157,12 @@ func (n *node) computed(before, after *history, field string) object {
 	return reply
 }
 
-// applied is a history with what is staged applied.
+// applied returns a copy of the history with the staged changes applied, or Garage's error message.
 func (n *node) applied() (history, string) {
 	after := n.history.clone()
-	v, no := after.next(n.cluster.options.ReplicationFactor)
-	if no != "" {
-		return history{}, no
+	v, rejection := after.next(n.cluster.options.ReplicationFactor)
+	if rejection != "" {
+		return history{}, rejection
 	}
 	after.active = append(after.active, v)
 	after.unstage(after.staging.atLeast, n.cluster.last)
@@ -170,9 +170,9 @@ func (n *node) applied() (history, string) {
 }
 
 func (n *node) preview([]byte) (any, error) {
-	after, no := n.applied()
-	if no != "" {
-		return object{"error": no}, nil
+	after, rejection := n.applied()
+	if rejection != "" {
+		return object{"error": rejection}, nil
 	}
 	return n.computed(&n.history, &after, "newLayout"), nil
 }
@@ -183,23 +183,23 @@ func (n *node) apply(body []byte) (any, error) {
 	case err != nil:
 		return nil, err
 	case request.Version == nil:
-		return nil, badly("missing field version")
+		return nil, badRequestf("missing field version")
 	case *request.Version != n.history.current().number+1:
 		return nil, refuse("Invalid new layout version")
 	}
-	after, no := n.applied()
-	if no != "" {
-		return nil, refusal(no)
+	after, rejection := n.applied()
+	if rejection != "" {
+		return nil, refusal(rejection)
 	}
 	before := n.history
 	n.history = after
-	n.own()
+	n.updateTrackers()
 	return n.computed(&before, &n.history, "layout"), nil
 }
 
 func (n *node) revert([]byte) (any, error) {
 	n.history.unstage(n.history.current().atLeast, n.cluster.last)
-	n.own()
+	n.updateTrackers()
 	return n.layout(&n.history), nil
 }
 
@@ -213,9 +213,9 @@ func (n *node) skipDead(body []byte) (any, error) {
 	case err != nil:
 		return nil, err
 	case len(h.active) == 1:
-		return nil, badly("This command cannot be called when there is only one live cluster layout version")
+		return nil, badRequestf("This command cannot be called when there is only one live cluster layout version")
 	case request.Version <= h.oldest() || request.Version > h.current().number:
-		return nil, badly("Invalid version, you may use the following version numbers: …")
+		return nil, badRequestf("Invalid version, you may use the following version numbers: …")
 	}
 	acked, synced := []string{}, []string{}
 	for _, id := range h.members(false) {
@@ -230,7 +230,7 @@ func (n *node) skipDead(body []byte) (any, error) {
 		}
 		h.trackers[id] = t
 	}
-	n.own()
+	n.updateTrackers()
 	return object{"ackUpdated": acked, "syncUpdated": synced}, nil
 }
 

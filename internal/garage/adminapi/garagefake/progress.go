@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// advance lets everything happen that is due by the clock.
+// advance runs the simulation up to the clock's current time.
 func (c *Cluster) advance() {
 	until := c.options.Clock.Now()
 	for !c.last.Add(tick).After(until) {
@@ -32,12 +32,12 @@ func (c *Cluster) advance() {
 	}
 }
 
-// reaches says whether the network lets two running nodes connect.
+// reaches reports whether both nodes are running and not partitioned.
 func (n *node) reaches(other *node) bool {
 	return n.running && other.running && !n.cut && !other.cut
 }
 
-// withID is the node that has this identity now, nil for none.
+// withID returns the node that currently has id, or nil.
 func (c *Cluster) withID(id string) *node {
 	for _, n := range c.nodes {
 		if n.id == id {
@@ -47,7 +47,7 @@ func (c *Cluster) withID(id string) *node {
 	return nil
 }
 
-// link notices who is there and who is not.
+// link detects lost peers and redials disconnected ones.
 func (n *node) link(now time.Time) {
 	for id, peer := range n.peers {
 		other := n.cluster.withID(id)
@@ -64,7 +64,7 @@ func (n *node) link(now time.Time) {
 	}
 }
 
-// watch notices, late, that a peer is not there any more.
+// watch marks an unreachable peer as down after noticeAfter.
 func (p *peer) watch(there bool, now time.Time) {
 	switch {
 	case there:
@@ -76,7 +76,7 @@ func (p *peer) watch(there bool, now time.Time) {
 	}
 }
 
-// connect makes a connection, which has the other one connect back.
+// connect connects to a peer, which connects back within a second.
 func (n *node) connect(id string, now time.Time) {
 	other := n.cluster.withID(id)
 	*n.peer(id) = peer{up: true, addr: n.cluster.RPC(other.at), seen: now}
@@ -85,17 +85,17 @@ func (n *node) connect(id string, now time.Time) {
 	}
 }
 
-// gossip takes over what the connected nodes know.
+// gossip merges the layout histories of connected peers.
 func (n *node) gossip() {
 	for _, other := range n.cluster.nodes {
 		if other != n && n.up(other.id) && n.reaches(other) && n.history.merge(&other.history) {
-			n.own()
+			n.updateTrackers()
 		}
 	}
 }
 
-// own writes what follows for the node itself from news about layouts, and saves all.
-func (n *node) own() {
+// updateTrackers advances the node's own trackers after a layout update and persists the history.
+func (n *node) updateTrackers() {
 	h := &n.history
 	mine := h.trackers[n.id]
 	mine.ack = h.current().number
@@ -109,8 +109,8 @@ func (n *node) own() {
 	n.saved = h.clone()
 }
 
-// sync gives away what the current layout wants elsewhere, some time after every node knows of it. That is not news about
-// layouts: so a node without neighbours never sees that it is in step.
+// sync sends rows to their new replicas once all nodes have acknowledged the layout. As in Garage, it does not advance
+// syncAck, so a node without peers never settles.
 func (n *node) sync(now time.Time) {
 	h := &n.history
 	v := h.current().number
@@ -123,15 +123,15 @@ func (n *node) sync(now time.Time) {
 	}
 	if mine := h.trackers[n.id]; mine.sync < v && !now.Before(n.acked.Add(syncAfter)) {
 		for _, object := range slices.Sorted(maps.Keys(n.rows)) {
-			n.give(object, now)
+			n.sendRows(object, now)
 		}
 		mine.sync = v
 		h.trackers[n.id] = mine
 	}
 }
 
-// give has the nodes that should have an object know of it.
-func (n *node) give(object int, now time.Time) (all bool) {
+// sendRows copies an object's rows to its replicas and reports whether it reached all of them.
+func (n *node) sendRows(object int, now time.Time) (all bool) {
 	all = true
 	for _, id := range n.history.current().set(object % partitions) {
 		other := n.cluster.withID(id)
@@ -139,7 +139,7 @@ func (n *node) give(object int, now time.Time) (all bool) {
 			all = false
 			continue
 		}
-		other.learn(object, now)
+		other.addRows(object, now)
 	}
 	return all
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// refusal is an error in Garage's words.
+// refusal is an error with Garage's exact message.
 type refusal string
 
 // Error implements error.
@@ -18,15 +18,15 @@ func (r refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
-func badly(format string, args ...any) error { return bad{refuse(format, args...)} }
+func badRequestf(format string, args ...any) error { return badRequest{refuse(format, args...)} }
 
-// bad is an error that Garage calls a bad request. It calls all others internal.
-type bad struct{ error }
+// badRequest is reported with status 400. All other errors get status 500.
+type badRequest struct{ error }
 
 // endpoint is one call of the Admin API.
 type endpoint struct {
 	method string
-	// node says that the reply is wrapped, under the id of the node.
+	// node is true if the response is keyed by node ID.
 	node  bool
 	serve func(*node, []byte) (any, error)
 }
@@ -64,14 +64,14 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request) {
 	case r.Header.Get("Authorization") != "Bearer "+Token:
 		n.fail(w, http.StatusForbidden, "AccessDenied", "Forbidden: Invalid bearer token")
 	case endpoint.node:
-		n.passOn(w, r, endpoint)
+		n.forward(w, r, endpoint)
 	default:
-		n.carryOut(w, r, endpoint)
+		n.execute(w, r, endpoint)
 	}
 }
 
-// passOn has the node carry a call out that it is about: this one, or another one to which this one is connected.
-func (n *node) passOn(w http.ResponseWriter, r *http.Request, of endpoint) {
+// forward runs a per-node call on this node or on a connected peer.
+func (n *node) forward(w http.ResponseWriter, r *http.Request, of endpoint) {
 	id := r.URL.Query().Get("node")
 	if id == "self" {
 		id = n.id
@@ -79,7 +79,7 @@ func (n *node) passOn(w http.ResponseWriter, r *http.Request, of endpoint) {
 	at := slices.IndexFunc(n.cluster.nodes, func(other *node) bool { return other.id == id && other.running })
 	switch {
 	case at >= 0 && n.up(id):
-		n.cluster.nodes[at].carryOut(w, r, of)
+		n.cluster.nodes[at].execute(w, r, of)
 	case slices.Contains(n.history.members(false), id):
 		reply(w, object{"success": object{}, "error": object{id: "Not connected: " + id}})
 	default:
@@ -87,14 +87,14 @@ func (n *node) passOn(w http.ResponseWriter, r *http.Request, of endpoint) {
 	}
 }
 
-func (n *node) carryOut(w http.ResponseWriter, r *http.Request, of endpoint) {
+func (n *node) execute(w http.ResponseWriter, r *http.Request, of endpoint) {
 	var body []byte
 	if r.Body != nil {
 		body, _ = io.ReadAll(r.Body) // in memory
 	}
 	value, err := of.serve(n, body)
 	code, status, text := "", 0, ""
-	if _, isBad := errors.AsType[bad](err); isBad {
+	if _, isBad := errors.AsType[badRequest](err); isBad {
 		code, status, text = "InvalidRequest", http.StatusBadRequest, "Bad request: "+err.Error()
 	} else if err != nil {
 		code, status, text = "InternalError", http.StatusInternalServerError, "Internal error: "+err.Error()
@@ -116,7 +116,7 @@ type object = map[string]any
 
 func reply(w http.ResponseWriter, value any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(value) // a client that went away needs no answer
+	_ = json.NewEncoder(w).Encode(value) // fails only if the client disconnected
 }
 
 func (n *node) fail(w http.ResponseWriter, status int, code, message string) {
@@ -125,11 +125,11 @@ func (n *node) fail(w http.ResponseWriter, status int, code, message string) {
 	_ = json.NewEncoder(w).Encode(object{"code": code, "message": message, "region": "garage", "path": "/"})
 }
 
-// parse reads a request's body, which Garage calls bad when it is not what it should be.
+// parse decodes a request body. Invalid JSON is a bad request.
 func parse[T any](body []byte) (T, error) {
 	var value T
 	if err := json.Unmarshal(body, &value); err != nil {
-		return value, bad{fmt.Errorf("invalid JSON: %w", err)}
+		return value, badRequest{fmt.Errorf("invalid JSON: %w", err)}
 	}
 	return value, nil
 }
@@ -155,7 +155,7 @@ func (n *node) getInfo([]byte) (any, error) {
 
 var space = map[string]uint64{"available": 1 << 40, "total": 2 << 40}
 
-// draining says whether a node has no role, and had one in an older active version.
+// draining reports whether a node has a role only in an older active version.
 func (n *node) draining(id string, storing bool) bool {
 	if _, has := n.history.current().roles[id]; has {
 		return false
@@ -168,7 +168,7 @@ func (n *node) draining(id string, storing bool) bool {
 	return false
 }
 
-// tables are those whose rows are spread over the nodes.
+// tables lists the sharded tables.
 var tables = []string{"object", "version", "block_ref"}
 
 func (n *node) getStatistics([]byte) (any, error) {

@@ -78,11 +78,11 @@ func (n *node) getHealth([]byte) (any, error) {
 			there++
 		}
 	}
-	writable, whole := n.partitions()
+	writable, allUp := n.partitions()
 	health["storageNodes"], health[up] = len(storage), there
-	health["partitions"], health["partitionsQuorum"], health["partitionsAllOk"] = partitions, writable, whole
+	health["partitions"], health["partitionsQuorum"], health["partitionsAllOk"] = partitions, writable, allUp
 	switch {
-	case whole == partitions && there == len(storage):
+	case allUp == partitions && there == len(storage):
 		health["status"] = "healthy"
 	case writable == partitions:
 		health["status"] = "degraded"
@@ -90,8 +90,8 @@ func (n *node) getHealth([]byte) (any, error) {
 	return health, nil
 }
 
-// partitions counts those of which enough nodes of each active version are connected to write, and those of which all are.
-func (n *node) partitions() (writable, whole int) {
+// partitions counts the partitions with a write quorum in every active version, and those with all replicas connected.
+func (n *node) partitions() (writable, allUp int) {
 	factor := n.cluster.options.ReplicationFactor
 	quorum := factor + 1 - (factor+1)/2
 	for partition := range partitions {
@@ -109,8 +109,8 @@ func (n *node) partitions() (writable, whole int) {
 			writable++
 		}
 		if all {
-			whole++
+			allUp++
 		}
 	}
-	return writable, whole
+	return writable, allUp
 }

@@ -32,7 +32,7 @@ func (n *node) startWorkers() {
 	}
 }
 
-// repairs has the workers of repairs that have one of their own.
+// repairs maps repair types to the names of the workers they start.
 var repairs = map[string]string{
 	"blocks": "Block repair worker", "versions": "version repair worker", "multipartUploads": "multipart_upload repair worker",
 	"blockRefs": "block_ref repair worker", "blockRc": "Block refcount repair worker", "rebalance": "Block rebalance worker",
@@ -58,7 +58,7 @@ func (n *node) launch(repair any, now time.Time) error {
 	return nil
 }
 
-// work ends the repairs: what they do is in the queue.
+// work finishes repair workers. Their effect is already in the resync queue.
 func (n *node) work(time.Time) {
 	for _, worker := range n.workers {
 		if worker.state == "busy" && worker.started {
