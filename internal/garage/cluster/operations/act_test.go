@@ -99,7 +99,7 @@ func TestRepairs(t *testing.T) {
 	if n := s.workers("a", blocks); n != 2 {
 		t.Errorf("got %d repairs after the first finished, want 2", n)
 	}
-	s.tell(Order{Repair: adminapi.ScrubStart}, "ac", "a: call ", " on Garage at ", "\nc: no address")
+	s.tell(Order{Repair: adminapi.ScrubStart}, "ac", "a: call LaunchRepairOperation on Garage", "\nc: no address")
 }
 
 func TestOtherOrders(t *testing.T) {
@@ -109,7 +109,7 @@ func TestOtherOrders(t *testing.T) {
 	s.tell(Order{Peers: []string{s.ID(1) + "@nowhere:1"}}, "a", "a: "+s.ID(1), "Connection refused")
 	s.Stop(1)
 	for _, order := range []Order{{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}}} {
-		s.tell(order, "b", "b: call ", " on Garage at ", "connection refused")
+		s.tell(order, "b", "b: call ", "connection refused")
 	}
 }
 
