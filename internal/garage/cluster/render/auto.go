@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// AutoNodes are the GarageNodes that the controller is to make, lowest number first; none with the policy Manual.
+// AutoNodes returns the GarageNodes that the operator should create, by ordinal. With the Manual policy there are none.
 func (p *Plan) AutoNodes() ([]*v1beta1.GarageNode, error) {
 	var out []*v1beta1.GarageNode
 	for ordinal := range int(Replicas(p.cluster)) {
@@ -25,8 +25,8 @@ func (p *Plan) AutoNodes() ([]*v1beta1.GarageNode, error) {
 	return out, nil
 }
 
-// AutoNode is the GarageNode with that number. It says where the node is and what it has; image, Pod template and the rest it
-// takes from the GarageCluster as long as it has none of its own.
+// AutoNode returns the operator-created GarageNode with the given ordinal. It sets zone, capacity and storage. Other
+// settings are inherited from the GarageCluster.
 func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 	spec := p.cluster.Spec
 	storage, capacity, err := nodeStorage(spec.Storage)
@@ -53,7 +53,8 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 	}, nil
 }
 
-// NoSmaller is the GarageNode with the sizes that a user has raised on this one alone: a claim that has grown cannot shrink.
+// KeepLargerSizes returns a copy of wanted that keeps any larger volume size from the existing GarageNode, because PVCs
+// cannot shrink.
 func NoSmaller(wanted, there *v1beta1.GarageNode) *v1beta1.GarageNode {
 	out := wanted.DeepCopy()
 	if out.Spec.Storage == nil || there.Spec.Storage == nil {
@@ -75,25 +76,25 @@ func NoSmaller(wanted, there *v1beta1.GarageNode) *v1beta1.GarageNode {
 	return out
 }
 
-// Ordinal is the number of a GarageNode that the controller made; false for a user's. A label that says another one than the name
-// was written by somebody else.
+// Ordinal returns the ordinal of an operator-created GarageNode. It returns false for other nodes, including those
+// whose ordinal label does not match their name.
 func Ordinal(node *v1beta1.GarageNode) (int, bool) {
 	number, err := strconv.Atoi(node.Labels[v1beta2.LabelAutoNodeSlot])
 	return number, err == nil && number >= 0 && node.Name == NodeName(node.Spec.ClusterRef.Name, number)
 }
 
-// nodeStorage is the group's storage as a GarageNode has it, and the capacity of the role that goes with it: what the volumes or
-// paths have that can be written to, less the reserve.
+// nodeStorage converts the group's storage settings for a GarageNode. It also returns the role capacity: the total size
+// of the writable data volumes minus the reserve.
 func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error) {
 	if group.Metadata == nil || group.Data == nil {
-		return nil, 0, refuse("spec.storage", "metadata and data are needed for the nodes that the controller makes")
+		return nil, 0, refuse("spec.storage", "metadata and data are required with layoutPolicy Auto")
 	}
 	out := &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Metadata.VolumeShape)}}
 	total := int64(0)
 	if len(group.Data.Paths) == 0 {
 		bytes, ok := bytesOf(orSize(group.Data.Size, nil))
 		if !ok {
-			return nil, 0, refuse("spec.storage.data.size", "a number of bytes from 1 to 64Pi is needed")
+			return nil, 0, refuse("spec.storage.data.size", "must be between 1 byte and 64Pi")
 		}
 		out.Data, total = &v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Data.VolumeShape)}, bytes
 	}
@@ -101,7 +102,7 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 		size := orSize(path.Capacity, path.Volume.Size)
 		bytes, ok := bytesOf(size)
 		if !ok {
-			return nil, 0, refuse("spec.storage.data.paths["+strconv.Itoa(i)+"].volume.size", "a number of bytes from 1 to 64Pi is needed")
+			return nil, 0, refuse("spec.storage.data.paths["+strconv.Itoa(i)+"].volume.size", "must be between 1 byte and 64Pi")
 		}
 		if !is(path.ReadOnly) {
 			total += bytes
@@ -118,12 +119,12 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 	}
 	capacity := total/100*(100-reserve) + total%100*(100-reserve)/100
 	if capacity < minCapacity {
-		return nil, 0, refuse("spec.storage.data", "a node would have a capacity of %d bytes, and Garage refuses less than %d", capacity, minCapacity)
+		return nil, 0, refuse("spec.storage.data", "each node would have a capacity of %d bytes, but Garage requires at least %d", capacity, minCapacity)
 	}
 	return out, capacity, nil
 }
 
-// wholeBytes is the size as a GarageNode can have it: 1.8Ti is no whole number of bytes, and Go writes that in thousandths of one.
+// wholeBytes rounds a size up to an integer. A size such as 1.8Ti would otherwise be serialized in millibytes.
 func wholeBytes(size *resource.Quantity) *resource.Quantity {
 	if size == nil {
 		return nil
@@ -134,7 +135,8 @@ func wholeBytes(size *resource.Quantity) *resource.Quantity {
 	return new(size.DeepCopy())
 }
 
-// nodeShape leaves out the size of a folder that goes with its Pod: a GarageNode has the capacity instead.
+// nodeShape converts a volume for a GarageNode. It omits the size of an emptyDir, for which the node's capacity is
+// used.
 func nodeShape(shape v1beta2.VolumeShape) v1beta1.NodeVolumeShape {
 	shape = *shape.DeepCopy()
 	out := v1beta1.NodeVolumeShape{

@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	maxClusterName = 41 // what NodeName adds for number 49, and the 52 of a node
-	maxNodeName    = 52 // a StatefulSet's revision label: its name, a dash and ten characters
+	maxClusterName = 41 // maxNodeName minus len("-storage-49")
+	maxNodeName    = 52 // the revision label adds 11 characters and is limited to 63
 	maxReplicas    = 50
 )
 
 var (
 	imageName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$`)
 	diskPath  = regexp.MustCompile(`^(/[A-Za-z0-9._@%+=,-]+)+$`)
-	// taken are the container's folders that hold something else than blocks.
+	// reservedDirs are the container directories that data paths must not overlap.
 	taken = []string{dirMetadata, dirConfig, "/secrets"}
 )
 
-// check looks at what the nodes share, and answers with the first field that is in the way.
+// check validates the cluster-wide settings and returns the first error.
 func (p *Plan) check() error {
 	for _, err := range []error{p.checkName(), p.checkSecrets(), p.checkNetwork(), p.checkService()} {
 		if err != nil {
@@ -53,12 +53,12 @@ func (p *Plan) checkName() error {
 		return refuse("spec.storage.replicas", "must be 0 to %d", maxReplicas)
 	}
 	if !imageName.MatchString(p.defaultImage) {
-		return fmt.Errorf("the default image %q is no image: set the controller's default image", p.defaultImage)
+		return fmt.Errorf("the operator's default Garage image %q is not a valid image reference", p.defaultImage)
 	}
 	return nil
 }
 
-// checkSecrets refuses to render nodes that would start with no secret at all.
+// checkSecrets prevents rendering nodes without an RPC secret or admin token.
 func (p *Plan) checkSecrets() error {
 	if p.rpc.Name == "" || p.rpc.Key == "" {
 		return refuse("spec.network.rpcSecretRef", "there is no RPC secret yet")
@@ -85,9 +85,9 @@ func (p *Plan) checkNetwork() error {
 		}
 	}
 	if subnet := network.RPCPublicAddrSubnet; subnet != "" {
-		// Garage does not start with one that it cannot read.
+		// Garage fails to start with an invalid subnet.
 		if _, err := netip.ParsePrefix(subnet); err != nil {
-			return refuse("spec.network.rpcPublicAddrSubnet", "%q is no address range, such as 10.0.0.0/8", subnet)
+			return refuse("spec.network.rpcPublicAddrSubnet", "%q is not a CIDR range, such as 10.0.0.0/8", subnet)
 		}
 	}
 	for i, peer := range network.BootstrapPeers {
@@ -103,7 +103,7 @@ func checkAddress(path, address string) error {
 	host, port, err := net.SplitHostPort(address)
 	number, portErr := strconv.Atoi(port)
 	if err != nil || portErr != nil || host == "" || number < 1 || number > 65535 {
-		return refuse(path, "%q is no host:port with a port of 1 to 65535", address)
+		return refuse(path, "%q must be host:port with a port from 1 to 65535", address)
 	}
 	return nil
 }
@@ -119,18 +119,18 @@ func (p *Plan) checkService() error {
 	}
 	if address := service.LoadBalancerIP; address != "" {
 		if _, err := netip.ParseAddr(address); err != nil {
-			return refuse(path+".loadBalancerIP", "%q is no IP address", address)
+			return refuse(path+".loadBalancerIP", "%q is not an IP address", address)
 		}
 	}
 	for i, subnet := range service.LoadBalancerSourceRanges {
 		if _, err := netip.ParsePrefix(subnet); err != nil {
-			return refuse(fmt.Sprintf("%s.loadBalancerSourceRanges[%d]", path, i), "%q is no address range", subnet)
+			return refuse(fmt.Sprintf("%s.loadBalancerSourceRanges[%d]", path, i), "%q is not a CIDR range", subnet)
 		}
 	}
 	return nil
 }
 
-// checkMetadata finds labels and annotations that the API server would refuse on the object that gets them.
+// checkMetadata rejects labels and annotations that the API server would reject on the rendered object.
 func checkMetadata(node, labelsAt, annotationsAt string, labels, annotations map[string]string) error {
 	if at, why := podspec.CheckMetadata(labelsAt, annotationsAt, labels, annotations); why != "" {
 		return &UnsupportedError{Node: node, Path: at, Message: why}
@@ -146,31 +146,31 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 	case len(node.Name) > maxNodeName || len(validation.IsDNS1123Label(node.Name)) > 0:
 		return bad("metadata.name", "must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)
 	case node.Namespace != p.cluster.Namespace || spec.ClusterRef.Name != p.cluster.Name:
-		return bad("spec.clusterRef", "is not %s in the namespace %s", p.cluster.Name, p.cluster.Namespace)
+		return bad("spec.clusterRef", "must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
 	case spec.Zone == "":
-		return bad("spec.zone", "is needed")
+		return bad("spec.zone", "is required")
 	case (spec.Storage == nil) == (spec.External == nil):
-		return bad("spec.storage", "either this or spec.external is needed")
+		return bad("spec.storage", "exactly one of spec.storage and spec.external is required")
 	}
 	if address := node.Spec.Network.RPCPublicAddr; address != "" {
 		if err := checkAddress("spec.network.rpcPublicAddr", address); err != nil {
-			return bad("spec.network.rpcPublicAddr", "%q is no host:port with a port of 1 to 65535", address)
+			return bad("spec.network.rpcPublicAddr", "%q must be host:port with a port from 1 to 65535", address)
 		}
 	}
 	return nil
 }
 
-// checkVolumes finds paths that would hide each other, and claims that no StatefulSet could make.
+// checkVolumes rejects overlapping paths and invalid volume settings.
 func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 	bad := func(path, format string, args ...any) error {
 		return &UnsupportedError{Node: node.Name, Path: path, Message: fmt.Sprintf(format, args...)}
 	}
 	if len(disks.data) == 0 || !slices.ContainsFunc(disks.data, func(d disk) bool { return !d.readOnly }) {
-		return bad("spec.storage", "Garage needs a path for blocks that it can write to")
+		return bad("spec.storage", "at least one writable data volume is required")
 	}
 	for i, disk := range disks.data {
 		if !diskPath.MatchString(disk.mount) || path.Clean(disk.mount) != disk.mount {
-			return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%q is no absolute path without . and ..", disk.mount)
+			return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%q must be an absolute path without . or .. segments", disk.mount)
 		}
 		others := slices.Clone(taken)
 		for _, other := range disks.data[:i] {
@@ -178,7 +178,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 		}
 		for _, other := range others {
 			if within(disk.mount, other) || within(other, disk.mount) {
-				return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%s and %s are in each other's way", disk.mount, other)
+				return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%s overlaps %s", disk.mount, other)
 			}
 		}
 	}
@@ -194,7 +194,7 @@ func checkDisk(node string, disk disk) error {
 	at := strings.TrimSuffix(sizePath(disk.name), ".size")
 	shape := disk.shape
 	if shape.ExistingClaim == "" && shape.Size == nil && shape.Type != v1beta2.VolumeTypeEmptyDir {
-		return &UnsupportedError{Node: node, Path: at, Message: "is neither an existingClaim, nor has a size, nor is an EmptyDir"}
+		return &UnsupportedError{Node: node, Path: at, Message: "must set existingClaim, size or type EmptyDir"}
 	}
 	if shape.Size != nil {
 		if _, ok := bytesOf(shape.Size); !ok {
@@ -207,10 +207,10 @@ func checkDisk(node string, disk disk) error {
 	return checkMetadata(node, at+".labels", at+".annotations", shape.Labels, shape.Annotations)
 }
 
-// within says whether a path is another one or lies in it.
+// within reports whether inner is outer or a path below it.
 func within(inner, outer string) bool { return strings.HasPrefix(inner+"/", outer+"/") }
 
-// checkSnapshots wants snapshots on a volume: the container's own file system cannot be written to.
+// checkSnapshots requires the snapshot directory to be on a volume, because the root filesystem is read-only.
 func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 	own := node.Spec.Storage.MetadataSnapshotsDir
 	dir := cmp.Or(own, p.cluster.Spec.Storage.MetadataSnapshotsDir)
@@ -223,7 +223,7 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 		}
 	}
 	refusal := &UnsupportedError{
-		Path: "spec.storage.metadataSnapshotsDir", Message: fmt.Sprintf("%q is on no volume of %s; choose a folder in %s", dir, node.Name, dirMetadata),
+		Path: "spec.storage.metadataSnapshotsDir", Message: fmt.Sprintf("%q is not inside a volume of %s; choose a directory under %s", dir, node.Name, dirMetadata),
 	}
 	if own != "" {
 		refusal.Node = node.Name
@@ -231,19 +231,19 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 	return refusal
 }
 
-// checkTemplate finds what the API server would refuse only in the StatefulSet or the Pod, where nobody looks.
+// checkTemplate reports invalid Pod settings early, rather than as an easily missed StatefulSet or Pod failure.
 func checkTemplate(node string, t template) error {
 	if !imageName.MatchString(t.image) {
-		return &UnsupportedError{Node: node, Path: "spec.image", Message: fmt.Sprintf("%q is no image", t.image)}
+		return &UnsupportedError{Node: node, Path: "spec.image", Message: fmt.Sprintf("%q is not a valid image reference", t.image)}
 	}
 	for _, variable := range t.Env {
 		if reserved[variable.Name] {
-			return &UnsupportedError{Node: node, Path: "spec.env[" + variable.Name + "]", Message: "is the controller's own"}
+			return &UnsupportedError{Node: node, Path: "spec.env[" + variable.Name + "]", Message: "is reserved for the operator"}
 		}
 	}
 	for i, from := range t.EnvFrom {
 		if from.Prefix == "" || strings.HasPrefix("GARAGE_", from.Prefix) || strings.HasPrefix(from.Prefix, "GARAGE_") {
-			return &UnsupportedError{Node: node, Path: fmt.Sprintf("spec.envFrom[%d].prefix", i), Message: "is needed, and no variable may begin with GARAGE_"}
+			return &UnsupportedError{Node: node, Path: fmt.Sprintf("spec.envFrom[%d].prefix", i), Message: "is required and must not allow variable names that start with GARAGE_"}
 		}
 	}
 	if err := checkPodMetadata(node, t); err != nil {
@@ -261,7 +261,7 @@ func checkTemplate(node string, t template) error {
 func checkPodMetadata(node string, t template) error {
 	for _, key := range slices.Sorted(maps.Keys(podspec.Overlay(t.PodLabels, t.PodAnnotations))) {
 		if strings.HasPrefix(key, "garage.rajsingh.info/") {
-			return &UnsupportedError{Node: node, Path: "spec.podLabels[" + key + "]", Message: "labels and annotations that begin so are the controller's own"}
+			return &UnsupportedError{Node: node, Path: "spec.podLabels[" + key + "]", Message: "labels and annotations with this prefix are reserved for the operator"}
 		}
 	}
 	if err := checkMetadata(node, "spec.podLabels", "spec.podAnnotations", t.PodLabels, t.PodAnnotations); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// config is garage.toml. Secrets are not in it: they reach Garage as variables, since it refuses a file that the group may read,
-// which is how a kubelet mounts a Secret where fsGroup is set.
+// config is garage.toml. Secrets are passed as environment variables instead of files, because Garage rejects
+// group-readable secret files and the kubelet mounts them that way when fsGroup is set.
 type config struct {
 	MetadataDir string `toml:"metadata_dir"`
 	// DataDir is a path, or a list of dataDir.
@@ -50,8 +50,8 @@ type config struct {
 	Admin  adminConfig `toml:"admin"`
 }
 
-// dataDir is one of several disks. Capacity is a string with a unit: as a number Garage would refuse the whole list. It has one,
-// or is read-only.
+// dataDir is one entry of a multi-disk data_dir. It has either a capacity or read_only. Garage requires the capacity as
+// a string with a unit.
 type dataDir struct {
 	Path     string `toml:"path"`
 	Capacity string `toml:"capacity,omitempty"`
@@ -80,17 +80,17 @@ type adminConfig struct {
 	TraceSink           string `toml:"trace_sink,omitempty"`
 }
 
-// encode writes bare keys first, then tables, both in the order of the types.
+// encode writes top-level keys before tables, each in field order.
 func (c config) encode() []byte {
 	var out bytes.Buffer
 	if err := toml.NewEncoder(&out).Encode(c); err != nil {
-		// Strings, numbers and lists of them, whatever they hold, can be written.
+		// Unreachable: every field type can be encoded.
 		panic(fmt.Sprintf("encode %s: %v", ConfigKey, err))
 	}
 	return out.Bytes()
 }
 
-// sharedConfig is what the garage.toml of every node has.
+// sharedConfig returns the settings common to all nodes.
 func (p *Plan) sharedConfig() config {
 	spec, storage := p.cluster.Spec, p.cluster.Spec.Storage
 	c := config{
@@ -130,7 +130,7 @@ func (p *Plan) sharedConfig() config {
 	return c
 }
 
-// inSeconds writes an interval. Versions of Garage read units differently; all of them read seconds.
+// inSeconds formats an interval in seconds, the unit that all Garage versions parse alike.
 func inSeconds(interval int64) string { return strconv.FormatInt(interval, 10) + "s" }
 
 func (p *Plan) addListeners(c *config) {
@@ -152,8 +152,8 @@ func (p *Plan) addListeners(c *config) {
 	}
 }
 
-// metadataFsync is on by itself where there are fewer than three copies. Without it the database of a node whose machine loses its power may
-// be damaged, and then the others have no quorum, or there are none. With Fjall a node does not start with it.
+// metadataFsync defaults to true below replication factor 3, where one database corrupted by a power loss costs quorum
+// or the data itself. Fjall is excluded, because Garage does not start with that combination.
 func (p *Plan) metadataFsync(own *v1beta1.NodeStorage) bool {
 	set := p.cluster.Spec.Storage.MetadataFsync
 	if own != nil {
@@ -165,7 +165,7 @@ func (p *Plan) metadataFsync(own *v1beta1.NodeStorage) bool {
 	return *set
 }
 
-// nodeConfig is the garage.toml of one node, whose own settings go before the group's.
+// nodeConfig returns a node's garage.toml. Its own settings override the storage group's.
 func (p *Plan) nodeConfig(node *v1beta1.GarageNode, disks volumes) (config, error) {
 	c := p.sharedConfig()
 	c.DataDir = dataDirOf(disks)
@@ -184,8 +184,7 @@ func (p *Plan) nodeConfig(node *v1beta1.GarageNode, disks volumes) (config, erro
 	return c, nil
 }
 
-// groupConfig is the garage.toml of a node that has nothing of its own in it; false where that cannot be told, because nobody has
-// said what such a node's volumes are.
+// groupConfig returns the garage.toml of a node without overrides, or false if the cluster defines no data volume.
 func (p *Plan) groupConfig() (config, bool) {
 	if p.cluster.Spec.Storage.Data == nil {
 		return config{}, false
@@ -196,7 +195,7 @@ func (p *Plan) groupConfig() (config, bool) {
 	return c, true
 }
 
-// dataDirOf is a path where a node has one volume for blocks, which is then all that there is to weigh, and a list otherwise.
+// dataDirOf returns a path for the single default data volume, and a list of disks otherwise.
 func dataDirOf(disks volumes) any {
 	if len(disks.data) == 1 && disks.data[0].mount == dirData && disks.data[0].name == volumeData {
 		return dirData
@@ -212,7 +211,7 @@ func dataDirOf(disks volumes) any {
 	return out
 }
 
-// compressionLevel is a number, the string none, or nothing.
+// compressionLevel returns a number, the string "none", or nil if unset.
 func compressionLevel(level string) any {
 	if number, err := strconv.Atoi(level); err == nil {
 		return int64(number)

@@ -24,7 +24,7 @@ func parse(t *testing.T, text []byte) map[string]any {
 	return out
 }
 
-// flat are the keys of a garage.toml with the tables that they are in.
+// flat flattens a TOML table into dotted keys.
 func flat(prefix string, table map[string]any, into map[string]any) {
 	for key, value := range table {
 		switch value := value.(type) {
@@ -43,18 +43,18 @@ func flat(prefix string, table map[string]any, into map[string]any) {
 	}
 }
 
-// TestEveryKeyIsRendered holds that the specs which the real servers are tried with use every key that there is.
+// The variants that run against real servers must cover every key.
 func TestEveryKeyIsRendered(t *testing.T) {
 	seen := map[string]any{}
 	for _, in := range variants() {
 		flat("", parse(t, first(t, in).Config), seen)
 	}
 	if diff := cmp.Diff(slices.Sorted(maps.Keys(render.ConfigKeys())), slices.Sorted(maps.Keys(seen))); diff != "" {
-		t.Errorf("keys (-there are +rendered):\n%s", diff)
+		t.Errorf("keys (-defined +rendered):\n%s", diff)
 	}
 }
 
-// TestConfig holds single keys of garage.toml: nil wants it absent.
+// TestConfig checks individual keys of garage.toml. A nil value means that the key must be absent.
 func TestConfig(t *testing.T) {
 	spec := func(change func(*v1beta2.GarageClusterSpec)) render.Input {
 		return with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) { change(spec) })
@@ -63,33 +63,33 @@ func TestConfig(t *testing.T) {
 		in   render.Input
 		want map[string]any
 	}{
-		"nothing asked for": {quickstart(), map[string]any{
+		"defaults": {quickstart(), map[string]any{
 			"metadata_dir": "/data/metadata", "data_dir": "/data/data", "db_engine": "lmdb", "replication_factor": int64(3), "consistency_mode": "consistent",
 			"rpc_bind_addr": "[::]:3901", "s3_api.api_bind_addr": "[::]:3900", "s3_api.s3_region": "garage", "s3_web.bind_addr": "[::]:3902",
 			"s3_web.root_domain": ".demo.objects.svc", "admin.api_bind_addr": "[::]:3903", "k2v_api.api_bind_addr": nil, "rpc_public_addr": nil,
 			"compression_level": nil, "admin.admin_token": nil, "rpc_secret_file": nil, "metadata_fsync": nil,
 		}},
-		"two copies": {spec(func(s *v1beta2.GarageClusterSpec) { s.Replication.Factor = 2 }), map[string]any{"metadata_fsync": true, "data_fsync": nil}},
-		"two copies that are not to be sure": {spec(func(s *v1beta2.GarageClusterSpec) {
+		"factor 2 enables fsync": {spec(func(s *v1beta2.GarageClusterSpec) { s.Replication.Factor = 2 }), map[string]any{"metadata_fsync": true, "data_fsync": nil}},
+		"factor 2 with fsync disabled": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Replication.Factor, s.Storage.MetadataFsync = 2, new(false)
 		}), map[string]any{"metadata_fsync": nil}},
-		"two copies on an engine without it": {spec(func(s *v1beta2.GarageClusterSpec) {
+		"factor 2 with Fjall": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Replication.Factor, s.Database = 2, &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseFjall}
 		}), map[string]any{"metadata_fsync": nil}},
-		"level zero is zstd's own": {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "0" }), map[string]any{"compression_level": int64(0)}},
-		"level below zero":         {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "-7" }), map[string]any{"compression_level": int64(-7)}},
-		"no compression":           {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "none" }), map[string]any{"compression_level": "none"}},
+		"compression level zero": {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "0" }), map[string]any{"compression_level": int64(0)}},
+		"level below zero":       {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "-7" }), map[string]any{"compression_level": int64(-7)}},
+		"no compression":         {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "none" }), map[string]any{"compression_level": "none"}},
 		"sizes to the byte": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Blocks.Size, s.Blocks.RAMBufferMax = size("1M"), size("1.5Gi")
 			s.Database = &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseFjall, FjallBlockCacheSize: size("64Mi")}
 		}), map[string]any{
 			"block_size": int64(1_000_000), "block_ram_buffer_max": int64(1_610_612_736), "db_engine": "fjall", "fjall_block_cache_size": int64(67_108_864), "lmdb_map_size": nil,
 		}},
-		"times": {spec(func(s *v1beta2.GarageClusterSpec) {
+		"durations": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Network = &v1beta2.NetworkSpec{RPCTimeout: "1m0.5s", RPCPingTimeout: "250ms"}
 			s.Storage.MetadataAutoSnapshotInterval = "1d 2h 0.5m"
 		}), map[string]any{"rpc_timeout_msec": int64(60_500), "rpc_ping_timeout_msec": int64(250), "metadata_auto_snapshot_interval": "93630s"}},
-		"addresses before ports": {spec(func(s *v1beta2.GarageClusterSpec) {
+		"address overrides port": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.S3API = &v1beta2.S3APISpec{BindAddress: "0.0.0.0:80", BindPort: 3900}
 			s.Admin = &v1beta2.AdminSpec{BindPort: 13903}
 		}), map[string]any{"s3_api.api_bind_addr": "0.0.0.0:80", "admin.api_bind_addr": "[::]:13903"}},
@@ -109,8 +109,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestOwnStorageSettings holds that a GarageNode's settings of its database and blocks go before the group's, one by one, and that what
-// is wrong with them is said of the node.
+// A GarageNode's storage settings override the group's individually, and errors in them name the node.
 func TestOwnStorageSettings(t *testing.T) {
 	type settings = map[string]any
 	group := settings{
@@ -118,7 +117,7 @@ func TestOwnStorageSettings(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		own     v1beta1.NodeStorage
-		want    settings // besides the group's
+		want    settings // overrides of the group's settings
 		refused string
 	}{
 		"none": {},
@@ -127,10 +126,10 @@ func TestOwnStorageSettings(t *testing.T) {
 		}, settings{
 			"metadata_fsync": nil, "data_fsync": nil, "metadata_auto_snapshot_interval": "21600s", "metadata_snapshots_dir": "/mnt/old/copies",
 		}, ""},
-		"one":                     {v1beta1.NodeStorage{DataFsync: new(false)}, settings{"data_fsync": nil}, ""},
-		"snapshots too often":     {v1beta1.NodeStorage{MetadataAutoSnapshotInterval: "1m"}, nil, "demo-storage-0 spec.storage.metadataAutoSnapshotInterval"},
-		"snapshots on no volume":  {v1beta1.NodeStorage{MetadataSnapshotsDir: "/tmp/x"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir"},
-		"snapshots over a volume": {v1beta1.NodeStorage{MetadataSnapshotsDir: "/mnt/old"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir"},
+		"one":                       {v1beta1.NodeStorage{DataFsync: new(false)}, settings{"data_fsync": nil}, ""},
+		"snapshots too often":       {v1beta1.NodeStorage{MetadataAutoSnapshotInterval: "1m"}, nil, "demo-storage-0 spec.storage.metadataAutoSnapshotInterval"},
+		"snapshots outside volumes": {v1beta1.NodeStorage{MetadataSnapshotsDir: "/tmp/x"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir"},
+		"snapshots at volume root":  {v1beta1.NodeStorage{MetadataSnapshotsDir: "/mnt/old"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, everything())
@@ -158,13 +157,13 @@ func TestOwnStorageSettings(t *testing.T) {
 				}
 			}
 			if own := len(c.want) > 0; out.Shared == own {
-				t.Errorf("its ConfigMap is shared: %v", out.Shared)
+				t.Errorf("unexpected Shared = %v", out.Shared)
 			}
 		})
 	}
 }
 
-// TestBareKeysFirst holds that no key of the top level comes after a table, where Garage would not look for it.
+// Top-level keys must precede all tables, or TOML would place them inside a table.
 func TestBareKeysFirst(t *testing.T) {
 	for name, in := range variants() {
 		text := string(first(t, in).Config)
@@ -177,7 +176,7 @@ func TestBareKeysFirst(t *testing.T) {
 	}
 }
 
-// TestDataDir holds how paths are written: a capacity with a unit, or read_only, never both.
+// Each data path has either a capacity with a unit or read_only.
 func TestDataDir(t *testing.T) {
 	want := []any{
 		map[string]any{"path": "/data/hdd1", "capacity": "1099511627776B"},
@@ -189,7 +188,7 @@ func TestDataDir(t *testing.T) {
 	}
 }
 
-// TestPublicAddress holds which address a node announces, and when its role has it.
+// TestPublicAddress checks the advertised RPC address and the matching role tag.
 func TestPublicAddress(t *testing.T) {
 	for name, c := range map[string]struct {
 		cluster, group, node string
@@ -197,13 +196,13 @@ func TestPublicAddress(t *testing.T) {
 		announced, tag       string
 	}{
 		"none":                           {},
-		"the store's":                    {cluster: "a:1", announced: "a:1"},
-		"the group's":                    {cluster: "a:1", group: "b:2", announced: "b:2"},
-		"the group's, numbered":          {cluster: "a:1", group: "b{ordinal}:390{ordinal}", announced: "b1:3901", tag: "b1:3901"},
-		"the node's":                     {cluster: "a:1", group: "b{ordinal}:2", node: "c:3", announced: "c:3", tag: "c:3"},
-		"a user's node has no number":    {cluster: "a:1", group: "b{ordinal}:2", manual: true, announced: "a:1"},
-		"nor without the store's":        {group: "b{ordinal}:2", manual: true},
-		"a user's node takes the others": {group: "b:2", manual: true, announced: "b:2"},
+		"cluster address":                {cluster: "a:1", announced: "a:1"},
+		"group address":                  {cluster: "a:1", group: "b:2", announced: "b:2"},
+		"group address with ordinal":     {cluster: "a:1", group: "b{ordinal}:390{ordinal}", announced: "b1:3901", tag: "b1:3901"},
+		"node address":                   {cluster: "a:1", group: "b{ordinal}:2", node: "c:3", announced: "c:3", tag: "c:3"},
+		"manual node ignores ordinal":    {cluster: "a:1", group: "b{ordinal}:2", manual: true, announced: "a:1"},
+		"manual node without fallback":   {group: "b{ordinal}:2", manual: true},
+		"manual node with group address": {group: "b:2", manual: true, announced: "b:2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -220,7 +219,7 @@ func TestPublicAddress(t *testing.T) {
 				t.Errorf("announces %q, want %q", address, c.announced)
 			}
 			if own := c.tag != ""; out.Shared == own {
-				t.Errorf("its ConfigMap is shared: %v", out.Shared)
+				t.Errorf("unexpected Shared = %v", out.Shared)
 			}
 			tag := ""
 			for _, of := range role(t, p, node).Tags {
@@ -235,8 +234,7 @@ func TestPublicAddress(t *testing.T) {
 	}
 }
 
-// TestConfigMaps holds that a ConfigMap's name tells its contents, that nodes with nothing of their own share one, and that
-// names fit.
+// ConfigMaps are immutable, named after their content, and shared by nodes without overrides.
 func TestConfigMaps(t *testing.T) {
 	p := plan(t, quickstart())
 	one, two := rendered(t, p, auto(t, p, 0)), rendered(t, p, auto(t, p, 1))
@@ -251,12 +249,12 @@ func TestConfigMaps(t *testing.T) {
 	}
 	other := rendered(t, plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) { spec.Replication.Factor = 2 })), auto(t, p, 0))
 	if other.ConfigMap.Name == one.ConfigMap.Name || other.ConfigHash == one.ConfigHash {
-		t.Errorf("another configuration has the name %s", other.ConfigMap.Name)
+		t.Errorf("a different configuration has the same name %s", other.ConfigMap.Name)
 	}
 	for _, node := range []render.Node{one, three} {
 		config := node.ConfigMap
 		if config.Immutable == nil || !*config.Immutable || config.Data[render.ConfigKey] != string(node.Config) {
-			t.Errorf("%s can change, or has another file", config.Name)
+			t.Errorf("%s is mutable or has the wrong content", config.Name)
 		}
 		if got := pod(node).Volumes[0].ConfigMap.Name; got != config.Name {
 			t.Errorf("the Pod mounts %s, want %s", got, config.Name)
@@ -264,7 +262,7 @@ func TestConfigMaps(t *testing.T) {
 	}
 }
 
-// TestLongestNames holds that what is built from the longest name of a GarageCluster fits.
+// Names derived from the longest GarageCluster name stay within Kubernetes limits.
 func TestLongestNames(t *testing.T) {
 	p := plan(t, with(func(in *render.Input, _ *v1beta2.GarageClusterSpec) { in.Cluster.Name = strings.Repeat("a", 41) }))
 	node := auto(t, p, 49)
@@ -283,7 +281,6 @@ func role(t *testing.T, p *render.Plan, node *v1beta1.GarageNode) render.Role {
 	return out
 }
 
-// TestRole holds a role's zone, capacity and tags.
 func TestRole(t *testing.T) {
 	p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 		spec.Zone, spec.DefaultNodeTags = "ber-1", []string{"ssd", "eu"}
@@ -303,19 +300,18 @@ func TestRole(t *testing.T) {
 	}
 }
 
-// TestCapacity holds the capacity of nodes that the controller makes.
 func TestCapacity(t *testing.T) {
 	for name, c := range map[string]struct {
 		in      render.Input
 		reserve int32
 		want    int64
 	}{
-		"a volume":                 {quickstart(), 0, 100 << 30},
-		"a volume, less a reserve": {quickstart(), 7, 99857989632},
-		"half of it":               {quickstart(), 50, 50 << 30},
-		"the paths written to":     {paths(), 0, 1024<<30 + 900<<30},
-		"those, less a reserve":    {paths(), 50, (1024<<30 + 900<<30) / 2},
-		"a folder": {with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
+		"one volume":         {quickstart(), 0, 100 << 30},
+		"7% reserve":         {quickstart(), 7, 99857989632},
+		"50% reserve":        {quickstart(), 50, 50 << 30},
+		"writable paths":     {paths(), 0, 1024<<30 + 900<<30},
+		"paths with reserve": {paths(), 50, (1024<<30 + 900<<30) / 2},
+		"emptyDir": {with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 			spec.Storage.Data.Type = v1beta2.VolumeTypeEmptyDir
 		}), 0, 100 << 30},
 	} {
@@ -328,7 +324,6 @@ func TestCapacity(t *testing.T) {
 	}
 }
 
-// TestZoneRedundancy holds the layout's parameter.
 func TestZoneRedundancy(t *testing.T) {
 	for spec, want := range map[v1beta2.ReplicationSpec]string{
 		{}: "0 false",

@@ -16,17 +16,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// containerListing is the container that looks.
 const containerListing = "listing"
 
-// listingDeadline is after how long a look is given up, in seconds.
+// diskScanDeadline is the time limit of a disk scan, in seconds.
 const listingDeadline = 900
 
-// DataDirectories are the folders with a node's blocks: all that it has ever had, since a path can neither go nor move. The error
-// says why another Pod cannot look at one of them.
+// DataDirectories returns the directories that hold a node's blocks. Data paths cannot be removed or moved, so these
+// are all that it has ever used. It returns an error if a disk-scan Pod could not mount one of them.
 func DataDirectories(node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.PersistentVolumeClaim) ([]string, error) {
 	if node.Spec.Storage == nil || pod == nil {
-		return nil, fmt.Errorf("%s has no Pod whose disks could be looked at", node.Name)
+		return nil, fmt.Errorf("cannot scan the volumes of %s: it has no Pod", node.Name)
 	}
 	disks, err := volumesOf(node)
 	if err != nil {
@@ -36,11 +35,11 @@ func DataDirectories(node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.
 	for _, disk := range disks.data {
 		claim := claimOf(pod, disk.name)
 		if claim == "" {
-			return nil, fmt.Errorf("no other Pod can look at %s of %s, which is no claim", disk.mount, node.Name)
+			return nil, fmt.Errorf("cannot scan %s on %s: the volume is not a PVC", disk.mount, node.Name)
 		}
 		for _, live := range claims {
 			if live.Name == claim && slices.Contains(live.Spec.AccessModes, corev1.ReadWriteOncePod) {
-				return nil, fmt.Errorf("no other Pod can look at %s of %s, whose claim is ReadWriteOncePod", disk.mount, node.Name)
+				return nil, fmt.Errorf("cannot scan %s on %s: the PVC is ReadWriteOncePod", disk.mount, node.Name)
 			}
 		}
 		directories = append(directories, disk.mount)
@@ -48,7 +47,7 @@ func DataDirectories(node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.
 	return directories, nil
 }
 
-// claimOf is the claim behind a volume of the Pod; empty for none.
+// claimOf returns the name of the PVC behind a Pod volume, or "".
 func claimOf(pod *corev1.Pod, volume string) string {
 	for _, v := range pod.Spec.Volumes {
 		if v.Name == volume && v.PersistentVolumeClaim != nil {
@@ -58,14 +57,15 @@ func claimOf(pod *corev1.Pod, volume string) string {
 	return ""
 }
 
-// Listing is the Pod that looks at the data directories of a node, from beside the node's own Pod: Garage's image has nothing to look
-// with. It can write nothing and reach no API server, and says what it has found in its termination message.
+// DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. It is
+// needed because the Garage image has no tools. The Pod mounts the volumes read-only, has no service account token, and
+// reports its result in its termination message.
 func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, token string) (*corev1.Pod, error) {
 	directories, err := DataDirectories(node, pod, nil)
 	if err != nil {
 		return nil, err
 	}
-	disks, _ := volumesOf(node) // as before
+	disks, _ := volumesOf(node) // validated by DataDirectories
 	labels := Labels(cluster)
 	maps.DeleteFunc(labels, func(name, _ string) bool { return name == "app.kubernetes.io/component" })
 	out := &corev1.Pod{
@@ -82,7 +82,7 @@ func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, t
 				Name: containerListing, Image: image, Args: append([]string{"blocks"}, directories...),
 				TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 				SecurityContext:          asGarage(pod),
-				// A quota on these would refuse a Pod that does not say them.
+				// A ResourceQuota would reject a Pod without requests and limits.
 				Resources: corev1.ResourceRequirements{
 					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")},
 					Limits:   corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
@@ -92,7 +92,7 @@ func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, t
 	}
 	for _, disk := range disks.data {
 		out.Spec.Volumes = append(out.Spec.Volumes, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{
-			// Read-only here, too, or a container runtime may give the disk an SELinux label of this Pod's, under which Garage cannot write to it.
+			// Without ReadOnly, the container runtime may relabel the volume for SELinux and lock Garage out.
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimOf(pod, disk.name), ReadOnly: true},
 		}})
 		out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: disk.name, MountPath: disk.mount, ReadOnly: true})
@@ -100,7 +100,8 @@ func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, t
 	return out, nil
 }
 
-// asGarage may read what Garage has written, and nothing more.
+// scanSecurityContext returns a restricted security context with the Garage container's user, group and SELinux
+// options.
 func asGarage(pod *corev1.Pod) *corev1.SecurityContext {
 	out := podspec.Restricted()
 	for _, container := range pod.Spec.Containers {
@@ -111,17 +112,17 @@ func asGarage(pod *corev1.Pod) *corev1.SecurityContext {
 	return out
 }
 
-// Listed is how a look has ended: what it says, or why it has failed; both empty while it goes on.
+// DiskScanResult returns the output of a finished disk-scan Pod, or why it failed. Both are empty while it runs.
 func Listed(pod *corev1.Pod) (says, failed string) {
 	if looker := pods.Container(pod, containerListing); looker != nil && looker.State.Terminated != nil {
 		end := looker.State.Terminated
 		if end.ExitCode == 0 {
 			return end.Message, ""
 		}
-		return "", fmt.Sprintf("it has ended with %d: %s", end.ExitCode, end.Message)
+		return "", fmt.Sprintf("the scan exited with code %d: %s", end.ExitCode, end.Message)
 	}
 	if pod.Status.Phase == corev1.PodFailed {
-		return "", "its Pod has failed: " + pod.Status.Reason
+		return "", "the disk-scan Pod failed: " + pod.Status.Reason
 	}
 	return "", ""
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-// drainedNode is a node with two disks for blocks, and its Pod.
+// drainedNode returns a node with two data paths, and its Pod.
 func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 	size := resource.MustParse("1Gi")
 	path := func(at string) v1beta1.NodeDataPath {
@@ -38,7 +38,7 @@ func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 	return node, pod
 }
 
-// The Pod that looks at disks sees those with blocks alone, can write nothing, and is taken for no node.
+// The disk-scan Pod mounts only data volumes, read-only, and does not have the labels of a Garage Pod.
 func TestListing(t *testing.T) {
 	node, pod := drainedNode()
 	looker, err := render.Listing("garage", node, pod, "own", "token")
@@ -51,29 +51,28 @@ func TestListing(t *testing.T) {
 		t.Errorf("%+v", looker.Spec)
 	}
 	if diff := cmp.Diff([]int64{7, 9, 10}, []int64{*looker.Spec.SecurityContext.RunAsUser, *as.RunAsUser, *as.RunAsGroup}); diff != "" {
-		t.Errorf("it looks as somebody else (-want +got):\n%s", diff)
+		t.Errorf("user and group (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]int{2, 2}, []int{len(container.Resources.Requests), len(container.Resources.Limits)}); diff != "" {
-		t.Errorf("a quota refuses it (-want +got):\n%s", diff)
+		t.Errorf("number of requests and limits (-want +got):\n%s", diff)
 	}
 	for _, mount := range container.VolumeMounts {
 		if !mount.ReadOnly {
-			t.Errorf("%s can be written to", mount.MountPath)
+			t.Errorf("%s is writable", mount.MountPath)
 		}
 	}
 	if diff := cmp.Diff([]bool{false, false, true}, []bool{
 		*looker.Spec.AutomountServiceAccountToken, *as.AllowPrivilegeEscalation, *as.ReadOnlyRootFilesystem,
 	}); diff != "" {
-		t.Errorf("it may more than look (-want +got):\n%s", diff)
+		t.Errorf("privileges (-want +got):\n%s", diff)
 	}
 	for _, label := range []string{v1beta2.LabelNode, v1beta2.LabelTier, v1beta2.LabelS3Member} {
 		if looker.Labels[label] != "" {
-			t.Errorf("it has the label %s", label)
+			t.Errorf("unexpected label %s", label)
 		}
 	}
 }
 
-// A disk that no other Pod can have holds the drain.
 func TestDisksThatCannotBeLookedAt(t *testing.T) {
 	once := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-1-n-0"}, Spec: corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod},
@@ -83,18 +82,17 @@ func TestDisksThatCannotBeLookedAt(t *testing.T) {
 		t.Errorf("%v, %v", found, err)
 	}
 	if _, err := render.DataDirectories(node, pod, []corev1.PersistentVolumeClaim{once}); err == nil {
-		t.Error("a ReadWriteOncePod claim is looked at")
+		t.Error("want an error for a ReadWriteOncePod PVC")
 	}
 	if _, err := render.DataDirectories(node, nil, nil); err == nil {
-		t.Error("a node without a Pod is looked at")
+		t.Error("want an error for a node without a Pod")
 	}
 	pod.Spec.Volumes[2].VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
 	if _, err := render.DataDirectories(node, pod, nil); err == nil {
-		t.Error("an EmptyDir is looked at")
+		t.Error("want an error for an emptyDir")
 	}
 }
 
-// How a look has ended is what its container says, and nothing while it has not.
 func TestListed(t *testing.T) {
 	ended := func(code int32, message string) *corev1.Pod {
 		return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
@@ -105,10 +103,10 @@ func TestListed(t *testing.T) {
 		pod          *corev1.Pod
 		says, failed string
 	}{
-		"goes on": {&corev1.Pod{}, "", ""},
+		"running": {&corev1.Pod{}, "", ""},
 		"done":    {ended(0, "{}"), "{}", ""},
-		"failed":  {ended(1, "no"), "", "it has ended with 1: no"},
-		"evicted": {&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "", "its Pod has failed: Evicted"},
+		"failed":  {ended(1, "no"), "", "the scan exited with code 1: no"},
+		"evicted": {&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "", "the disk-scan Pod failed: Evicted"},
 	} {
 		if says, failed := render.Listed(c.pod); says != c.says || failed != c.failed {
 			t.Errorf("%s: %q, %q", name, says, failed)

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// ConfigKeys are the keys that a rendered garage.toml may have, each as the tables that it is in, and its name, joined by dots, with
-// the kind of its value. Those of a disk are in data_dir.
+// ConfigKeys maps the dotted path of every possible garage.toml key to its kind. Per-disk keys are under data_dir.
 func ConfigKeys() map[string]reflect.Kind {
 	keys := map[string]reflect.Kind{}
 	collect("", reflect.TypeFor[config](), keys)
@@ -29,5 +28,5 @@ func collect(prefix string, of reflect.Type, keys map[string]reflect.Kind) {
 	}
 }
 
-// Reserved are the names of variables that users cannot set.
+// Reserved returns the environment variables that users cannot set.
 func Reserved() map[string]bool { return reserved }

@@ -21,8 +21,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-// FuzzRender feeds specs that no schema has seen, as JSON over those of the quickstart. Whatever comes, nothing panics, and there is
-// either a refusal that names a field, or something that the rest of the controller can rely on.
+// FuzzRender applies unvalidated JSON to the quickstart specs. Rendering must not panic, and must return either an
+// error that names a field or usable objects.
 func FuzzRender(f *testing.F) {
 	cluster, err := json.Marshal(fullCluster())
 	if err != nil {
@@ -46,10 +46,11 @@ func FuzzRender(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name, cluster, node string) { judge(t, name, cluster, node) })
 }
 
-// plainNode is the spec of a GarageNode with nothing odd.
+// plainNode is a minimal valid GarageNode spec.
 const plainNode = `{"storage":{"metadata":{"size":"1Gi"},"data":{"size":"1Gi"}}}`
 
-// judge renders the quickstart and a GarageNode with what the two documents say over their specs, and says whether that is what runs.
+// checkRender applies the JSON documents to a cluster and a node, checks the result, and reports whether all nodes
+// rendered.
 func judge(t *testing.T, name, cluster, node string) bool {
 	t.Helper()
 	in := quickstart()
@@ -69,7 +70,7 @@ func judge(t *testing.T, name, cluster, node string) bool {
 	nodes, err := p.AutoNodes()
 	checkRefusal(t, err)
 	if objects := p.Shared(int32(len(nodes)), true); len(objects) == 0 {
-		t.Error("nothing is shared")
+		t.Error("no shared objects")
 	}
 	all := len(nodes) > 0
 	for _, node := range append(nodes, own) {
@@ -78,7 +79,7 @@ func judge(t *testing.T, name, cluster, node string) bool {
 	return all
 }
 
-// TestOddParts puts what nobody means in the place of each part of a GarageCluster and a GarageNode that have nearly everything.
+// TestMalformedFields replaces each field of fully populated specs with malformed values.
 func TestOddParts(t *testing.T) {
 	odd := []any{
 		nil, "", "x", "../..", "a b", "\x00", "[::]:", "-1", "1e18", strings.Repeat("a", 300), -1, math.MaxInt32, true,
@@ -92,7 +93,7 @@ func TestOddParts(t *testing.T) {
 		{fullNode(), func(t *testing.T, document string) bool { t.Helper(); return judge(t, "demo", "{}", document) }},
 	} {
 		if text, err := json.Marshal(c.spec); err != nil || !c.judge(t, string(text)) {
-			t.Fatalf("what is to be changed is refused as it is (%v): %s", err, text)
+			t.Fatalf("the unmodified spec is rejected (%v): %s", err, text)
 		}
 		for nth, left := 0, true; left; nth++ {
 			for _, value := range odd {
@@ -110,7 +111,7 @@ func TestOddParts(t *testing.T) {
 	}
 }
 
-// fullCluster and fullNode are specs that have nearly everything, and are carried out.
+// fullCluster and fullNode return valid specs with nearly every field set.
 func fullCluster() v1beta2.GarageClusterSpec {
 	spec := everything().Cluster.Spec
 	spec.Storage.Replicas, spec.Storage.PodTemplate = new(int32(1)), fullTemplate()
@@ -142,7 +143,7 @@ func fullNode() v1beta1.GarageNodeSpec {
 	}
 }
 
-// fullTemplate has every setting of a Pod that is checked.
+// fullTemplate sets every Pod setting that is validated.
 func fullTemplate() v1beta2.PodTemplate {
 	return v1beta2.PodTemplate{
 		Resources:    &corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": *size("1")}, Limits: corev1.ResourceList{"cpu": *size("2")}},
@@ -151,7 +152,7 @@ func fullTemplate() v1beta2.PodTemplate {
 	}
 }
 
-// parts is a spec as a document.
+// parts converts a spec to a generic JSON document.
 func parts(t *testing.T, spec any) any {
 	t.Helper()
 	var document any
@@ -165,7 +166,7 @@ func parts(t *testing.T, spec any) any {
 	return document
 }
 
-// replaced is a document with another value in the place of its nth part, and where that is; nowhere when it has not so many.
+// replaced replaces the nth element of a document and returns its path, which is empty if nth is out of range.
 func replaced(document any, nth int, value any) (changed any, path string) {
 	var walk func(at string, part any) any
 	walk = func(at string, part any) any {
@@ -188,7 +189,7 @@ func replaced(document any, nth int, value any) (changed any, path string) {
 	return walk("spec", document), path
 }
 
-// checkNode holds what the controller's promises rest on, whatever the specs say; false where the node is refused.
+// checkNode checks the invariants of a rendered node. It returns false if the node is rejected.
 func checkNode(t *testing.T, p *render.Plan, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
 	t.Helper()
 	role, err := p.Role(node)
@@ -199,7 +200,7 @@ func checkNode(t *testing.T, p *render.Plan, cluster *v1beta2.GarageCluster, nod
 	_, err = render.Claims(node)
 	checkRefusal(t, err)
 	if node.Spec.External != nil {
-		return true // runs from nothing here
+		return true // external nodes have no objects
 	}
 	out, err := p.Node(node)
 	checkRefusal(t, err)
@@ -214,7 +215,7 @@ func checkNode(t *testing.T, p *render.Plan, cluster *v1beta2.GarageCluster, nod
 	return true
 }
 
-// checkConfig holds what a garage.toml has to say for the node to start, and to be what the others are.
+// checkConfig checks the settings that a node needs to start and to join its cluster.
 func checkConfig(t *testing.T, cluster *v1beta2.GarageCluster, node render.Node) {
 	t.Helper()
 	config := parse(t, node.Config)
@@ -223,14 +224,14 @@ func checkConfig(t *testing.T, cluster *v1beta2.GarageCluster, node render.Node)
 	}
 	disks, _ := config["data_dir"].([]any)
 	for _, disk := range disks {
-		// Garage takes a disk with a capacity, or one that is only read.
+		// Garage requires a capacity unless the disk is read-only.
 		if entry := disk.(map[string]any); entry["read_only"] != true && (entry["capacity"] == nil || entry["capacity"] == "0B") {
-			t.Errorf("%s has a disk that Garage cannot weigh: %v", node.Name, entry)
+			t.Errorf("%s has a writable disk without a capacity: %v", node.Name, entry)
 		}
 	}
 }
 
-// checkRefusal wants an error, if there is one, to name a field of the object that it is about, and to say something.
+// checkRefusal checks that an error, if any, has a message and names an existing field.
 func checkRefusal(t *testing.T, err error) {
 	t.Helper()
 	if err == nil {
@@ -250,8 +251,8 @@ func checkRefusal(t *testing.T, err error) {
 	}
 }
 
-// hasField says whether a type has a field under a path as refusals have it, such as spec.storage.dataPaths[1].path. What follows a map,
-// or an entry by its name, is a user's own text.
+// hasField reports whether a type has a field at a path such as spec.storage.dataPaths[1].path. It accepts anything
+// after a map or a named list entry.
 func hasField(of reflect.Type, path string) bool {
 	switch {
 	case of.Kind() == reflect.Pointer:
@@ -280,7 +281,7 @@ func structHasField(of reflect.Type, path string) bool {
 	return false
 }
 
-// TestHasField holds that the fuzzer's judge can say no.
+// The fuzzer depends on hasField rejecting unknown paths.
 func TestHasField(t *testing.T) {
 	for path, want := range map[string]bool{
 		"metadata.name": true, "spec.storage.dataPaths[1].path": true, "spec.storage.metadata.size": true, "spec.env[A.B]": true,

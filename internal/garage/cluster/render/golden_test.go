@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/golden"
 )
 
-// TestGoldenObjects holds every object of a store's first node to the letter.
+// TestGoldenObjects compares the shared objects and those of the first node with golden files.
 func TestGoldenObjects(t *testing.T) {
 	for name, in := range map[string]render.Input{
 		"quickstart": quickstart(),
@@ -41,7 +41,6 @@ func TestGoldenObjects(t *testing.T) {
 	}
 }
 
-// TestGoldenConfig holds a garage.toml with every key.
 func TestGoldenConfig(t *testing.T) {
 	golden.Compare(t, "everything.toml", first(t, everything()).Config)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// imageOf is a node's image: its own, its own repository, the GarageCluster's, the GarageCluster's repository, the default.
-// A repository takes tag and digest from the default image.
+// imageOf returns the first that is set of the node's image or repository, the cluster's image or repository, and the
+// default image. A repository is combined with the default image's tag and digest.
 func (p *Plan) imageOf(node *v1beta1.GarageNode) string {
 	for _, from := range []struct{ image, repository string }{
 		{node.Spec.Image, node.Spec.ImageRepository}, {p.cluster.Spec.Image, p.cluster.Spec.ImageRepository},
@@ -28,7 +28,7 @@ func (p *Plan) imageOf(node *v1beta1.GarageNode) string {
 	return p.defaultImage
 }
 
-// tagOf is an image's tag and digest, with the signs before them. A colon before the last slash is a port's.
+// tagOf returns an image's tag and digest, including the leading ":" or "@". It ignores a registry port.
 func tagOf(image string) string {
 	name := image[strings.LastIndex(image, "/")+1:]
 	if at := strings.IndexAny(name, ":@"); at >= 0 {
@@ -39,7 +39,7 @@ func tagOf(image string) string {
 
 var versionTag = regexp.MustCompile(`^:v?([0-9]+)\.([0-9]+)\.([0-9]+)`)
 
-// versionOf is Garage's version as the image's tag has it, as major and minor number; false where the tag is another word.
+// versionOf parses the major and minor version from an image tag. known is false if the tag is not a version.
 func versionOf(image string) (major, minor int, known bool) {
 	found := versionTag.FindStringSubmatch(tagOf(image))
 	if found == nil {
@@ -50,7 +50,7 @@ func versionOf(image string) (major, minor int, known bool) {
 	return major, minor, err == nil && errMinor == nil
 }
 
-// Ran is the newest version of Garage that statuses of a node tell of.
+// NewestVersion returns the newest Garage version recorded in the given statuses.
 func Ran(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Version] {
 	newest := fact.Unknown[adminapi.Version]("no version is on record")
 	for _, said := range statuses {
@@ -64,19 +64,19 @@ func Ran(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Version] {
 	return newest
 }
 
-// checkVersion refuses a version that does not know what is asked of it: it would ignore it without a word. And one of a minor
-// version before that which the node has run: nobody promises that it reads what the later one has written.
+// checkVersion rejects an image that would silently ignore a requested setting. It also rejects a minor version
+// downgrade, because Garage may be unable to read data written by a newer version.
 func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 	major, minor, known := versionOf(image)
 	if !known {
 		return nil
 	}
 	if major < 2 {
-		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: image + " is older than Garage 2.0, which has another Admin API; take a newer one"}
+		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: image + " is older than Garage 2.0 and has an unsupported Admin API; use a newer image"}
 	}
 	if ran, known := Ran(node.Status).Get(); known && (major < ran.Major || major == ran.Major && minor < ran.Minor) {
 		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: fmt.Sprintf(
-			"the node has run Garage %d.%d, and %s is older: a store cannot go back to an earlier minor version; take %d.%d or a newer one", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}
+			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}
 	}
 	blocks := p.cluster.Spec.Blocks
 	for _, need := range []struct {
@@ -89,7 +89,7 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 		{"spec.blocks.maxConcurrentWritesPerRequest", blocks.MaxConcurrentWritesPerRequest != 0, 2},
 	} {
 		if need.set && major == 2 && minor < need.minor {
-			return refuse(need.path, "needs Garage 2.%d, and the image of %s is %s; drop it, or take a newer image", need.minor, node.Name, image)
+			return refuse(need.path, "requires Garage 2.%d, but the image of %s is %s; remove the field or use a newer image", need.minor, node.Name, image)
 		}
 	}
 	return nil

@@ -9,27 +9,27 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// listener is where one of Garage's APIs listens in the Pod.
+// listener is the bind address of one Garage API.
 type listener struct {
 	name    string
 	address string
 	port    int32
 }
 
-// listeners are the listeners of every node; web and k2v are nil where they are off.
+// listeners are the same on every node. web and k2v are nil if disabled.
 type listeners struct {
 	rpc, s3, admin listener
 	web, k2v       *listener
 }
 
-// wanted is a listener as the spec has it: an address that goes before a port, and the fields of both.
+// listenerSpec is a listener's settings with their field paths. The address takes precedence over the port.
 type wanted struct {
 	name, addressPath, address, portPath string
 	port, unset                          int32
 	off                                  bool
 }
 
-// Listeners is a Plan that knows no more than where the nodes listen: for who asks them, and makes nothing.
+// Listeners returns a partial Plan that provides only ports and endpoints. It must not be used to render objects.
 func Listeners(cluster *v1beta2.GarageCluster) (*Plan, error) {
 	listeners, err := listenersOf(cluster)
 	return &Plan{cluster: cluster, listeners: listeners}, err
@@ -54,7 +54,7 @@ func listenersOf(cluster *v1beta2.GarageCluster) (listeners, error) {
 			return listeners{}, err
 		}
 		if other, taken := seen[l.port]; taken {
-			return listeners{}, refuse(path, "port %d is taken by %s; each listener needs one of its own", l.port, other)
+			return listeners{}, refuse(path, "port %d is already used by the %s listener", l.port, other)
 		}
 		seen[l.port], found[w.name] = w.name, &l
 	}
@@ -63,7 +63,7 @@ func listenersOf(cluster *v1beta2.GarageCluster) (listeners, error) {
 	}, nil
 }
 
-// listener is what is wanted, and the field that it is from.
+// listener resolves the bind address and returns the path of the field that set it.
 func (w wanted) listener() (listener, string, error) {
 	l, path := listener{name: w.name, address: w.address}, w.addressPath
 	if w.address == "" {
@@ -78,7 +78,7 @@ func (w wanted) listener() (listener, string, error) {
 	return l, path, nil
 }
 
-// all are the listeners that there are, in an order that does not change.
+// all returns the enabled listeners in a stable order.
 func (l listeners) all() []listener {
 	out := []listener{l.s3, l.rpc, l.admin}
 	for _, optional := range []*listener{l.web, l.k2v} {

@@ -11,17 +11,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// ConfigKey is the ConfigMap's key that holds a node's configuration.
+// ConfigKey is the ConfigMap key that holds a node's configuration.
 const ConfigKey = "garage.toml"
 
-// Keys of Secrets where a reference names none.
+// Default Secret keys, used when a reference does not name one.
 const (
 	KeyRPCSecret    = "rpc-secret"
 	KeyAdminToken   = "admin-token"
 	KeyMetricsToken = "metrics-token"
 )
 
-// Names of ports, which are also those of the container's.
+// Port names, shared by the Services and the container.
 const (
 	PortS3    = "s3"
 	PortRPC   = "rpc"
@@ -46,30 +46,31 @@ const (
 	hashLength      = 16
 )
 
-// NodeName is the name of the GarageNode with that number in the default group, and of its StatefulSet.
+// NodeName returns the name of the operator-created GarageNode with the given ordinal. Its StatefulSet has the same
+// name.
 func NodeName(cluster string, ordinal int) string {
 	return cluster + "-" + v1beta2.TierStorage + "-" + strconv.Itoa(ordinal)
 }
 
-// PodName is the name of a node's one Pod.
+// PodName returns the name of a node's Pod.
 func PodName(node string) string { return node + "-0" }
 
-// ServiceName is the Service that clients use, and HeadlessName the one with every Pod's address.
+// ServiceName returns the name of the client-facing Service.
 func ServiceName(cluster string) string { return cluster }
 
-// HeadlessName is the Service under which every Pod is found, whether it is ready or not.
+// HeadlessName returns the name of the headless Service, which includes unready Pods.
 func HeadlessName(cluster string) string { return cluster + "-headless" }
 
-// BudgetName is the PodDisruptionBudget.
+// BudgetName returns the name of the PodDisruptionBudget.
 func BudgetName(cluster string) string { return cluster }
 
-// RPCSecretName is the Secret with the RPC secret that the controller makes where none is referred to.
+// RPCSecretName returns the name of the Secret that the operator generates if the spec references no RPC secret.
 func RPCSecretName(cluster string) string { return cluster + "-rpc-secret" }
 
-// LabelInstance has the name of the GarageCluster.
+// LabelInstance is the label that holds the GarageCluster's name.
 const LabelInstance = "app.kubernetes.io/instance"
 
-// Labels are the labels of every object of a GarageCluster but its claims.
+// Labels returns the labels of all objects of a GarageCluster except PVCs.
 func Labels(cluster string) map[string]string {
 	return map[string]string{
 		"app.kubernetes.io/name":       "garage",
@@ -80,24 +81,22 @@ func Labels(cluster string) map[string]string {
 	}
 }
 
-// nodeLabels are the labels of the objects of one node.
 func nodeLabels(cluster, node string) map[string]string {
 	return podspec.Overlay(Labels(cluster), map[string]string{
 		v1beta2.LabelTier: v1beta2.TierStorage, v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault, v1beta2.LabelNode: node,
 	})
 }
 
-// SelectNodes selects the Pods of every node.
+// SelectNodes returns the label selector for all storage Pods of a cluster.
 func SelectNodes(cluster string) map[string]string {
 	return map[string]string{v1beta2.LabelCluster: cluster, v1beta2.LabelTier: v1beta2.TierStorage}
 }
 
-// selectNode selects the Pod of one node.
 func selectNode(cluster, node string) map[string]string {
 	return map[string]string{v1beta2.LabelCluster: cluster, v1beta2.LabelNode: node}
 }
 
-// ScaleSelector is status.scaleSelector: what selects the Pods of nodes that the controller made.
+// ScaleSelector returns status.scaleSelector, which matches the Pods of operator-created nodes.
 func ScaleSelector(cluster *v1beta2.GarageCluster) string {
 	target := v1beta2.ScaleTargetStorage
 	if Policy(cluster) == v1beta2.LayoutPolicyManual {
@@ -106,12 +105,13 @@ func ScaleSelector(cluster *v1beta2.GarageCluster) string {
 	return fmt.Sprintf("%s=%s,%s=%s", v1beta2.LabelCluster, cluster.Name, v1beta2.LabelScaleTarget, target)
 }
 
-// Policy says who makes the GarageNodes of the default group.
+// Policy returns the effective layout policy: Auto (the default) if the operator creates the GarageNodes, Manual if the
+// user does.
 func Policy(cluster *v1beta2.GarageCluster) v1beta2.LayoutPolicy {
 	return cmp.Or(cluster.Spec.Storage.LayoutPolicy, cmp.Or(cluster.Spec.LayoutPolicy, v1beta2.LayoutPolicyAuto))
 }
 
-// Replicas is the number of nodes that the controller is to make; none with the policy Manual.
+// Replicas returns how many GarageNodes the operator creates: 3 by default, and 0 with the Manual policy.
 func Replicas(cluster *v1beta2.GarageCluster) int32 {
 	switch replicas := cluster.Spec.Storage.Replicas; {
 	case Policy(cluster) == v1beta2.LayoutPolicyManual:
@@ -123,7 +123,7 @@ func Replicas(cluster *v1beta2.GarageCluster) int32 {
 	}
 }
 
-// meta is the metadata of an object that the nodes share.
+// meta returns the metadata for an object that all nodes share.
 func (p *Plan) meta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: p.cluster.Namespace, Labels: Labels(p.cluster.Name)}
 }

@@ -16,26 +16,26 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// Node is what one node runs from. The objects carry no owner reference: whoever writes them sets it.
+// Node holds the rendered objects of one node. The caller must set their owner references.
 type Node struct {
-	// Name is the GarageNode's name, which is also its StatefulSet's.
+	// Name is the name of the GarageNode and of its StatefulSet.
 	Name string
 	// Config is garage.toml.
 	Config []byte
-	// ConfigHash stands for Config, and PodSpecHash for everything else that a restart brings: 16 hexadecimal digits each.
+	// ConfigHash is the hash of Config. PodSpecHash covers everything else that requires a restart. Each has 16
+	// hexadecimal digits.
 	ConfigHash, PodSpecHash string
-	// ConfigMap carries Config under ConfigKey. Its name tells its contents, and it cannot change; nodes with the same file may
-	// have the same one, and then Shared is set and its owner should be the GarageCluster.
+	// ConfigMap holds Config under ConfigKey. It is immutable and its name includes ConfigHash.
 	ConfigMap *corev1.ConfigMap
-	// Shared says that the ConfigMap is of no one node.
+	// Shared reports whether other nodes may use the same ConfigMap. If so, the GarageCluster should own it.
 	Shared bool
-	// StatefulSet runs the node's one Pod, and does not restart it by itself.
+	// StatefulSet runs the node's single Pod, with the OnDelete update strategy.
 	StatefulSet *appsv1.StatefulSet
-	// Claims are the node's claims.
+	// PVCs are the node's desired PVCs.
 	Claims []Claim
 }
 
-// Node builds what one node runs from. A GarageNode with spec.external runs from nothing here and must not be passed.
+// Node renders the objects of one GarageNode, which must not be external.
 func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	if err := p.checkNode(node); err != nil {
 		return Node{}, err
@@ -67,7 +67,8 @@ func hashOf(data []byte) string {
 	return hex.EncodeToString(sum[:])[:hashLength]
 }
 
-// configMap carries a configuration. A change makes another object and leaves this one to the Pods that still have it.
+// configMap returns the ConfigMap for a configuration and whether it is shared. A changed configuration gets a new
+// name, so running Pods keep theirs.
 func (p *Plan) configMap(node string, config []byte, hash string) (*corev1.ConfigMap, bool) {
 	name, shared := fmt.Sprintf("%s-config-%s", p.cluster.Name, hash), true
 	labels := podspec.Overlay(Labels(p.cluster.Name), map[string]string{v1beta2.LabelTier: v1beta2.TierStorage})
@@ -86,8 +87,8 @@ func (p *Plan) configMap(node string, config []byte, hash string) (*corev1.Confi
 	}, shared
 }
 
-// statefulSet runs one node. Only its claims and its Pod's identity are what a StatefulSet is used for: restarts are the
-// controller's alone (OnDelete).
+// statefulSet returns the StatefulSet that gives a node its PVCs and a stable Pod name. OnDelete leaves restarts to the
+// operator.
 func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) *appsv1.StatefulSet {
 	labels := nodeLabels(p.cluster.Name, node.Name)
 	podLabels := podspec.Overlay(t.PodLabels, labels)
@@ -116,8 +117,9 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 	}
 }
 
-// DropsClaims says that a node's claims are to be deleted with its GarageNode: scaledAway says that storage.replicas took it away. Its
-// StatefulSet never deletes them: its deletion proves nothing, and going down to no Pod is how a node is fenced.
+// DeletesPVCs reports whether the retention policy deletes a node's PVCs with its GarageNode. scaledAway is true if the
+// node is removed by lowering storage.replicas. The StatefulSet itself always retains them: deleting it does not prove
+// that the data is safe, and scaling it to zero is how a node is fenced.
 func DropsClaims(cluster *v1beta2.GarageCluster, scaledAway bool) bool {
 	policy := cluster.Spec.Storage.PVCRetentionPolicy
 	switch {
@@ -129,8 +131,8 @@ func DropsClaims(cluster *v1beta2.GarageCluster, scaledAway bool) bool {
 	return policy.WhenDeleted == v1beta2.RetentionDelete
 }
 
-// stamp names the ConfigMap and writes the hashes to the StatefulSet and its Pod template, so that a Pod tells what it was started
-// with. The secrets' digests are part of one, as their names need not change with them.
+// stamp sets the ConfigMap name and annotates the StatefulSet and Pod template with the revision hashes. It returns the
+// Pod spec hash, which includes the Secrets' digests because their content can change under the same name.
 func (p *Plan) stamp(set *appsv1.StatefulSet, configMap, configHash string) string {
 	podSpecHash := digest.Of([]any{set.Spec.Template, p.rpc.Digest, p.admin.Digest, p.metrics.Digest})[:hashLength]
 	hashes := map[string]string{v1beta2.AnnotationConfigHash: configHash, v1beta2.AnnotationPodSpecHash: podSpecHash}
@@ -141,8 +143,8 @@ func (p *Plan) stamp(set *appsv1.StatefulSet, configMap, configHash string) stri
 	return podSpecHash
 }
 
-// WithClaimsOf is the StatefulSet with the claim templates of one that is there, which cannot change: sizes grow on the claims
-// themselves.
+// WithPVCTemplatesOf returns a copy of rendered with the volume claim templates of live. The templates are immutable;
+// expansion resizes the PVCs directly.
 func WithClaimsOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet {
 	out := rendered.DeepCopy()
 	out.Spec.VolumeClaimTemplates = nil

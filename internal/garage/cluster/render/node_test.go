@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-// TestTemplateMerge holds what a node has in place of the group's.
+// A node's Pod settings override the storage group's.
 func TestTemplateMerge(t *testing.T) {
 	p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 		spec.ServiceAccountName, spec.Logging.Level, spec.Logging.Syslog = "group", "warn", new(true)
@@ -44,7 +44,7 @@ func TestTemplateMerge(t *testing.T) {
 	out := rendered(t, p, node)
 	spec, c := pod(out), container(out)
 	type merged struct {
-		Selector, Tolerations                  int // an empty choice of the node's is one, too
+		Selector, Tolerations                  int // an empty value on the node is an override
 		Account, Priority, PullSecret, EnvFrom string
 		User                                   int64
 		Team, Stage, Limit                     string
@@ -69,20 +69,19 @@ func TestTemplateMerge(t *testing.T) {
 	}
 }
 
-// TestImage holds which image a node has.
 func TestImage(t *testing.T) {
 	const pinned = "registry.example.com:5000/dxflrs/garage:v2.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	for name, c := range map[string]struct {
 		byDefault, cluster, clusterRepository, node, nodeRepository, want string
 	}{
-		"the default":                {want: defaultImage},
-		"the store's":                {cluster: "a/b:v2.4.1", clusterRepository: "c/d", want: "a/b:v2.4.1"},
-		"the store's repository":     {clusterRepository: "c/d", want: "c/d:v2.3.0"},
-		"with a digest":              {byDefault: pinned, clusterRepository: "c/d", want: "c/d" + pinned[len("registry.example.com:5000/dxflrs/garage"):]},
-		"without a tag":              {byDefault: "registry.example.com:5000/garage", clusterRepository: "c/d", want: "c/d"},
-		"the node's":                 {cluster: "a/b:v2.4.1", node: "e:v2.4.0", nodeRepository: "f", want: "e:v2.4.0"},
-		"the node's repository":      {cluster: "a/b:v2.4.1", nodeRepository: "f", want: "f:v2.3.0"},
-		"a tag that tells no number": {cluster: "a/b:nightly", want: "a/b:nightly"},
+		"the default":        {want: defaultImage},
+		"cluster image":      {cluster: "a/b:v2.4.1", clusterRepository: "c/d", want: "a/b:v2.4.1"},
+		"cluster repository": {clusterRepository: "c/d", want: "c/d:v2.3.0"},
+		"with a digest":      {byDefault: pinned, clusterRepository: "c/d", want: "c/d" + pinned[len("registry.example.com:5000/dxflrs/garage"):]},
+		"without a tag":      {byDefault: "registry.example.com:5000/garage", clusterRepository: "c/d", want: "c/d"},
+		"node image":         {cluster: "a/b:v2.4.1", node: "e:v2.4.0", nodeRepository: "f", want: "e:v2.4.0"},
+		"node repository":    {cluster: "a/b:v2.4.1", nodeRepository: "f", want: "f:v2.3.0"},
+		"non-version tag":    {cluster: "a/b:nightly", want: "a/b:nightly"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, with(func(in *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -100,7 +99,7 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// TestVolumes holds what each kind of volume becomes: a claim of the StatefulSet's, one that is there, or a folder.
+// Each volume becomes a claim template, a reference to an existing PVC, or an emptyDir.
 func TestVolumes(t *testing.T) {
 	p := plan(t, quickstart())
 	node := auto(t, p, 0)
@@ -120,14 +119,14 @@ func TestVolumes(t *testing.T) {
 		{Name: "data-3-demo-storage-0-0", Volume: "data-3", Size: *size("1Gi"), Path: "spec.storage.dataPaths[3].size"},
 	}
 	if diff := cmp.Diff(want, out.Claims); diff != "" {
-		t.Errorf("claims (-want +got):\n%s", diff)
+		t.Errorf("rendered PVCs (-want +got):\n%s", diff)
 	}
 	alone, err := render.Claims(node)
 	if diff := cmp.Diff(want, alone); diff != "" {
-		t.Errorf("claims without the rest (-want +got): %v\n%s", err, diff)
+		t.Errorf("PVCs from the spec alone (-want +got): %v\n%s", err, diff)
 	}
 	if volume := render.Ephemeral(pod(out)); volume != "data-2" {
-		t.Errorf("%q goes with the Pod", volume)
+		t.Errorf("ephemeral volume = %q, want data-2", volume)
 	}
 	var made, volumes []string
 	for _, claim := range out.StatefulSet.Spec.VolumeClaimTemplates {
@@ -137,7 +136,7 @@ func TestVolumes(t *testing.T) {
 		volumes = append(volumes, volume.Name)
 	}
 	if diff := cmp.Diff([][]string{{"metadata", "data-0", "data-3"}, {"config", "data-1", "data-2"}}, [][]string{made, volumes}); diff != "" {
-		t.Errorf("made, and mounted besides (-want +got):\n%s", diff)
+		t.Errorf("claim templates and Pod volumes (-want +got):\n%s", diff)
 	}
 	mounts := map[string]string{}
 	for _, mount := range container(out).VolumeMounts {
@@ -157,7 +156,6 @@ func TestANodeElsewhereHasNoClaims(t *testing.T) {
 	}
 }
 
-// TestEphemeral holds which volumes of a Pod take data with them.
 func TestEphemeral(t *testing.T) {
 	for name, want := range map[string]string{"metadata": "metadata", "data": "data", "data-0": "data-0", "datas": "", "mine": ""} {
 		spec := corev1.PodSpec{Volumes: []corev1.Volume{{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}}
@@ -166,12 +164,12 @@ func TestEphemeral(t *testing.T) {
 		}
 		spec.Volumes[0].VolumeSource = corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{}}
 		if got := render.Ephemeral(spec); got != "" {
-			t.Errorf("%s on something else: %q", name, got)
+			t.Errorf("%s as a ConfigMap volume: %q", name, got)
 		}
 	}
 }
 
-// TestClaimsStay holds that a StatefulSet which is there keeps its claim templates and takes the rest.
+// An existing StatefulSet keeps its claim templates and gets all other changes.
 func TestClaimsStay(t *testing.T) {
 	before := first(t, quickstart()).StatefulSet
 	after := first(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -181,14 +179,14 @@ func TestClaimsStay(t *testing.T) {
 	live.Spec.VolumeClaimTemplates[0].Status.Phase = corev1.ClaimPending
 	got := render.WithClaimsOf(after, live)
 	if diff := cmp.Diff(before.Spec.VolumeClaimTemplates, got.Spec.VolumeClaimTemplates); diff != "" {
-		t.Errorf("claim templates (-there +to be written):\n%s", diff)
+		t.Errorf("claim templates (-live +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(after.Spec.Template, got.Spec.Template); diff != "" {
-		t.Errorf("Pod template (-rendered +to be written):\n%s", diff)
+		t.Errorf("Pod template (-rendered +got):\n%s", diff)
 	}
 }
 
-// TestHashes holds what makes a node restart, and what does not.
+// TestHashes checks which spec changes restart a node.
 func TestHashes(t *testing.T) {
 	was := first(t, quickstart())
 	for name, c := range map[string]struct {
@@ -202,7 +200,7 @@ func TestHashes(t *testing.T) {
 		"a secret":         {func(in *render.Input, _ *v1beta2.GarageClusterSpec) { in.Admin.Name = "other" }, false, true},
 		"a secret's bytes": {func(in *render.Input, _ *v1beta2.GarageClusterSpec) { in.Admin.Digest = "other" }, false, true},
 		"a port":           {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.S3API = &v1beta2.S3APISpec{BindPort: 80} }, true, true},
-		"a claim's size":   {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.Data.Size = size("200Gi") }, false, false},
+		"PVC size":         {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.Data.Size = size("200Gi") }, false, false},
 		"the retention": {func(_ *render.Input, s *v1beta2.GarageClusterSpec) {
 			s.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: "Delete"}
 		}, false, false},
@@ -213,10 +211,10 @@ func TestHashes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			is := first(t, with(c.change))
 			if changed := is.ConfigHash != was.ConfigHash; changed != c.config {
-				t.Errorf("another garage.toml: %v", changed)
+				t.Errorf("config hash changed = %v", changed)
 			}
 			if changed := is.PodSpecHash != was.PodSpecHash; changed != c.pod {
-				t.Errorf("another Pod: %v", changed)
+				t.Errorf("Pod spec hash changed = %v", changed)
 			}
 			want := map[string]string{v1beta2.AnnotationConfigHash: is.ConfigHash, v1beta2.AnnotationPodSpecHash: is.PodSpecHash}
 			for _, got := range []map[string]string{is.StatefulSet.Annotations, is.StatefulSet.Spec.Template.Annotations} {
@@ -228,11 +226,11 @@ func TestHashes(t *testing.T) {
 	}
 }
 
-// TestDropsClaims holds that claims are deleted only where that was asked for, and never by a StatefulSet.
+// PVCs are deleted only if the retention policy requests it.
 func TestDropsClaims(t *testing.T) {
 	cluster := quickstart().Cluster
 	if render.DropsClaims(cluster, false) || render.DropsClaims(cluster, true) {
-		t.Error("claims are deleted although nobody has asked for it")
+		t.Error("PVCs are deleted without a retention policy")
 	}
 	for policy, want := range map[v1beta2.PVCRetentionPolicy][2]bool{
 		{}:                      {},
@@ -249,7 +247,6 @@ func TestDropsClaims(t *testing.T) {
 	}
 }
 
-// TestBudget holds how many nodes an eviction leaves.
 func TestBudget(t *testing.T) {
 	percent, two := intstr.FromString("50%"), intstr.FromInt32(2)
 	for name, c := range map[string]struct {
@@ -261,15 +258,15 @@ func TestBudget(t *testing.T) {
 		none        bool
 		serve       bool
 	}{
-		"all but one":              {replicas: 3, nodes: 3, least: &two},
-		"all but one that serves":  {replicas: 3, nodes: 3, least: &two, serve: true},
-		"of those that are to be":  {replicas: 3, nodes: 0, least: &two},
-		"of those that are still":  {replicas: 2, nodes: 3, least: &two},
-		"of a user's":              {replicas: 9, manual: true, nodes: 3, least: &two},
-		"one of one":               {replicas: 1, nodes: 1, most: new(intstr.FromInt32(1)), serve: true},
-		"as many as are asked for": {budget: &v1beta2.PodDisruptionBudget{MinAvailable: &percent}, replicas: 3, least: &percent},
-		"as many as may be away":   {budget: &v1beta2.PodDisruptionBudget{MaxUnavailable: &percent}, replicas: 3, most: &percent},
-		"turned off":               {budget: &v1beta2.PodDisruptionBudget{Enabled: new(false)}, replicas: 3, none: true},
+		"all but one":             {replicas: 3, nodes: 3, least: &two},
+		"all but one serving Pod": {replicas: 3, nodes: 3, least: &two, serve: true},
+		"desired nodes count":     {replicas: 3, nodes: 0, least: &two},
+		"leaving nodes count":     {replicas: 2, nodes: 3, least: &two},
+		"manual nodes":            {replicas: 9, manual: true, nodes: 3, least: &two},
+		"single node":             {replicas: 1, nodes: 1, most: new(intstr.FromInt32(1)), serve: true},
+		"explicit minAvailable":   {budget: &v1beta2.PodDisruptionBudget{MinAvailable: &percent}, replicas: 3, least: &percent},
+		"explicit maxUnavailable": {budget: &v1beta2.PodDisruptionBudget{MaxUnavailable: &percent}, replicas: 3, most: &percent},
+		"turned off":              {budget: &v1beta2.PodDisruptionBudget{Enabled: new(false)}, replicas: 3, none: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -281,23 +278,22 @@ func TestBudget(t *testing.T) {
 			at := slices.IndexFunc(p.Shared(c.nodes, c.serve), func(o client.Object) bool { _, is := o.(*policyv1.PodDisruptionBudget); return is })
 			if c.none {
 				if at >= 0 {
-					t.Error("there is one")
+					t.Error("got a PodDisruptionBudget although it is disabled")
 				}
 				return
 			}
 			spec := p.Shared(c.nodes, c.serve)[at].(*policyv1.PodDisruptionBudget).Spec
 			if diff := cmp.Diff([]*intstr.IntOrString{c.least, c.most}, []*intstr.IntOrString{spec.MinAvailable, spec.MaxUnavailable}); diff != "" {
-				t.Errorf("least and most (-want +got):\n%s", diff)
+				t.Errorf("minAvailable and maxUnavailable (-want +got):\n%s", diff)
 			}
 			if serving := spec.Selector.MatchLabels[v1beta2.LabelS3Member] == "true"; serving != (c.serve && c.most == nil) {
-				t.Errorf("it counts those alone that serve: %t", serving)
+				t.Errorf("selects only serving Pods = %t", serving)
 			}
 		})
 	}
 }
 
-// TestServices holds that clients reach members only, that nodes find each other before they are ready, and that neither the Admin API
-// nor the RPC port leaves the Kubernetes cluster.
+// Clients reach only S3 members, peers reach unready Pods, and neither the Admin API nor RPC is exposed externally.
 func TestServices(t *testing.T) {
 	for kind, want := range map[v1beta2.ServiceType]string{"": "s3 admin web", v1beta2.ServiceTypeClusterIP: "s3 admin web", v1beta2.ServiceTypeNodePort: "s3 web", v1beta2.ServiceTypeLoadBalancer: "s3 web"} {
 		p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -312,24 +308,23 @@ func TestServices(t *testing.T) {
 			t.Errorf("type %q has %s, want %s", kind, got, want)
 		}
 		if service.Spec.PublishNotReadyAddresses || service.Spec.Selector[v1beta2.LabelS3Member] != "true" {
-			t.Errorf("clients reach who is no member: %+v", service.Spec)
+			t.Errorf("the S3 Service includes non-members: %+v", service.Spec)
 		}
 		if !headless.Spec.PublishNotReadyAddresses || headless.Spec.Selector[v1beta2.LabelS3Member] != "" || headless.Spec.ClusterIP != corev1.ClusterIPNone {
-			t.Errorf("nodes do not find each other: %+v", headless.Spec)
+			t.Errorf("want a headless Service that includes every Pod: %+v", headless.Spec)
 		}
 		labels := first(t, quickstart()).StatefulSet.Spec.Template.Labels
 		if _, member := labels[v1beta2.LabelS3Member]; member {
-			t.Error("a Pod is born a member")
+			t.Error("the Pod template has the S3 membership label")
 		}
 		for key, value := range headless.Spec.Selector {
 			if labels[key] != value {
-				t.Errorf("a Pod's %s is %q, and %q is looked for", key, labels[key], value)
+				t.Errorf("Pod label %s = %q, but the selector wants %q", key, labels[key], value)
 			}
 		}
 	}
 }
 
-// TestOrdinalOfAnother: a number that somebody has written on a node is not its number.
 func TestOrdinalOfAnother(t *testing.T) {
 	node, err := plan(t, quickstart()).AutoNode(0)
 	if err != nil {
@@ -341,7 +336,6 @@ func TestOrdinalOfAnother(t *testing.T) {
 	}
 }
 
-// TestAutoNodes holds how many nodes there are to be, and how they are known.
 func TestAutoNodes(t *testing.T) {
 	p := plan(t, quickstart())
 	nodes, err := p.AutoNodes()
@@ -369,7 +363,7 @@ func TestAutoNodes(t *testing.T) {
 	unset := quickstart().Cluster
 	unset.Spec.Storage.Replicas = nil
 	if got := render.Replicas(unset); got != 3 {
-		t.Errorf("%d nodes where nobody has said, want 3", got)
+		t.Errorf("default replicas = %d, want 3", got)
 	}
 	if diff := cmp.Diff(v1beta2.Endpoints{
 		S3: "http://demo.objects.svc:3900", Admin: "http://demo-headless.objects.svc:3903", RPC: "demo-headless.objects.svc:3901",
@@ -378,7 +372,7 @@ func TestAutoNodes(t *testing.T) {
 	}
 }
 
-// TestReservedNames holds that what the schema refuses is what is refused here.
+// Reserved environment variables are rejected even without schema validation.
 func TestReservedNames(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(render.Reserved())) {
 		p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -394,7 +388,7 @@ func TestReservedNames(t *testing.T) {
 	}
 }
 
-// A size that a user has raised on one node stays, and every other field is as it is to be.
+// A size that the user raised on one node is preserved.
 func TestNoSmaller(t *testing.T) {
 	storage := func(metadata, data string, paths ...string) *v1beta1.GarageNode {
 		size := func(text string) v1beta1.NodeVolumeShape {
@@ -410,19 +404,19 @@ func TestNoSmaller(t *testing.T) {
 		return node
 	}
 	for name, c := range map[string]struct{ wanted, there, want *v1beta1.GarageNode }{
-		"as it is":                         {storage("1Gi", "1Gi"), storage("1Gi", "1Gi"), storage("1Gi", "1Gi")},
-		"it is to grow":                    {storage("2Gi", "3Gi"), storage("1Gi", "1Gi"), storage("2Gi", "3Gi")},
-		"it has grown":                     {storage("1Gi", "1Gi"), storage("2Gi", "3Gi"), storage("2Gi", "3Gi")},
-		"a disk has":                       {storage("1Gi", "", "1Gi", "4Gi"), storage("1Gi", "", "2Gi", "3Gi"), storage("1Gi", "", "2Gi", "4Gi")},
-		"it has no disks":                  {storage("1Gi", "1Gi"), &v1beta1.GarageNode{}, storage("1Gi", "1Gi")},
-		"it has grown by a part of a byte": {storage("1Gi", "1Gi"), storage("1Gi", "1.8Gi"), storage("1Gi", "1932735284")},
+		"unchanged":           {storage("1Gi", "1Gi"), storage("1Gi", "1Gi"), storage("1Gi", "1Gi")},
+		"desired is larger":   {storage("2Gi", "3Gi"), storage("1Gi", "1Gi"), storage("2Gi", "3Gi")},
+		"existing is larger":  {storage("1Gi", "1Gi"), storage("2Gi", "3Gi"), storage("2Gi", "3Gi")},
+		"mixed data paths":    {storage("1Gi", "", "1Gi", "4Gi"), storage("1Gi", "", "2Gi", "3Gi"), storage("1Gi", "", "2Gi", "4Gi")},
+		"no existing storage": {storage("1Gi", "1Gi"), &v1beta1.GarageNode{}, storage("1Gi", "1Gi")},
+		"fractional size":     {storage("1Gi", "1Gi"), storage("1Gi", "1.8Gi"), storage("1Gi", "1932735284")},
 	} {
 		before := c.wanted.DeepCopy()
 		if diff := cmp.Diff(c.want, render.NoSmaller(c.wanted, c.there)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 		if diff := cmp.Diff(before, c.wanted); diff != "" {
-			t.Errorf("%s: what is rendered was changed:\n%s", name, diff)
+			t.Errorf("%s: the input was modified:\n%s", name, diff)
 		}
 	}
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// Input is everything besides GarageNodes that the objects depend on.
+// Input holds everything other than the GarageNodes that rendering depends on.
 type Input struct {
-	// Cluster is the GarageCluster; only its name, namespace, UID and spec are looked at.
+	// Cluster is the GarageCluster. Only its name, namespace, UID and spec are used.
 	Cluster *v1beta2.GarageCluster
-	// DefaultImage is Garage's image with its tag or digest where nothing else is asked for.
+	// DefaultImage is the Garage image, with tag or digest, to use if the spec sets none.
 	DefaultImage string
-	// RPC is the secret that all nodes share, and Admin the token of the Admin API. Metrics is the token of /metrics, and has no
-	// name where there is none.
+	// RPC, Admin and Metrics locate the RPC secret, the Admin API token and the metrics token. Metrics.Name is empty if
+	// there is no metrics token.
 	RPC, Admin, Metrics SecretKey
 }
 
@@ -21,21 +21,21 @@ type Input struct {
 type SecretKey struct {
 	// Name is the Secret's name and Key the key in it.
 	Name, Key string
-	// Digest stands for the bytes. Another one restarts the nodes; empty where the name already tells.
+	// Digest is a hash of the value; changing it restarts the nodes. It may be empty if Name includes such a hash.
 	Digest string
 }
 
-// UnsupportedError says that a spec cannot be carried out as it stands.
+// UnsupportedError reports a spec field that is invalid or cannot be supported.
 type UnsupportedError struct {
-	// Node is the GarageNode that it is about, empty for the GarageCluster.
+	// Node names the GarageNode that has the field. It is empty for a field of the GarageCluster.
 	Node string
-	// Path is the field that is in the way, from the object's root.
+	// Path is the field path, such as spec.storage.replicas.
 	Path string
-	// Message says what is wrong with it and what to do.
+	// Message describes the problem and how to fix it.
 	Message string
 }
 
-// Error is the GarageNode, if it is one, the path and the message.
+// Error implements the error interface.
 func (e *UnsupportedError) Error() string {
 	if e.Node != "" {
 		return fmt.Sprintf("GarageNode %s: %s: %s", e.Node, e.Path, e.Message)
@@ -43,12 +43,12 @@ func (e *UnsupportedError) Error() string {
 	return e.Path + ": " + e.Message
 }
 
-// refuse is an UnsupportedError about the GarageCluster.
+// refuse returns an UnsupportedError for a GarageCluster field.
 func refuse(path, format string, args ...any) error {
 	return &UnsupportedError{Path: path, Message: fmt.Sprintf(format, args...)}
 }
 
-// Plan is a checked Input.
+// Plan is a validated Input from which objects are rendered.
 type Plan struct {
 	cluster      *v1beta2.GarageCluster
 	defaultImage string
@@ -58,7 +58,7 @@ type Plan struct {
 	settings     settings
 }
 
-// NewPlan checks the input. It does not change it and does not keep what it would have to change.
+// NewPlan validates the input without modifying it. It returns an *UnsupportedError for an invalid field.
 func NewPlan(in Input) (*Plan, error) {
 	listeners, err := listenersOf(in.Cluster)
 	if err != nil {
@@ -75,11 +75,9 @@ func NewPlan(in Input) (*Plan, error) {
 	return p, p.check()
 }
 
-// on reads a switch that is on when unset, and is one that is off when unset.
 func on(b *bool) bool { return b == nil || *b }
 func is(b *bool) bool { return b != nil && *b }
 
-// deref is what a pointer leads to, and nothing where it leads nowhere.
 func deref[T any](of *T) T {
 	if of == nil {
 		return *new(T)

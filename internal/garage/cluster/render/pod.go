@@ -15,17 +15,17 @@ const ContainerGarage = "garage"
 
 const (
 	garageUser = 1000 // UID, GID and fsGroup
-	// gracePeriod is how long the kubelet leaves a node to end, in seconds. Garage takes up to 18.
+	// gracePeriod is the termination grace period in seconds. Garage takes up to 18 seconds to stop.
 	gracePeriod = 60
-	// defaultLogFilter is what a node logs where nobody has said.
+	// defaultLogFilter is the value of RUST_LOG if no log level is set.
 	defaultLogFilter = "garage=info"
 )
 
-// podSpec is a node's Pod. Where users do not replace the security contexts it meets the restricted Pod Security Standard.
+// podSpec returns a node's Pod spec. With the default security contexts, it meets the restricted Pod Security Standard.
 func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSpec {
 	spec := corev1.PodSpec{
 		AutomountServiceAccountToken: new(false),
-		// The variables that Kubernetes makes of Services begin with their names, and one may be called garage-…
+		// A Service named garage-* would otherwise inject GARAGE_* variables.
 		EnableServiceLinks:            new(false),
 		TerminationGracePeriodSeconds: ptr.To[int64](gracePeriod),
 		ServiceAccountName:            t.serviceAccountName,
@@ -57,9 +57,9 @@ func (p *Plan) container(t template) corev1.Container {
 		Env:             p.env(t),
 		EnvFrom:         t.EnvFrom,
 		SecurityContext: t.ContainerSecurityContext,
-		// A node that is not in the layout cannot serve S3 and is no member of the Service, whatever this says; but one that hangs
-		// leaves the Service and counts as disrupted before the controller has noticed. Garage's own health answers for the
-		// whole store and would take every node out at once. The second between probes is what a node that has started may wait too long.
+		// The probe removes a hung node from the Service and counts it as disrupted without waiting for the operator.
+		// Layout membership is handled by a label instead. Garage's health endpoint is unsuitable: it reports on the
+		// entire cluster and would fail all Pods at once. The short period lets a started node become ready quickly.
 		ReadinessProbe: &corev1.Probe{
 			ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromString(PortS3)}},
 			PeriodSeconds: 1, TimeoutSeconds: 1, FailureThreshold: 15,
@@ -77,8 +77,8 @@ func (p *Plan) container(t template) corev1.Container {
 	return out
 }
 
-// env are the variables of the container: the file, the log and the secrets, then the user's. Those that are reserved have been
-// refused; of the log, the user's go before ours.
+// env returns the operator's variables followed by the user's. The user can override the logging variables; validation
+// rejects the reserved ones.
 func (p *Plan) env(t template) []corev1.EnvVar {
 	own := []corev1.EnvVar{
 		{Name: "GARAGE_CONFIG_FILE", Value: dirConfig + "/" + ConfigKey},
@@ -103,7 +103,7 @@ func secretEnv(name string, secret SecretKey) corev1.EnvVar {
 	}}}
 }
 
-// Image is the one that a Pod runs Garage from; empty where it runs none.
+// Image returns the image of the Pod's Garage container, or "" if it has none.
 func Image(pod corev1.PodSpec) string {
 	for _, container := range pod.Containers {
 		if container.Name == ContainerGarage {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-// anyInput is some GarageCluster that can be rendered.
+// anyInput generates a valid input.
 func anyInput(t *rapid.T) render.Input {
 	in := quickstart()
 	if rapid.Bool().Draw(t, "everything") {
@@ -48,7 +48,7 @@ func variables(t *rapid.T, label string) []corev1.EnvVar {
 	return out
 }
 
-// all is everything that is rendered, as text.
+// all renders every object and returns them as JSON.
 func all(in render.Input, change func(*v1beta1.GarageNode)) (string, error) {
 	p, err := render.NewPlan(in)
 	if err != nil {
@@ -78,8 +78,8 @@ func all(in render.Input, change func(*v1beta1.GarageNode)) (string, error) {
 	return string(text), err
 }
 
-// TestRenderIsAFunction holds that equal input gives equal bytes, whatever order maps come in and whether it was read from the API
-// server in between, that the input is not changed, and that what comes out shares nothing with it.
+// Equal inputs render identical bytes, regardless of map order or a JSON round trip. Rendering neither modifies nor
+// aliases its input.
 func TestRenderIsAFunction(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := anyInput(t)
@@ -90,7 +90,7 @@ func TestRenderIsAFunction(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The API server's form of it: other pointers, other maps, quantities as they are written.
+		// Round-trip through JSON, as the API server does.
 		stored := in
 		stored.Cluster = &v1beta2.GarageCluster{}
 		text, err := json.Marshal(in.Cluster)
@@ -105,19 +105,19 @@ func TestRenderIsAFunction(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(one, two); diff != "" {
-			t.Fatalf("the same is rendered in two ways:\n%s", diff)
+			t.Fatalf("equal inputs rendered differently:\n%s", diff)
 		}
 		if diff := cmp.Diff(before, in.Cluster); diff != "" {
 			t.Fatalf("the input was changed:\n%s", diff)
 		}
 		spoil(t, in, change)
 		if diff := cmp.Diff(before, in.Cluster); diff != "" {
-			t.Fatalf("what was rendered shares with the input:\n%s", diff)
+			t.Fatalf("the output aliases the input:\n%s", diff)
 		}
 	})
 }
 
-// spoil writes into the maps and lists of what is rendered.
+// mutateOutput overwrites the maps and slices of rendered objects to expose aliasing.
 func spoil(t *rapid.T, in render.Input, change func(*v1beta1.GarageNode)) {
 	p, err := render.NewPlan(in)
 	if err != nil {
@@ -150,7 +150,7 @@ func spoil(t *rapid.T, in render.Input, change func(*v1beta1.GarageNode)) {
 	}
 }
 
-// TestHashTellsThePod holds that two nodes have one pod-spec-hash only where their Pods differ in nothing but the garage.toml.
+// Pod templates with the same Pod spec hash may differ only in their garage.toml.
 func TestHashTellsThePod(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pods := map[string]string{}
@@ -176,7 +176,7 @@ func TestHashTellsThePod(t *testing.T) {
 				t.Fatal(err)
 			}
 			if other, seen := pods[out.PodSpecHash]; seen && other != string(text) {
-				t.Fatalf("one hash, %s, of two Pods (%d):\n%s", out.PodSpecHash, i, cmp.Diff(other, string(text)))
+				t.Fatalf("hash %s is shared by different Pods (%d):\n%s", out.PodSpecHash, i, cmp.Diff(other, string(text)))
 			}
 			pods[out.PodSpecHash] = string(text)
 		}

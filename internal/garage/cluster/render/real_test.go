@@ -24,12 +24,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-// serversVariable names the garage programs to try: 2.3.0=/path/to/one,2.4.1=/path/to/another, oldest first.
+// serversVariable lists the Garage binaries to test, oldest first: 2.3.0=/path/to/one,2.4.1=/path/to/another.
 const serversVariable = "HOLDFAST_GARAGE_SERVERS"
 
 type program struct{ version, path string }
 
-// realServers are the programs. A missing list is a failure: a configuration that no Garage has read is not tested.
+// realServers returns the Garage binaries. It fails rather than skips if there are none.
 func realServers(t *testing.T) []program {
 	t.Helper()
 	var out []program
@@ -44,14 +44,13 @@ func realServers(t *testing.T) []program {
 	return out
 }
 
-// box is a directory that stands for a container's root, with a garage.toml whose paths are in it and whose listeners are on
-// loopback.
+// sandbox is a temporary directory that acts as a container's root, with a garage.toml that listens on loopback.
 type box struct {
 	root, file string
 	config     map[string]any
 	disks      []string
 	container  corev1.Container
-	admin      string // its Admin API's address
+	admin      string // Admin API address
 }
 
 func newBox(t *testing.T, in render.Input) *box {
@@ -83,7 +82,7 @@ func newBox(t *testing.T, in render.Input) *box {
 	return b
 }
 
-// move puts the path under a key, if there is one, into the box.
+// move relocates the path under key, if any, into the sandbox.
 func (b *box) move(t *testing.T, table map[string]any, key string) string {
 	t.Helper()
 	path, ok := table[key].(string)
@@ -98,7 +97,7 @@ func (b *box) move(t *testing.T, table map[string]any, key string) string {
 	return path
 }
 
-// freeAddresses are on loopback, and nobody listens on them.
+// freeAddresses returns n unused loopback addresses.
 func freeAddresses(t *testing.T, n int) []string {
 	t.Helper()
 	var out []string
@@ -107,18 +106,18 @@ func freeAddresses(t *testing.T, n int) []string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer listener.Close() // once all are known, lest one is given out twice
+		defer listener.Close() // stay open so that no port is returned twice
 		out = append(out, listener.Addr().String())
 	}
 	return out
 }
 
-// secrets are what the Secrets of an Input hold, by their keys.
+// secrets maps Secret keys to test values.
 var secrets = map[string]string{
 	render.KeyRPCSecret: strings.Repeat("5e", 32), render.KeyAdminToken: strings.Repeat("ad", 16), render.KeyMetricsToken: strings.Repeat("3e", 16),
 }
 
-// command is the server on the box's configuration, with the variables that the Pod's container has.
+// command returns the server command with the rendered container's environment.
 func (b *box) command(ctx context.Context, t *testing.T, garage string) *exec.Cmd {
 	t.Helper()
 	text, err := toml.Marshal(b.config)
@@ -139,7 +138,7 @@ func (b *box) command(ctx context.Context, t *testing.T, garage string) *exec.Cm
 	return command
 }
 
-// TestRealServerStarts holds that each kind of configuration starts a server whose Admin API answers.
+// Every configuration variant starts a server with a working Admin API.
 func TestRealServerStarts(t *testing.T) {
 	for _, garage := range realServers(t) {
 		for name, in := range variants() {
@@ -150,7 +149,7 @@ func TestRealServerStarts(t *testing.T) {
 				b := newBox(t, in)
 				b.start(t, garage.path)
 				g := gomega.NewWithT(t)
-				// The token is the one of the Secret: with another one the Admin API answers that it is forbidden.
+				// Only the admin token from the Secret is accepted.
 				g.Eventually(func() error { return b.asks("/v2/GetClusterStatus", render.KeyAdminToken) }, 30*time.Second, 50*time.Millisecond).Should(gomega.Succeed())
 				g.Expect(b.asks("/v2/GetClusterStatus", render.KeyRPCSecret)).NotTo(gomega.Succeed())
 				if name == "everything" {
@@ -192,7 +191,7 @@ func (b *box) start(t *testing.T, garage string) {
 	})
 }
 
-// asks is an error unless the Admin API answers OK to a request with the token that lies under the key of a Secret.
+// get requests path with the token stored under key, and returns an error unless the status is 200.
 func (b *box) asks(path, key string) error {
 	request, err := http.NewRequest(http.MethodGet, "http://"+b.admin+path, nil)
 	if err != nil {
@@ -207,13 +206,13 @@ func (b *box) asks(path, key string) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", path, response.Status)
+		return fmt.Errorf("%s returned %s", path, response.Status)
 	}
 	return nil
 }
 
-// TestRealServerKnowsEveryKey gives each key that there is a value of a wrong type, and wants a server to refuse it and to say which
-// one: it takes a key that it does not know without a word, whatever the value is.
+// Garage ignores unknown keys. To prove that it knows each key, the test sets a value of the wrong type and expects an
+// error that names the key.
 func TestRealServerKnowsEveryKey(t *testing.T) {
 	for _, garage := range realServers(t) {
 		t.Run(garage.version, func(t *testing.T) {
@@ -226,7 +225,7 @@ func TestRealServerKnowsEveryKey(t *testing.T) {
 					if !ended {
 						t.Fatalf("a server starts with %s = %v: it does not know the key\n%s", key, wrong(kind), output)
 					}
-					// Garage shows the line with the key. Of a disk it only says that the whole list is wrong.
+					// Garage prints the offending line. For a disk entry, it names only data_dir.
 					about := tables[len(tables)-1] + " = "
 					if tables[0] == "data_dir" {
 						about = "data_dir"
@@ -241,7 +240,7 @@ func TestRealServerKnowsEveryKey(t *testing.T) {
 					b := newBox(t, everything())
 					set(b.config, strings.Split(key, "."), true)
 					if ended, output := b.refuses(t, garage.path); ended {
-						t.Errorf("a key that it does not know is refused: there is a simpler way to ask\n%s", output)
+						t.Errorf("Garage now rejects unknown keys, so this test can be simplified\n%s", output)
 					}
 				})
 			}
@@ -249,7 +248,7 @@ func TestRealServerKnowsEveryKey(t *testing.T) {
 	}
 }
 
-// wrong is a value that no key of that kind takes. One of any type is a path, a list, a number or a word.
+// wrong returns a value of the wrong type for kind. No interface-typed key accepts a boolean.
 func wrong(kind reflect.Kind) any {
 	if kind == reflect.Bool {
 		return "wrong"
@@ -257,7 +256,7 @@ func wrong(kind reflect.Kind) any {
 	return true
 }
 
-// set puts a value under a path of tables; into each entry of a list.
+// set stores value at a path of tables, descending into every entry of a list.
 func set(table map[string]any, path []string, value any) {
 	if len(path) == 1 {
 		table[path[0]] = value
@@ -275,7 +274,7 @@ func set(table map[string]any, path []string, value any) {
 	}
 }
 
-// refuses starts a server and says whether it ended by itself with an error, before its Admin API answered.
+// refuses starts a server and reports whether it exited with an error before its Admin API responded.
 func (b *box) refuses(t *testing.T, garage string) (bool, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -307,8 +306,8 @@ func (b *box) refuses(t *testing.T, garage string) (bool, string) {
 	}
 }
 
-// TestRealServerRunsWithoutFjall says why that variant is not started: the servers of the tests are built without it, and say so. When
-// they are not, this fails, and the variant belongs to the others.
+// The test servers are built without Fjall, so TestRealServerStarts skips that variant. If this test fails, stop
+// skipping it.
 func TestRealServerRunsWithoutFjall(t *testing.T) {
 	for _, garage := range realServers(t) {
 		ended, output := newBox(t, variants()[withFjall]).refuses(t, garage.path)

@@ -12,28 +12,28 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// minCapacity is the least that Garage takes for a role, in bytes.
+// minCapacity is the smallest role capacity that Garage accepts, in bytes.
 const minCapacity = 1024
 
-// Role is a node's place in the layout. All of its fields are always written together: a role without a capacity is a gateway's,
-// and Garage would drain the node.
+// Role is a node's entry in the layout. All fields must be written together: Garage treats a role without a capacity as
+// a gateway and moves its data away.
 type Role struct {
 	// Zone is the node's zone.
 	Zone string
 	// Capacity is in bytes.
 	Capacity int64
-	// Tags are the controller's own, then the GarageCluster's, then the node's, none of them twice.
+	// Tags are the operator's tags, then the GarageCluster's, then the node's, without duplicates.
 	Tags []string
 }
 
-// Role is the place in the layout that a GarageNode asks for.
+// Role returns the desired layout role of a GarageNode.
 func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 	if err := p.checkNode(node); err != nil {
 		return Role{}, err
 	}
 	bytes, ok := bytesOf(orSize(node.Spec.Capacity, nil))
 	if !ok || bytes < minCapacity {
-		return Role{}, &UnsupportedError{Node: node.Name, Path: "spec.capacity", Message: "a number of bytes from 1Ki to 64Pi is needed"}
+		return Role{}, &UnsupportedError{Node: node.Name, Path: "spec.capacity", Message: "must be between 1Ki and 64Pi"}
 	}
 	tags := []string{
 		v1beta2.TagCluster + p.cluster.Name + "/" + p.cluster.Namespace,
@@ -54,9 +54,9 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 	return Role{Zone: node.Spec.Zone, Capacity: bytes, Tags: tags}, nil
 }
 
-// publicAddr is the host:port that a node announces, and whether it leads to that node alone. The node's own goes before the
-// group's, and that before the GarageCluster's. A group's with {ordinal} in it is for nodes that the controller made; one without, and
-// the GarageCluster's, are every node's and so lead to none for certain.
+// publicAddr returns the host:port that a node advertises, and whether it is unique to that node. The node's setting
+// overrides the storage group's, which overrides the cluster's. A group address with {ordinal} applies only to
+// operator-created nodes. Any other group or cluster address is shared by all nodes.
 func (p *Plan) publicAddr(node *v1beta1.GarageNode) (address string, own bool) {
 	if own := node.Spec.Network.RPCPublicAddr; own != "" {
 		return own, true
@@ -79,11 +79,11 @@ func (p *Plan) publicAddr(node *v1beta1.GarageNode) (address string, own bool) {
 	return "", false
 }
 
-// ordinalMark stands in a group's address for a node's number.
+// ordinalMark is the placeholder for a node's ordinal in the storage group's address.
 const ordinalMark = "{ordinal}"
 
-// ZoneRedundancy is the layout's parameter: over how many zones copies are spread at least, and whether over as many as there are.
-// Neither is asked for where both are unset.
+// ZoneRedundancy returns the minimum number of zones for each partition's replicas, or whether to use as many zones as
+// possible. Both are zero if the spec sets no mode.
 func ZoneRedundancy(cluster *v1beta2.GarageCluster) (atLeast int32, maximum bool) {
 	switch cluster.Spec.Replication.ZoneRedundancyMode {
 	case v1beta2.ZoneRedundancyMaximum:
@@ -94,7 +94,7 @@ func ZoneRedundancy(cluster *v1beta2.GarageCluster) (atLeast int32, maximum bool
 	return 0, false
 }
 
-// Endpoints are the addresses of the store. The Admin API's and the RPC port's are the nodes', whether they are ready or not.
+// Endpoints returns the in-cluster addresses. Admin and RPC use the headless Service, which includes unready Pods.
 func (p *Plan) Endpoints() v1beta2.Endpoints {
 	nodes := fmt.Sprintf("%s.%s.svc", HeadlessName(p.cluster.Name), p.cluster.Namespace)
 	return v1beta2.Endpoints{
@@ -104,5 +104,5 @@ func (p *Plan) Endpoints() v1beta2.Endpoints {
 	}
 }
 
-// Ports are the numbers of the ports that a controller asks: of the Admin API and of the RPC.
+// Ports returns the Admin API and RPC port numbers.
 func (p *Plan) Ports() (admin, rpc int32) { return p.listeners.admin.port, p.listeners.rpc.port }

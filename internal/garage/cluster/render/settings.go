@@ -16,27 +16,27 @@ import (
 const (
 	defaultFactor   = 3
 	defaultReplicas = 3
-	// maxBytes is more than any disk has, and leaves room for a sum of 32.
+	// maxBytes (64Pi) exceeds any real disk, and 32 such sizes can be summed without overflow.
 	maxBytes = 1 << 56
-	// minSnapshotInterval is what Garage refuses to go below, in seconds.
+	// minSnapshotInterval is the shortest interval that Garage accepts, in seconds.
 	minSnapshotInterval = 600
 	maxSnapshotInterval = 10 * 365 * 24 * 3600
 )
 
-// settings are those of Garage's settings that are written in units.
+// settings holds the parsed sizes and durations from the spec.
 type settings struct {
 	engine                                                    v1beta2.DatabaseEngine
-	lmdbMapSize, fjallBlockCacheSize, blockSize, ramBufferMax int64 // bytes; 0 is Garage's own
+	lmdbMapSize, fjallBlockCacheSize, blockSize, ramBufferMax int64 // bytes; 0 uses Garage's default
 	pingTimeout, rpcTimeout                                   time.Duration
 	snapshotInterval                                          int64 // seconds; 0 is never
 }
 
-// Factor is the number of copies.
+// Factor returns the replication factor, which defaults to 3.
 func Factor(cluster *v1beta2.GarageCluster) int32 {
 	return cmp.Or(cluster.Spec.Replication.Factor, defaultFactor)
 }
 
-// Engine is what keeps the nodes' tables.
+// Engine returns the metadata database engine, which defaults to LMDB.
 func Engine(cluster *v1beta2.GarageCluster) v1beta2.DatabaseEngine {
 	if cluster.Spec.Database == nil {
 		return v1beta2.DatabaseLMDB
@@ -86,7 +86,7 @@ func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 	return out, nil
 }
 
-// bytesOf is a quantity in whole bytes.
+// bytesOf rounds a quantity up to bytes. It returns false if the quantity is not positive or exceeds maxBytes.
 func bytesOf(quantity *resource.Quantity) (int64, bool) {
 	if quantity.Sign() <= 0 || quantity.CmpInt64(maxBytes) > 0 {
 		return 0, false
@@ -112,7 +112,7 @@ var (
 	}
 )
 
-// snapshotInterval is an interval in seconds, 0 where there is none, or why it is no interval.
+// snapshotInterval parses an interval into seconds, or explains why it is invalid. An empty interval is 0.
 func snapshotInterval(text string) (whole int64, why string) {
 	if text == "" {
 		return 0, ""
@@ -121,28 +121,28 @@ func snapshotInterval(text string) (whole int64, why string) {
 	for rest != "" {
 		part := intervalPart.FindStringSubmatch(rest)
 		if part == nil {
-			return 0, fmt.Sprintf("%q is no interval; write numbers with units, such as 6h", text)
+			return 0, fmt.Sprintf("%q is not a valid interval; use numbers with units, such as 6h", text)
 		}
 		number, err := strconv.ParseFloat(part[1], 64)
 		if err != nil {
-			return 0, fmt.Sprintf("%q is no interval: %v", text, err)
+			return 0, fmt.Sprintf("%q is not a valid interval: %v", text, err)
 		}
 		seconds += number * secondsIn[part[2]]
 		rest = rest[len(part[0]):]
 	}
 	if seconds < minSnapshotInterval || seconds > maxSnapshotInterval {
-		return 0, fmt.Sprintf("%q is not from 10m to 10y: Garage refuses to take snapshots more often", text)
+		return 0, fmt.Sprintf("%q must be between 10m (Garage's minimum) and 10y", text)
 	}
 	return int64(math.Round(seconds)), ""
 }
 
-// BlockSize is the most that a block has, in bytes; 0 where the configuration leaves that to Garage.
+// BlockSize returns the maximum block size in bytes, or 0 if Garage's default applies.
 func (p *Plan) BlockSize() uint64 { return uint64(p.settings.blockSize) }
 
-// RPCTimeout is how long a node waits for another's answer; 0 where the configuration leaves that to Garage.
+// RPCTimeout returns the timeout for calls between nodes, or 0 if Garage's default applies.
 func (p *Plan) RPCTimeout() time.Duration { return p.settings.rpcTimeout }
 
-// Consistency is how many copies have to answer.
+// Consistency returns the consistency mode, which defaults to consistent.
 func Consistency(cluster *v1beta2.GarageCluster) v1beta2.ConsistencyMode {
 	return cmp.Or(cluster.Spec.Replication.ConsistencyMode, v1beta2.ConsistencyConsistent)
 }

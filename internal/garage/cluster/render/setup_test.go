@@ -15,7 +15,7 @@ import (
 
 const defaultImage = "dxflrs/garage:v2.3.0"
 
-// quickstart is three nodes with a claim of 1Gi and one of 100Gi each.
+// quickstart returns three nodes, each with a 1Gi metadata PVC and a 100Gi data PVC.
 func quickstart() render.Input {
 	return render.Input{
 		Cluster: &v1beta2.GarageCluster{
@@ -32,14 +32,14 @@ func quickstart() render.Input {
 	}
 }
 
-// with is the quickstart, changed.
+// with returns the quickstart after applying change.
 func with(change func(*render.Input, *v1beta2.GarageClusterSpec)) render.Input {
 	in := quickstart()
 	change(&in, &in.Cluster.Spec)
 	return in
 }
 
-// paths are the quickstart's nodes with three disks each, of which one is only read.
+// paths returns the quickstart with three data paths per node, one of them read-only.
 func paths() render.Input {
 	return with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 		path := func(at, capacity string, readOnly *bool) v1beta2.DataPath {
@@ -55,7 +55,7 @@ func paths() render.Input {
 	})
 }
 
-// everything uses each field that reaches garage.toml, but the engine fjall, which is a choice.
+// everything sets every field that affects garage.toml, except those of the Fjall engine.
 func everything() render.Input {
 	return with(func(in *render.Input, spec *v1beta2.GarageClusterSpec) {
 		in.Metrics = render.SecretKey{Name: "demo-metrics", Key: render.KeyMetricsToken}
@@ -79,7 +79,7 @@ func everything() render.Input {
 	})
 }
 
-// variants are specs that between them use every key of garage.toml.
+// variants returns specs that together use every key of garage.toml.
 func variants() map[string]render.Input {
 	return map[string]render.Input{
 		"quickstart": quickstart(),
@@ -97,7 +97,7 @@ func variants() map[string]render.Input {
 	}
 }
 
-// withFjall is the variant that servers refuse which were built without that engine, as those of the tests are.
+// withFjall names the variant that the test servers reject, because they are built without Fjall.
 const withFjall = "fjall"
 
 func size(text string) *resource.Quantity { return new(resource.MustParse(text)) }
@@ -111,7 +111,6 @@ func plan(t *testing.T, in render.Input) *render.Plan {
 	return p
 }
 
-// auto is the node that the controller makes under that number.
 func auto(t *testing.T, p *render.Plan, ordinal int) *v1beta1.GarageNode {
 	t.Helper()
 	node, err := p.AutoNode(ordinal)
@@ -130,24 +129,23 @@ func rendered(t *testing.T, p *render.Plan, node *v1beta1.GarageNode) render.Nod
 	return out
 }
 
-// first is the first node of an input.
+// first renders the node with ordinal 0.
 func first(t *testing.T, in render.Input) render.Node {
 	t.Helper()
 	p := plan(t, in)
 	return rendered(t, p, auto(t, p, 0))
 }
 
-// pod is its Pod's spec, and container the one container of it.
 func pod(node render.Node) corev1.PodSpec { return node.StatefulSet.Spec.Template.Spec }
 
 func container(node render.Node) corev1.Container { return pod(node).Containers[0] }
 
-// unsupported is the error's field, and the node that it is of.
+// unsupported returns the field path of an UnsupportedError, prefixed with the node name if it has one.
 func unsupported(t *testing.T, err error) string {
 	t.Helper()
 	var refusal *render.UnsupportedError
 	if !errors.As(err, &refusal) {
-		t.Fatalf("%v is no UnsupportedError", err)
+		t.Fatalf("got %v, want an UnsupportedError", err)
 	}
 	if refusal.Message == "" {
 		t.Errorf("%s: no message", refusal.Path)

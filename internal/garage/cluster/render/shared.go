@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// Shared are the objects that are there once: the Services and, unless it is turned off, the PodDisruptionBudget. nodes is the number of
-// storage nodes with a Pod here, wanted or still there; serve says that each is to get requests.
+// Shared returns the cluster-wide objects: the Services and, unless disabled, the PodDisruptionBudget. nodes counts the
+// desired or still existing managed storage nodes. serve is true if all of them should receive S3 requests.
 func (p *Plan) Shared(nodes int32, serve bool) []client.Object {
 	out := []client.Object{p.service(), p.headless()}
 	if budget := p.cluster.Spec.Storage.PodDisruptionBudget; budget == nil || on(budget.Enabled) {
@@ -23,8 +23,8 @@ func (p *Plan) Shared(nodes int32, serve bool) []client.Object {
 	return out
 }
 
-// service is what clients use. It has the Pods that the controller has marked: a node that is not in the layout has no keys and
-// would refuse every request.
+// service returns the client-facing Service. It selects only Pods with the S3 membership label, because a node outside
+// the layout has no access keys and rejects every request.
 func (p *Plan) service() *corev1.Service {
 	spec := v1beta2.ServiceSpec{}
 	if network := p.cluster.Spec.Network; network != nil && network.Service != nil {
@@ -44,7 +44,7 @@ func (p *Plan) service() *corev1.Service {
 	out.Labels = podspec.Overlay(spec.Labels, out.Labels)
 	out.Annotations = podspec.Overlay(spec.Annotations, nil)
 	for _, l := range p.listeners.all() {
-		// The Admin API can do everything, and the RPC port is the nodes' own: neither is for those outside.
+		// Never expose RPC or the Admin API outside the Kubernetes cluster.
 		if l.name == PortRPC || l.name == PortAdmin && out.Spec.Type != corev1.ServiceTypeClusterIP {
 			continue
 		}
@@ -53,8 +53,8 @@ func (p *Plan) service() *corev1.Service {
 	return out
 }
 
-// headless gives every Pod its name, and is where nodes and the controller find each other: also those that are not ready, since a
-// node that starts is ready only after it has been found.
+// headless returns the Service that gives each Pod a DNS name. It includes unready Pods, so that peers and the operator
+// can reach a node while it starts.
 func (p *Plan) headless() *corev1.Service {
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
@@ -69,19 +69,19 @@ func (p *Plan) headless() *corev1.Service {
 	}
 }
 
-// servicePort leads to the container's port of that name, which during a change of its number is not the same on every Pod.
+// servicePort targets the container port by name, because Pods have different numbers while a port change rolls out.
 func servicePort(l listener) corev1.ServicePort {
 	return corev1.ServicePort{Name: l.name, Protocol: corev1.ProtocolTCP, Port: l.port, TargetPort: intstr.FromString(l.name)}
 }
 
-// selectServing selects the Pods that get requests.
 func selectServing(cluster string) map[string]string {
 	return podspec.Overlay(SelectNodes(cluster), map[string]string{v1beta2.LabelS3Member: "true"})
 }
 
-// budget lets an eviction take one node at a time. It counts those that stay rather than those that go: a node that is fenced has no
-// Pod to expect, and would not count as one that is away. And it counts those that get requests: while no operator runs, a Pod that was evicted
-// gets none when it is back, and machine after machine could be emptied until nobody serves. Where some node is not to get any, all count.
+// budget returns a PodDisruptionBudget that by default allows one eviction at a time. It uses minAvailable, because a
+// fenced node expects no Pod and would not count as unavailable. If serve is true, it counts only Pods in the S3
+// Service: while the operator is down, evicted Pods return without the membership label, and successive evictions could
+// otherwise empty the Service.
 func (p *Plan) budget(nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	out := &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// template is what users want of a node's Pod: the GarageCluster's, with what the GarageNode has put in place of it.
+// template holds the user's Pod settings, merged from the GarageCluster and the GarageNode.
 type template struct {
 	v1beta2.PodTemplate
 	image              string
@@ -21,7 +21,8 @@ type template struct {
 	logging            v1beta2.Logging
 }
 
-// templateOf merges: a field that the node sets replaces the group's, labels, annotations and variables by name.
+// templateOf overrides the cluster's settings with the node's. Labels, annotations and environment variables are merged
+// by name.
 func (p *Plan) templateOf(node *v1beta1.GarageNode) template {
 	spec, own := p.cluster.Spec, node.Spec
 	return template{
@@ -56,11 +57,11 @@ func mergeTemplate(group, node v1beta2.PodTemplate) v1beta2.PodTemplate {
 	if node.NodeSelector != nil {
 		out.NodeSelector = node.NodeSelector
 	}
-	// The result shares nothing with either spec.
+	// Copy, so that the result does not alias either spec.
 	return *out.DeepCopy()
 }
 
-// orList is the list, or another one where it is unset. One that is set and empty is a choice, too.
+// orList returns list, or other if list is nil. An explicitly empty list is an override.
 func orList[T any](list, other []T) []T {
 	if list != nil {
 		return list
@@ -68,7 +69,7 @@ func orList[T any](list, other []T) []T {
 	return other
 }
 
-// mergeEnv keeps the order of the group's variables, with the node's value where both have one, and appends the others.
+// mergeEnv overrides the group's variables in place, keeping their order, and appends the node's other variables.
 func mergeEnv(group, node []corev1.EnvVar) []corev1.EnvVar {
 	out := slices.Clone(group)
 	for _, variable := range node {
@@ -82,7 +83,7 @@ func mergeEnv(group, node []corev1.EnvVar) []corev1.EnvVar {
 	return out
 }
 
-// reserved are the variables by which a node gets its configuration and its secrets.
+// reserved are the environment variables through which the operator passes configuration and secrets.
 var reserved = map[string]bool{
 	"GARAGE_CONFIG_FILE": true, "GARAGE_RPC_SECRET": true, "GARAGE_RPC_SECRET_FILE": true, "GARAGE_ADMIN_TOKEN": true,
 	"GARAGE_ADMIN_TOKEN_FILE": true, "GARAGE_METRICS_TOKEN": true, "GARAGE_METRICS_TOKEN_FILE": true,

@@ -14,14 +14,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// Names of volumes, of which claims take theirs.
+// Volume names, which also prefix the PVC names.
 const (
 	volumeConfig   = "config"
 	volumeMetadata = "metadata"
 	volumeData     = "data"
 )
 
-// volumes are those of one node.
 type volumes struct {
 	metadata disk
 	data     []disk
@@ -32,18 +31,18 @@ type disk struct {
 	name, mount string
 	shape       v1beta1.NodeVolumeShape
 	readOnly    bool
-	capacity    int64 // bytes that Garage weighs it with; 0 where it has nothing to weigh
+	capacity    int64 // weight for distributing blocks across disks, in bytes; 0 if unused
 }
 
-// all are the disks, that of the metadata first.
+// all returns the metadata disk followed by the data disks.
 func (v volumes) all() []disk { return append([]disk{v.metadata}, v.data...) }
 
-// volumesOf reads a node's volumes. Paths are numbered by their place in the list, which cannot change.
+// volumesOf parses and validates a node's volumes. Data paths are named by list index, which is immutable.
 func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	storage := node.Spec.Storage
 	out := volumes{metadata: disk{name: volumeMetadata, mount: dirMetadata, shape: storage.Metadata.NodeVolumeShape}}
 	if storage.Data != nil && len(storage.DataPaths) > 0 {
-		return out, &UnsupportedError{Node: node.Name, Path: "spec.storage.data", Message: "either this or dataPaths is needed, not both"}
+		return out, &UnsupportedError{Node: node.Name, Path: "spec.storage.data", Message: "cannot be set together with dataPaths"}
 	}
 	if storage.Data != nil {
 		out.data = []disk{{name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape}}
@@ -60,8 +59,8 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 				bytes, ok = bytesOf(size)
 			}
 			if !ok {
-				return out, &UnsupportedError{Node: node.Name, Path: fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i), Message: "a number " +
-					"of bytes from 1 to 64Pi is needed: Garage weighs the disks of a node with it"}
+				return out, &UnsupportedError{Node: node.Name, Path: fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i), Message: "must be " +
+					"between 1 byte and 64Pi: Garage uses it to distribute blocks across the node's disks"}
 			}
 			next.capacity = bytes
 		}
@@ -70,7 +69,7 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	return out, checkVolumes(node, out)
 }
 
-// disksOfGroup are the disks for blocks of a node that the controller makes.
+// disksOfGroup returns the data disks of an operator-created node.
 func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 	if len(data.Paths) == 0 {
 		return []disk{{name: volumeData, mount: dirData}}
@@ -93,22 +92,22 @@ func orSize(first, second *resource.Quantity) *resource.Quantity {
 	return &resource.Quantity{}
 }
 
-// Claim is a PersistentVolumeClaim of a node.
+// PVC describes a PersistentVolumeClaim of a node.
 type Claim struct {
-	// Name is the claim's name.
+	// Name is the name of the PVC.
 	Name string
-	// Volume is the volume of the Pod that it is for.
+	// Volume is the name of the Pod volume that uses it.
 	Volume string
-	// Size is what it is to ask for, and Path the field of the GarageNode that says so; unset where Existing.
+	// Size is the requested size, and Path is the GarageNode field that sets it. Both are unset if Existing is true.
 	Size resource.Quantity
 	Path string
-	// Data says that the size counts for the capacity of the node's role.
+	// Data reports whether the size counts towards the capacity of the node's role.
 	Data bool
-	// Existing says that a user made it: the controller neither changes nor deletes it.
+	// Existing reports whether the user provided the PVC. The operator never modifies or deletes such a PVC.
 	Existing bool
 }
 
-// Claims are the claims that a GarageNode is to have; none of one that runs elsewhere.
+// PVCs returns the desired PVCs of a GarageNode. An external node has none.
 func Claims(node *v1beta1.GarageNode) ([]Claim, error) {
 	if node.Spec.Storage == nil {
 		return nil, nil
@@ -117,7 +116,6 @@ func Claims(node *v1beta1.GarageNode) ([]Claim, error) {
 	return claimsOf(node.Name, disks), err
 }
 
-// claimsOf are a node's claims.
 func claimsOf(node string, disks volumes) []Claim {
 	var out []Claim
 	for _, disk := range disks.all() {
@@ -134,12 +132,12 @@ func claimsOf(node string, disks volumes) []Claim {
 	return out
 }
 
-// OwnClaims are the names of the claims that a node's StatefulSet makes, or finds; a user's are none of them.
+// ManagedPVCNames returns the names of the PVCs that come from the node's volume claim templates.
 func OwnClaims(node *v1beta1.GarageNode) []string {
 	if node.Spec.Storage == nil {
 		return nil
 	}
-	disks, _ := volumesOf(node) // what is wrong with a disk is not wrong with its claim
+	disks, _ := volumesOf(node) // the names are valid even if other settings are not
 	var out []string
 	for _, claim := range claimsOf(node.Name, disks) {
 		if !claim.Existing {
@@ -149,7 +147,8 @@ func OwnClaims(node *v1beta1.GarageNode) []string {
 	return out
 }
 
-// Has is how large the claim of a node's data path with that number is: what it asks for, or less where it has less; nil where that is not known.
+// DataPathSize returns the smaller of the requested and the provisioned size of the PVC for the data path at the given
+// index, or nil if it is unknown.
 func Has(claims []corev1.PersistentVolumeClaim, node string, path int) *resource.Quantity {
 	name := ClaimName(fmt.Sprintf("%s-%d", volumeData, path), node)
 	for i := range claims {
@@ -157,7 +156,7 @@ func Has(claims []corev1.PersistentVolumeClaim, node string, path int) *resource
 		if !known || claims[i].Name != name {
 			continue
 		}
-		if asks := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; asks.Cmp(has) < 0 { // storage may be given in larger pieces
+		if asks := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; asks.Cmp(has) < 0 { // provisioners may round up
 			return &asks
 		}
 		return &has
@@ -165,10 +164,10 @@ func Has(claims []corev1.PersistentVolumeClaim, node string, path int) *resource
 	return nil
 }
 
-// ClaimName is the claim that a StatefulSet makes for a volume of its one Pod.
+// PVCName returns the name of the PVC that a node's StatefulSet creates for a volume.
 func ClaimName(volume, node string) string { return volume + "-" + PodName(node) }
 
-// templates are the claims for the StatefulSet to make.
+// templates returns the StatefulSet's volume claim templates.
 func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeClaim {
 	var out []corev1.PersistentVolumeClaim
 	for _, disk := range disks.all() {
@@ -182,7 +181,8 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 		out = append(out, corev1.PersistentVolumeClaim{
 			ObjectMeta: metav1.ObjectMeta{
 				Name: disk.name,
-				// Without app.kubernetes.io/instance: what has that and no owner, Argo CD takes for a leftover of the Application of the name.
+				// Omit app.kubernetes.io/instance: Argo CD would treat an ownerless PVC with that label as a leftover
+				// of the Application of that name.
 				Labels:      podspec.Overlay(disk.shape.Labels, selectNode(cluster, node)),
 				Annotations: podspec.Overlay(disk.shape.Annotations, nil),
 			},
@@ -197,8 +197,8 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 	return out
 }
 
-// mounts are a Pod's volumes and where they are in its container. A claim that the StatefulSet makes is none of the volumes: its
-// controller adds it. A read-only path is mounted to be written to: Garage keeps a marker on it and moves blocks away.
+// mounts returns the Pod's volumes and mounts. The StatefulSet controller adds the volumes for claim templates.
+// Read-only data paths are mounted writable, because Garage writes a marker file there and moves blocks off them.
 func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMount) {
 	out := []corev1.Volume{{Name: volumeConfig, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: configMap},
@@ -218,7 +218,7 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 	return out, at
 }
 
-// sizePath is the field of a GarageNode with a volume's size.
+// sizePath returns the path of the GarageNode field that sets a volume's size.
 func sizePath(volume string) string {
 	var number int
 	if _, err := fmt.Sscanf(volume, volumeData+"-%d", &number); err == nil {
@@ -227,7 +227,7 @@ func sizePath(volume string) string {
 	return "spec.storage." + volume + ".size"
 }
 
-// Ephemeral is a volume of a node's Pod that holds its metadata or data and goes with the Pod; empty where none does.
+// Ephemeral returns the name of a metadata or data volume that is an emptyDir, or "" if there is none.
 func Ephemeral(spec corev1.PodSpec) string {
 	for _, volume := range spec.Volumes {
 		ours := volume.Name == volumeMetadata || volume.Name == volumeData || strings.HasPrefix(volume.Name, volumeData+"-")
