@@ -25,13 +25,17 @@ test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
-demo: ## a Kubernetes of three nodes; NATS, then Garage on it, changed under load; tables; leaves nothing behind
-	@go -C test/e2e run ./cmd/demo $(if $(SYSTEM),-system $(SYSTEM)) $(ARGS)
+demo: ## Restart NATS and Garage under load on a local cluster; SYSTEM=nats|garage runs a longer tour (root)
+	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
+	@echo "Compiling the demo. The first run takes a few minutes."
+	@go -C test/e2e run ./cmd/demo -started $(shell date +%s) -system '$(SYSTEM)'
 
-up: ## a local Kubernetes to play with
-	@go -C test/cluster run ./cmd/holdfast-cluster up $(ARGS)
+up: ## Start a local cluster with both operators installed (root)
+	@go -C test/cluster run ./cmd/preflight
+	@echo "Compiling the cluster launcher. The first run takes a few minutes."
+	@go -C test/e2e run ./cmd/up $(ARGS)
 
-down: ## take it down
+down: ## Remove the local cluster and its data (root)
 	@go -C test/cluster run ./cmd/holdfast-cluster down $(ARGS)
 
 test: ## Run the unit and integration tests (no root)

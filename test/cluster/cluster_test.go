@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/cluster/hoststate"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
@@ -33,7 +34,7 @@ var tool string
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "holdfast-cluster-test-")
-	if err == nil {
+	if err == nil && tier.Full() {
 		tool = filepath.Join(dir, "holdfast-cluster")
 		var out []byte
 		if out, err = exec.Command("go", "build", "-o", tool, "./cmd/holdfast-cluster").CombinedOutput(); err != nil {
@@ -60,6 +61,7 @@ func staysAgainst(t *testing.T, name string) {
 
 // TestTwoClusters brings up two clusters of three nodes and one, uses both, and takes them down one by one.
 func TestTwoClusters(t *testing.T) {
+	tier.FullOnly(t)
 	before := capture(t)
 	archive := natsArchive(t)
 	big := up(t, cluster.Config{Name: "test-a", NodeMonitorGrace: grace, Images: []string{archive}})
@@ -169,6 +171,7 @@ func follow(t *testing.T, c *cluster.Cluster, node string, steps []step) {
 }
 
 func TestErrors(t *testing.T) {
+	tier.FullOnly(t)
 	cases := map[string]struct {
 		args []string
 		want string

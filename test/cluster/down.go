@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/cgroups"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
+	"github.com/holdfast-dev/holdfast/test/cluster/internal/preflight"
 )
 
 // Down ends a cluster and leaves nothing of it, whatever state it is in and however it came into it. A
@@ -24,7 +25,7 @@ func Down(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := checkRoot(); err != nil {
+	if err := preflight.CheckRoot(); err != nil {
 		return err
 	}
 	unlock, err := lockFolder(c.Dir, false)

@@ -7,6 +7,7 @@ require (
 	github.com/google/go-cmp v0.7.0
 	github.com/google/go-containerregistry v0.22.1
 	github.com/google/nftables v0.3.0
+	github.com/holdfast-dev/holdfast v0.0.0
 	github.com/holdfast-dev/holdfast/tools/toolbox v0.0.0
 	github.com/onsi/gomega v1.44.0
 	github.com/spf13/cobra v1.10.2
@@ -85,3 +86,5 @@ require (
 )
 
 replace github.com/holdfast-dev/holdfast/tools/toolbox => ../../tools/toolbox
+
+replace github.com/holdfast-dev/holdfast => ../..

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/cluster/hoststate"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 var (
@@ -36,6 +37,7 @@ const (
 
 // TestKilledTwice kills up with everything running, then the up after it, and takes down the wreck.
 func TestKilledTwice(t *testing.T) {
+	tier.FullOnly(t)
 	before := capture(t)
 	killUp(t, 0, cluster.DieAfter+"=nodes")
 	killUp(t, 0, cluster.DieAfter+"=hub")
@@ -47,6 +49,7 @@ func TestKilledTwice(t *testing.T) {
 // each time compares the host before with the host after another up and a down. It takes half a minute for
 // each, so without flags it does nothing.
 func TestKilled(t *testing.T) {
+	tier.FullOnly(t)
 	phases := strings.FieldsFunc(*killAfter, func(r rune) bool { return r == ',' })
 	if *killAfter == "all" {
 		phases = cluster.Phases()

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/components"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/initd"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
+	"github.com/holdfast-dev/holdfast/test/cluster/internal/preflight"
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
@@ -38,9 +39,12 @@ func (u *upRun) tools(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := box.Check(ctx, preflight.Tools()...); err != nil {
+		return err
+	}
 	u.made.Version = box.KubernetesVersion()
 	u.made.Tools = map[string]string{}
-	for _, tool := range []string{toolbox.Kubernetes, "etcd", "containerd", "runc", "cni", "coredns"} {
+	for _, tool := range preflight.Tools() {
 		if u.made.Tools[tool], err = box.Bin(ctx, tool); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
+	"github.com/holdfast-dev/holdfast/test/cluster/internal/preflight"
 )
 
 // upRun is one run of Up.
@@ -42,7 +43,7 @@ func Up(ctx context.Context, config Config) (*Cluster, error) {
 		return nil, err
 	}
 	wanted.NodeMonitorGrace = config.NodeMonitorGrace
-	if err := check(ctx, wanted.Dir, config.Nodes, config.Progress); err != nil {
+	if err := preflight.Check(ctx, wanted.Dir, config.Nodes, config.Progress); err != nil {
 		return nil, err
 	}
 	unlock, err := lockFolder(wanted.Dir, true)
@@ -83,4 +84,14 @@ func (u *upRun) phases() []phase {
 		{"nodes", u.nodes},
 		{"ready", u.ready},
 	}
+}
+
+// Check verifies the host prerequisites, as Up does. Call it before any long preparation that precedes Up.
+func Check(ctx context.Context, config Config) error {
+	config = config.whole()
+	wanted, err := layout.New(config.Name, config.Nodes)
+	if err != nil {
+		return err
+	}
+	return preflight.Check(ctx, wanted.Dir, config.Nodes, config.Progress)
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package hoststate writes down what a program may have left behind on a Linux host and compares two such
 // notes: links, addresses, routes and rules; kernel settings; the nftables and iptables rule sets; mounts,
 // network namespaces, cgroups; processes; files at the places that container software uses.

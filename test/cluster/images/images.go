@@ -56,12 +56,11 @@ type source struct {
 // unless it is asked for by name.
 func sources() []source {
 	const unprivileged = "65532:65532"
-	newest := toolbox.GarageServers[len(toolbox.GarageServers)-1]
 	list := []source{
 		{ref: PauseImage, module: "test/cluster", pkg: "images/pause", program: "pause", user: "65535:65535"},
 		{
 			// A stand-in under the real name and tag: the product's default reference works unchanged.
-			ref: "docker.io/natsio/prometheus-nats-exporter:0.20.2", module: "test/cluster", pkg: "images/exporter",
+			ref: Exporter, module: "test/cluster", pkg: "images/exporter",
 			program: "prometheus-nats-exporter", ports: []string{"7777/tcp"}, system: NATS,
 		},
 		{ref: "holdfast.dev/testbox:dev", module: "test/cluster", pkg: "images/testbox", program: "testbox", user: unprivileged},
@@ -78,24 +77,28 @@ func sources() []source {
 			program: "garage-operator", user: unprivileged, system: GarageSooner,
 		},
 		{
-			ref: "docker.io/dxflrs/garage:v" + newest + "-short-block-delay", tool: toolbox.GarageShortDelay,
+			ref: ShortDelayGarage(), tool: toolbox.GarageShortDelay,
 			program: "garage", command: []string{"/garage", "server"}, system: GarageSooner,
 		},
-		{ref: "holdfast.dev/ledger:dev", module: "test/ledger", pkg: "cmd/ledger", program: "ledger", user: unprivileged},
+		{ref: Ledger, module: "test/ledger", pkg: "cmd/ledger", program: "ledger", user: unprivileged},
 	}
 	for _, version := range toolbox.NATSServers {
 		list = append(list, source{
-			ref: "docker.io/library/nats:" + version, tool: toolbox.NATSServer(version), program: "nats-server",
+			ref: NATSServer(version), tool: toolbox.NATSServer(version), program: "nats-server",
 			ports: []string{"4222/tcp", "6222/tcp", "8222/tcp"}, system: NATS,
 		})
 	}
 	for _, version := range toolbox.GarageServers {
-		list = append(list, source{
-			ref: "docker.io/dxflrs/garage:v" + version, tool: toolbox.GarageServer(version), program: "garage",
-			command: []string{"/garage", "server"}, system: Garage,
-		})
+		list = append(list, garageSource(version))
 	}
 	return list
+}
+
+func garageSource(version string) source {
+	return source{
+		ref: GarageServer(version), tool: toolbox.GarageServer(version), program: "garage",
+		command: []string{"/garage", "server"}, system: Garage,
+	}
 }
 
 // Of are the images that a run of those systems needs: a server takes long to build for nobody.
@@ -122,8 +125,9 @@ func Build(ctx context.Context, box *toolbox.Box, dir string, refs ...string) ([
 
 // BuildFor is Build for machines of another architecture, as Go calls it; empty for this one's. It makes images of our own programs alone.
 func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...string) ([]string, error) {
-	all := sources()
-	wanted := all
+	wanted := sources()
+	// The prebuilt Garage needs a conda client, so it is built only on request.
+	all := append(sources(), garageSource(toolbox.PrebuiltGarage))
 	if len(refs) > 0 {
 		wanted = nil
 	}
@@ -170,6 +174,13 @@ func (s source) write(dir, program string) (string, error) {
 	shared, err := libraries(program)
 	if err != nil {
 		return "", err
+	}
+	// Move the libraries of a conda prefix to a fixed path. A volume could hide the cache path, such as /tmp.
+	for _, file := range sortedKeys(shared) {
+		if s.tool != "" && filepath.Dir(file) == filepath.Join(program, "..", "..", "lib") {
+			delete(shared, file)
+			shared["/usr/local/lib/"+filepath.Base(file)] = file
+		}
 	}
 	if len(shared) > 0 {
 		maps.Copy(i.Files, shared)

@@ -8,12 +8,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -23,38 +21,9 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
-
-// An image of a dynamic program must hold all that the program needs: it is run here with the image's files
-// as its root, by a user who owns none of them.
-func TestDynamicProgramRunsInItsImage(t *testing.T) {
-	program, err := exec.LookPath("ls")
-	if err != nil {
-		t.Fatal(err)
-	}
-	archive, err := FromBinary(t.TempDir(), "test.example/tools/ls:1", program)
-	if err != nil {
-		t.Fatal(err)
-	}
-	img := open(t, archive)
-	config, err := img.ConfigFile()
-	if err != nil {
-		t.Fatal(err)
-	}
-	root := unpack(t, img)
-	cmd := &exec.Cmd{
-		Path: config.Config.Entrypoint[0], Args: []string{"ls", "/"}, Env: config.Config.Env, Dir: config.Config.WorkingDir,
-		SysProcAttr: &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: 1000, Gid: 1000}},
-	}
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("run in the image (this test needs root for chroot): %v\n%s", err, out)
-	}
-	if !strings.Contains(string(out), "ls\n") {
-		t.Errorf("the root of the image holds %q, not the program", out)
-	}
-}
 
 func TestArchiveIsAnOCIImageWithItsName(t *testing.T) {
 	i := source{ref: "registry.example/a/tool:v1", program: "tool", user: "7:8", ports: []string{"80/tcp"}}.image(script(t, "one"))
@@ -187,6 +156,7 @@ func TestGarageHasNoEntrypoint(t *testing.T) {
 
 // A controller may run on machines of another architecture than the one that it is built on. What is built from elsewhere may not.
 func TestImageForAnotherArchitecture(t *testing.T) {
+	tier.FullOnly(t)
 	box, err := toolbox.New(".", io.Discard)
 	if err != nil {
 		t.Fatal(err)

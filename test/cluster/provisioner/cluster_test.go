@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
@@ -59,6 +60,7 @@ volumeBindingMode: WaitForFirstConsumer
 // TestVolumesOnRealNodes follows two claims through their lives on a cluster: one whose data is removed in the
 // end, one whose data is kept.
 func TestVolumesOnRealNodes(t *testing.T) {
+	tier.FullOnly(t)
 	k := bringUp(t)
 	k.apply(t, retain)
 	k.apply(t, manifest(claimOf, "NAME", "data", "CLASS", ""))

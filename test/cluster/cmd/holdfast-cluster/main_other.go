@@ -8,6 +8,6 @@ import (
 )
 
 func main() {
-	fmt.Fprintln(os.Stderr, "holdfast-cluster: a cluster is made of Linux namespaces and cgroups: run this on a Linux machine")
+	fmt.Fprintln(os.Stderr, "holdfast-cluster: the local cluster requires Linux namespaces and cgroups")
 	os.Exit(1)
 }

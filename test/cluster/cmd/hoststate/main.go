@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command hoststate notes the state of this host and says later what is different.
 package main
 

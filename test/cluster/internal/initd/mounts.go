@@ -37,6 +37,9 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 	for tool, dir := range c.Tools {
 		sources[components.Inside+"/tools/"+tool] = dir
 	}
+	// The prebuilt runc loads libseccomp by the absolute path of its prefix, which may be under /tmp or /var/lib.
+	prefix := filepath.Dir(c.Tools["runc"])
+	sources[prefix] = prefix
 	inner, err := openAll(sources)
 	if err != nil {
 		return err
@@ -48,15 +51,10 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 	if err := unix.Mount("run", "/run", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
 		return fmt.Errorf("mounting /run: %w", err)
 	}
-	for target := range inner {
-		if err := makeDirs(target); err != nil {
-			return err
-		}
-	}
-	if err := bindAll(inner); err != nil {
+	if err := bindAll(outer); err != nil {
 		return err
 	}
-	return bindAll(outer)
+	return bindAll(inner)
 }
 
 // openAll opens the source of each target, to be mounted by way of the descriptor.
@@ -74,6 +72,9 @@ func openAll(sources map[string]string) (map[string]*os.File, error) {
 
 func bindAll(files map[string]*os.File) error {
 	for target, file := range files {
+		if err := makeDirs(target); err != nil {
+			return err
+		}
 		if err := unix.Mount(fmt.Sprintf("/proc/self/fd/%d", file.Fd()), target, "", unix.MS_BIND, ""); err != nil {
 			return fmt.Errorf("mounting %s on %s: %w", file.Name(), target, err)
 		}

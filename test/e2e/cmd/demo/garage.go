@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -16,8 +18,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/e2e/lab"
-	"github.com/holdfast-dev/holdfast/test/e2e/lab/garagelab"
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
@@ -25,107 +28,116 @@ const (
 	garageNamespace = "demo-garage"
 	olderGarage     = "2.3.0"
 	newerGarage     = "2.4.1"
-	// minimumWrites is how many writes must be acknowledged during a change for the table to mean something.
+	// minimumWrites is the number of acknowledged writes needed for a meaningful result.
 	minimumWrites = 100
 )
 
-// showGarage shows a store: another version, a fourth node, and a drain that is called off.
-func showGarage(ctx context.Context, on *lab.Lab) error {
-	l := garagelab.Lab{Lab: on}
-	say("a Garage cluster from config/samples/garage-quickstart.yaml, with Garage %s", olderGarage)
-	older := fmt.Sprintf("spec:\n  image: dxflrs/garage:v%s\n", olderGarage)
-	if err := l.Apply(ctx, garageNamespace, os.DirFS(l.Box.Root), "config/samples/garage-quickstart.yaml", "spec:\n", older); err != nil {
-		return err
-	}
-	cluster, err := watchGarage(ctx, l, 4*time.Minute, "ready", garagelab.Ready)
+// tourGarage upgrades Garage, adds a fourth node, and starts and cancels a drain.
+func tourGarage(ctx context.Context, e *framework.Env) error {
+	changes := garageTourChanges()
+	report, err := runGarage(ctx, garageenv.Env{Env: e}, images.GarageServer(olderGarage), changes)
 	if err != nil {
 		return err
 	}
-	say("starting writers and readers that keep account of every object")
-	book, err := l.StartLedger(ctx, cluster)
-	if err != nil {
-		return err
-	}
-	acts := storeActs()
-	for _, a := range acts {
-		say("changing %s", a.name)
-		if err := a.play(ctx, l, book); err != nil {
-			return err
-		}
-	}
-	say("comparing what was acknowledged with what each node has")
-	report, err := book.Finish(ctx)
-	if err != nil {
-		return err
-	}
-	return concludeGarage(os.Stdout, report, acts)
+	return reportGarage(os.Stdout, report, changes)
 }
 
-// A storeAct is one change of the GarageCluster, and what was seen of it.
-type storeAct struct {
+// runGarage applies the quickstart sample with the given image, makes the changes under load, and returns the
+// load generator's report.
+func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*garageChange) (ledger.Report, error) {
+	if err := e.LoadImages(ctx, image); err != nil {
+		return ledger.Report{}, err
+	}
+	const sample = "config/samples/garage-quickstart.yaml"
+	logf("applying %s with image %s", sample, image)
+	err := e.Apply(ctx, garageNamespace, os.DirFS(e.Box.Root), sample, "\nspec:\n", "\nspec:\n  image: "+image+"\n")
+	if err != nil {
+		return ledger.Report{}, err
+	}
+	cluster, err := watchGarage(ctx, e, 4*time.Minute, "ready", garageenv.Ready)
+	if err != nil {
+		return ledger.Report{}, err
+	}
+	logf("starting S3 clients that record every acknowledged write")
+	load, err := e.StartLedger(ctx, cluster)
+	if err != nil {
+		return ledger.Report{}, err
+	}
+	for _, change := range changes {
+		logf("changing %s", change.name)
+		if err := change.apply(ctx, e, load); err != nil {
+			return ledger.Report{}, err
+		}
+	}
+	logf("verifying every acknowledged write through each node")
+	return load.Finish(ctx)
+}
+
+// garageChange is one edit of the GarageCluster and its observed result.
+type garageChange struct {
 	name, patch string
-	// back is the patch that calls it off once the node of that name is being drained and waits; empty for none.
-	back, drains string
-	// version is what every node runs at its end, more how many nodes there are more.
+	// cancelPatch, if set, is applied once the drain of the node named by drains is waiting on a timer.
+	cancelPatch, drains string
+	// version, if set, must be reported by every node afterwards. added is the number of new nodes.
 	version string
-	more    int
-	// renewed says that every node gets another Pod.
-	renewed bool
+	added   int
+	// restarted is true if every Pod must be replaced.
+	restarted bool
 
 	before, after map[string]v1beta1.GarageNode
 }
 
-func storeActs() []*storeAct {
+func garageTourChanges() []*garageChange {
 	replicas := func(n int) string { return fmt.Sprintf(`{"spec":{"storage":{"replicas":%d}}}`, n) }
-	return []*storeAct{
+	return []*garageChange{
 		{
 			name: "Garage to " + newerGarage, patch: fmt.Sprintf(`{"spec":{"image":"dxflrs/garage:v%s"}}`, newerGarage),
-			version: newerGarage, renewed: true,
+			version: newerGarage, restarted: true,
 		},
-		{name: "replicas to 4", patch: replicas(4), version: newerGarage, more: 1},
-		{name: "replicas to 3 and back", patch: replicas(3), back: replicas(4), drains: garagelab.Name + "-storage-3", version: newerGarage},
+		{name: "replicas to 4", patch: replicas(4), version: newerGarage, added: 1},
+		{name: "replicas to 3 and back", patch: replicas(3), cancelPatch: replicas(4), drains: garageenv.Name + "-storage-3", version: newerGarage},
 	}
 }
 
-// play edits the GarageCluster, as a person would, and watches until the change has arrived everywhere.
-func (a *storeAct) play(ctx context.Context, l garagelab.Lab, book *ledger.Client) (err error) {
-	if a.before, err = l.Nodes(ctx, garageNamespace); err != nil {
+// apply patches the GarageCluster and watches it until it is Ready.
+func (a *garageChange) apply(ctx context.Context, e garageenv.Env, load *ledger.Client) (err error) {
+	if a.before, err = e.Nodes(ctx, garageNamespace); err != nil {
 		return err
 	}
-	if err := book.Mark(ctx, a.name); err != nil {
+	if err := load.Mark(ctx, a.name); err != nil {
 		return err
 	}
-	if err := edit(ctx, l, a.patch); err != nil {
+	if err := edit(ctx, e, a.patch); err != nil {
 		return err
 	}
-	if a.back != "" {
-		if _, err := watchGarage(ctx, l, 6*time.Minute, "in the middle of a drain", waits(a.drains)); err != nil {
+	if a.cancelPatch != "" {
+		if _, err := watchGarage(ctx, e, 6*time.Minute, "in the middle of a drain", drainWaitsOnTimer(a.drains)); err != nil {
 			return err
 		}
-		if err := showDrain(ctx, l); err != nil {
+		if err := showDrain(ctx, e); err != nil {
 			return err
 		}
-		say("calling the drain of %s off", a.drains)
-		if err := edit(ctx, l, a.back); err != nil {
+		logf("canceling the drain of %s", a.drains)
+		if err := edit(ctx, e, a.cancelPatch); err != nil {
 			return err
 		}
 	}
-	if _, err := watchGarage(ctx, l, 8*time.Minute, "ready", garagelab.Ready); err != nil {
+	if _, err := watchGarage(ctx, e, 8*time.Minute, "ready", garageenv.Ready); err != nil {
 		return err
 	}
-	if err := book.EndWithEnough(ctx); err != nil {
+	if err := load.EndWithEnough(ctx); err != nil {
 		return err
 	}
-	a.after, err = l.Nodes(ctx, garageNamespace)
+	a.after, err = e.Nodes(ctx, garageNamespace)
 	return err
 }
 
-// waits is an expectation of UntilGarage: the drain of the node waits for Garage's clock alone. From WaitingForBlockGC on it does, since Garage deletes a
-// block ten minutes after the last row that refers to it; and where rows came late, MovingMetadata does: Garage looks for such every ten minutes.
-func waits(node string) func(*v1beta2.GarageCluster) (bool, string) {
-	const moves = time.Minute // all other rows have gone by then
+// drainWaitsOnTimer returns a predicate that matches once the drain waits only for a ten-minute Garage timer: the block
+// deletion delay, or the table sync that offloads rows that arrived late.
+func drainWaitsOnTimer(node string) func(*v1beta2.GarageCluster) (bool, string) {
+	const moves = time.Minute // enough to offload all but late rows
 	var since time.Time
-	rows, clock := garagelab.Draining(node, "MovingMetadata"), garagelab.Draining(node, "WaitingForBlockGC")
+	rows, clock := garageenv.Draining(node, "MovingMetadata"), garageenv.Draining(node, "WaitingForBlockGC")
 	return func(cluster *v1beta2.GarageCluster) (bool, string) {
 		there, _ := rows(cluster)
 		switch {
@@ -139,22 +151,22 @@ func waits(node string) func(*v1beta2.GarageCluster) (bool, string) {
 	}
 }
 
-func edit(ctx context.Context, l garagelab.Lab, patch string) error {
-	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: garageNamespace, Name: garagelab.Name}}
-	return l.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(patch)), client.FieldOwner(lab.FieldOwner))
+func edit(ctx context.Context, e garageenv.Env, patch string) error {
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: garageNamespace, Name: garageenv.Name}}
+	return e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(patch)), client.FieldOwner(framework.FieldOwner))
 }
 
-// showDrain shows what a person would look at while a drain waits.
-func showDrain(ctx context.Context, l garagelab.Lab) error {
+// showDrain prints the drain status with kubectl.
+func showDrain(ctx context.Context, e garageenv.Env) error {
 	for _, words := range [][]string{
 		{"get", "garagenodes", "-n", garageNamespace},
-		{"get", "garagecluster", garagelab.Name, "-n", garageNamespace, "-o", "custom-columns=" + strings.Join([]string{
+		{"get", "garagecluster", garageenv.Name, "-n", garageNamespace, "-o", "custom-columns=" + strings.Join([]string{
 			"NODE:.status.storageDrain.garageNodeName", "STEP:.status.storageDrain.step", "ROWS:.status.storageDrain.rows",
-			"NOT COPIED:.status.storageDrain.destinationsLeft", "BLOCKS TO LOOK AT:.status.storageDrain.queueLength",
-			"EARLIEST END:.status.storageDrain.earliestEnd", `SAYS:.status.conditions[?(@.type=="StorageDrainReady")].message`,
+			"NOT COPIED:.status.storageDrain.destinationsLeft", "RESYNC QUEUE:.status.storageDrain.queueLength",
+			"EARLIEST END:.status.storageDrain.earliestEnd", `MESSAGE:.status.conditions[?(@.type=="StorageDrainReady")].message`,
 		}, ",")},
 	} {
-		text, err := l.Kubectl(ctx, words...)
+		text, err := e.Kubectl(ctx, words...)
 		if err != nil {
 			return err
 		}
@@ -165,24 +177,24 @@ func showDrain(ctx context.Context, l garagelab.Lab) error {
 	return nil
 }
 
-// watchGarage shows the GarageCluster until it is as is says.
-func watchGarage(ctx context.Context, l garagelab.Lab, within time.Duration, what string, is func(*v1beta2.GarageCluster) (bool, string)) (*v1beta2.GarageCluster, error) {
+// watchGarage displays the GarageCluster until it satisfies the predicate.
+func watchGarage(ctx context.Context, e garageenv.Env, within time.Duration, what string, is func(*v1beta2.GarageCluster) (bool, string)) (*v1beta2.GarageCluster, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	show, finish := stage(stop)
+	show, finish := newDisplay(stop)
 	defer finish()
-	return l.UntilGarage(ctx, within, garageNamespace, what, func(cluster *v1beta2.GarageCluster) (bool, string) {
-		if nodes, err := l.Nodes(ctx, garageNamespace); err == nil { // the next look may read them
+	return e.UntilGarage(ctx, within, garageNamespace, what, func(cluster *v1beta2.GarageCluster) (bool, string) {
+		if nodes, err := e.Nodes(ctx, garageNamespace); err == nil { // otherwise retried on the next poll
 			show(frameGarage(cluster, nodes))
 		}
 		return is(cluster)
 	})
 }
 
-func frameGarage(cluster *v1beta2.GarageCluster, nodes map[string]v1beta1.GarageNode) picture {
-	p := picture{head: row{"NODE", "STATE", "VERSION", "IDENTITY", "PARTITIONS"}, sentence: "waiting for the controller to look at it"}
-	if c := telling(cluster); c != nil {
-		p.sentence = fmt.Sprintf("%s: %s", c.Reason, c.Message)
+func frameGarage(cluster *v1beta2.GarageCluster, nodes map[string]v1beta1.GarageNode) view {
+	p := view{head: row{"NODE", "STATE", "VERSION", "NODE ID", "PARTITIONS"}, message: "waiting for the operator"}
+	if c := mainCondition(cluster); c != nil {
+		p.message = fmt.Sprintf("%s: %s", c.Reason, c.Message)
 	}
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		status := nodes[name].Status
@@ -195,15 +207,15 @@ func frameGarage(cluster *v1beta2.GarageCluster, nodes map[string]v1beta1.Garage
 	return p
 }
 
-// telling is the condition that says best what goes on: of a drain, of a rollout, or of the whole; nil while none is of the present
-// spec.
-func telling(cluster *v1beta2.GarageCluster) *metav1.Condition {
-	for _, under := range []struct{ kind, reason string }{
+// mainCondition returns the condition of an active drain or rollout, or else Ready. It returns nil if the current
+// generation has not been observed.
+func mainCondition(cluster *v1beta2.GarageCluster) *metav1.Condition {
+	for _, active := range []struct{ kind, reason string }{
 		{v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining}, {v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut},
 		{v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonWaiting}, {v1beta2.ConditionReady, ""},
 	} {
-		c := meta.FindStatusCondition(cluster.Status.Conditions, under.kind)
-		if c != nil && c.ObservedGeneration == cluster.Generation && (under.reason == "" || c.Reason == under.reason) {
+		c := meta.FindStatusCondition(cluster.Status.Conditions, active.kind)
+		if c != nil && c.ObservedGeneration == cluster.Generation && (active.reason == "" || c.Reason == active.reason) {
 			return c
 		}
 	}

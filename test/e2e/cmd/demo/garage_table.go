@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -17,67 +19,67 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// concludeGarage prints the table and says whether the changes were what they promise to be.
-func concludeGarage(out io.Writer, report ledger.Report, acts []*storeAct) error {
+// reportGarage prints the result tables and returns an error if any check failed.
+func reportGarage(out io.Writer, report ledger.Report, changes []*garageChange) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "\nCHANGE\tNODE\tIDENTITY\tVERSION\tPOD BEFORE\tPOD AFTER\tPARTITIONS BEFORE\tPARTITIONS AFTER\n")
-	var wrong []string
-	for _, a := range acts {
-		wrong = append(wrong, a.rows(table)...)
+	fmt.Fprint(table, "\nCHANGE\tNODE\tNODE ID\tVERSION\tPOD BEFORE\tPOD AFTER\tPARTITIONS BEFORE\tPARTITIONS AFTER\n")
+	var problems []string
+	for _, a := range changes {
+		problems = append(problems, a.rows(table)...)
 	}
 	fmt.Fprintln(table)
 	if err := errors.Join(table.Flush(), ledger.WriteTable(out, report)); err != nil {
 		return err
 	}
-	if wrong = append(wrong, judge(report, len(acts), minimumWrites)...); len(wrong) > 0 {
-		return errors.New(strings.Join(wrong, "; "))
+	if problems = append(problems, checkReport(report, len(changes), minimumWrites)...); len(problems) > 0 {
+		return errors.New(strings.Join(problems, "; "))
 	}
 	return nil
 }
 
-// rows prints a line for each node, and says what is wrong.
-func (a *storeAct) rows(table io.Writer) (wrong []string) {
+// rows prints one line per node and returns the failed checks.
+func (a *garageChange) rows(table io.Writer) (problems []string) {
 	for _, name := range slices.Sorted(maps.Keys(a.after)) {
 		before, there := a.before[name]
 		after := a.after[name]
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.name, name, brief(after.Status.NodeID), version(after),
 			pod(before), pod(after), partitions(before), partitions(after))
 		if there {
-			wrong = append(wrong, a.changed(name, before.Status, after.Status)...)
+			problems = append(problems, a.changed(name, before.Status, after.Status)...)
 		}
 		if ptr.Deref(after.Status.Partitions, 0) == 0 {
-			wrong = append(wrong, fmt.Sprintf("%s: %s holds nothing", a.name, name))
+			problems = append(problems, fmt.Sprintf("%s: %s stores no partitions", a.name, name))
 		}
-		if version(after) != a.version {
-			wrong = append(wrong, fmt.Sprintf("%s: %s runs %s, want %s", a.name, name, version(after), a.version))
+		if a.version != "" && version(after) != a.version {
+			problems = append(problems, fmt.Sprintf("%s: %s runs %s, want %s", a.name, name, version(after), a.version))
 		}
 	}
-	if len(a.after) != len(a.before)+a.more {
-		wrong = append(wrong, fmt.Sprintf("%s: %d nodes became %d", a.name, len(a.before), len(a.after)))
+	if len(a.after) != len(a.before)+a.added {
+		problems = append(problems, fmt.Sprintf("%s: %d nodes became %d", a.name, len(a.before), len(a.after)))
 	}
-	return wrong
+	return problems
 }
 
-// changed says what of a node is not as it is to be after the change.
-func (a *storeAct) changed(name string, before, after v1beta1.GarageNodeStatus) (wrong []string) {
+// changed returns the unexpected differences in a node's status.
+func (a *garageChange) changed(name string, before, after v1beta1.GarageNodeStatus) (problems []string) {
 	if before.NodeID != after.NodeID {
-		wrong = append(wrong, fmt.Sprintf("%s: %s is not who it was", a.name, name))
+		problems = append(problems, fmt.Sprintf("%s: %s changed its node ID", a.name, name))
 	}
-	switch renewed := before.ObservedPodUID != after.ObservedPodUID; {
-	case a.renewed && !renewed:
-		wrong = append(wrong, fmt.Sprintf("%s: %s was not restarted", a.name, name))
-	case renewed && !a.renewed:
-		wrong = append(wrong, fmt.Sprintf("%s: %s is not in the Pod that it had", a.name, name))
+	switch restarted := before.ObservedPodUID != after.ObservedPodUID; {
+	case a.restarted && !restarted:
+		problems = append(problems, fmt.Sprintf("%s: %s was not restarted", a.name, name))
+	case restarted && !a.restarted:
+		problems = append(problems, fmt.Sprintf("%s: %s was restarted unexpectedly", a.name, name))
 	}
-	return wrong
+	return problems
 }
 
-// pod is enough of the UID of a node's Pod to tell two apart.
+// pod returns the abbreviated UID of the node's Pod.
 func pod(node v1beta1.GarageNode) string {
 	return cmp.Or(brief(string(node.Status.ObservedPodUID)), "-")
 }
 
-// partitions are how many of the store's 256 a node has a copy of.
+// partitions returns how many of the 256 partitions the node stores.
 func partitions(node v1beta1.GarageNode) string {
 	if node.Status.Partitions == nil {
 		return "-"
@@ -85,7 +87,7 @@ func partitions(node v1beta1.GarageNode) string {
 	return fmt.Sprint(*node.Status.Partitions)
 }
 
-// version is Garage's, without what it was built of; empty where it is not known.
+// version returns the node's version number, or "" if it reports none.
 func version(node v1beta1.GarageNode) string {
 	found, known := adminapi.ParseVersion(node.Status.Version).Get()
 	if !known {

@@ -1,10 +1,11 @@
-// Command demo shows changes of a service as transactions: a local Kubernetes of three nodes, the charts, and then each system
-// in its turn, under a load that keeps account of everything that was acknowledged.
+//go:build linux
+
+// Command demo runs the operators on a three-node local Kubernetes cluster, changes NATS and Garage under load, and
+// verifies every acknowledged write. It removes the cluster afterwards.
 //
-// NATS: a NATS cluster from one manifest, producers and consumers, and two changes, server by server: a new memory limit, and the
-// next nats-server, in the middle of which a node loses its power. Garage: a store from one manifest, writers and readers of
-// objects, the next version, node by node, a fourth node that joins, and its drain, which is called off while it waits. Each ends with
-// a table, and nothing is left behind.
+// By default each system gets one rolling restart. -system selects a longer tour:
+//   - nats: a memory change, then an upgrade during which a Kubernetes node loses power.
+//   - garage: an upgrade, a fourth node, and a drain that is canceled. Garage is compiled from source.
 package main
 
 import (
@@ -15,91 +16,103 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/cluster"
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
-// kubernetes is the name of the local Kubernetes.
-const kubernetes = "demo"
+const clusterName = "demo"
 
-// A show is what one system has to show.
-type show struct {
-	system    lab.System
-	namespace string
-	run       func(context.Context, *lab.Lab) error
+// part is the demo of one system.
+type part struct {
+	title, namespace string
+	system           framework.System
+	run              func(context.Context, *framework.Env) error
 }
 
+var start = time.Now()
+
 func main() {
-	system := flag.String("system", "", "show this system alone: nats or garage")
+	system := flag.String("system", "", "run the long tour of one system: nats or garage")
+	started := flag.Int64("started", 0, "Unix time at which compiling this command began, for the timing summary")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, *system); err != nil {
+	var s summary
+	if *started > 0 {
+		start = time.Unix(*started, 0)
+		s.stages = []stage{{"compiling the demo", time.Since(start)}}
+	}
+	if err := run(*system, &s); err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		os.Exit(1)
 	}
 }
 
-// run takes the cluster down whatever happened, also after an interrupt.
-func run(ctx context.Context, only string) (err error) {
-	shows := slices.DeleteFunc([]show{{lab.NATS(), namespace, showNATS}, {lab.Garage(), garageNamespace, showGarage}}, func(s show) bool {
-		return only != "" && only != s.system.Name
-	})
-	if len(shows) == 0 {
-		return fmt.Errorf("no system is called %q", only)
+func run(system string, s *summary) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	parts, known := map[string][]part{
+		"": {
+			{"NATS", namespace, framework.NATS(), s.restartNATS},
+			{"Garage", garageNamespace, framework.GarageQuick(), s.restartGarage},
+		},
+		"nats":   {{"NATS", namespace, framework.NATS(), tourNATS}},
+		"garage": {{"Garage", garageNamespace, framework.Garage(), tourGarage}},
+	}[system]
+	if !known {
+		return fmt.Errorf("unknown system %q: choose nats or garage", system)
 	}
-	// A second one would begin with taking the first one's Kubernetes down. A socket without a file leaves nothing behind.
-	alone, err := net.Listen("unix", "@holdfast-demo")
+	// A second demo would replace this one's cluster. An abstract socket is a lock that leaves no file behind.
+	lock, err := net.Listen("unix", "@holdfast-demo")
 	if err != nil {
-		return errors.New("another demo runs on this machine: wait until it has ended, or interrupt it")
+		return errors.New("another demo is running on this host: wait for it or interrupt it")
 	}
-	defer alone.Close()
-	defer func() {
-		ctx, stop := context.WithTimeout(context.Background(), 3*time.Minute)
-		defer stop()
-		say("taking everything down")
-		if downErr := lab.Down(ctx, kubernetes); downErr != nil && err == nil {
-			err = downErr
-		}
-	}()
-	systems := make([]lab.System, 0, len(shows))
-	for _, show := range shows {
-		systems = append(systems, show.system)
+	defer lock.Close()
+	err = runParts(ctx, parts, s)
+	downErr := s.measure("removing the cluster", func() error { return framework.Down(clusterName) })
+	return errors.Join(err, downErr, s.write(os.Stdout))
+}
+
+func runParts(ctx context.Context, parts []part, s *summary) error {
+	systems := make([]framework.System, 0, len(parts))
+	for _, p := range parts {
+		systems = append(systems, p.system)
 	}
-	l, err := lab.Up(ctx, kubernetes, os.Stdout, systems...)
-	if err != nil {
+	var env *framework.Env
+	if err := s.measure("preparing tools and starting Kubernetes", func() (err error) {
+		env, err = framework.Up(ctx, cluster.Config{Name: clusterName, Progress: os.Stdout}, systems...)
+		return err
+	}); err != nil {
 		return err
 	}
-	for _, show := range shows {
-		if err := show.play(ctx, l); err != nil {
+	for _, p := range parts {
+		prepare := func() error { return p.prepare(ctx, env) }
+		if err := s.measure(p.title+": building images and installing the operator", prepare); err != nil {
+			return err
+		}
+		if err := s.measure(p.title+": running under load", func() error { return p.run(ctx, env) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// play runs the show in its namespace, and leaves the machine to the next.
-func (s show) play(ctx context.Context, l *lab.Lab) error {
-	err := l.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.namespace}})
-	if err != nil && !apierrors.IsAlreadyExists(err) {
+func (p part) prepare(ctx context.Context, env *framework.Env) error {
+	if err := env.Use(ctx, p.system); err != nil {
 		return err
 	}
-	if err := s.run(ctx, l); err != nil {
+	if err := env.LoadImages(ctx, images.Ledger); err != nil {
 		return err
 	}
-	return l.End(ctx, s.system, s.namespace)
+	return env.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: p.namespace}})
 }
 
-var start = time.Now()
-
-// say prints a line with the time since the start.
-func say(format string, args ...any) {
+// logf prints a line prefixed with the elapsed time.
+func logf(format string, args ...any) {
 	fmt.Printf("%5.0fs  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, args...))
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -11,7 +13,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
@@ -22,112 +25,118 @@ const (
 	oldVersion = "2.15.2"
 	newVersion = "2.15.3" // the sample's
 
-	// minimum is how many messages must be acknowledged during the change for the table to mean something.
+	// minimum is the number of acknowledged messages needed for a meaningful result.
 	minimum = 1000
 )
 
-// showNATS shows a NATS cluster.
-func showNATS(ctx context.Context, l *lab.Lab) error {
-	book, err := create(ctx, l)
+// tourNATS changes the memory limit, and then upgrades nats-server while a Kubernetes node loses power.
+func tourNATS(ctx context.Context, e *framework.Env) error {
+	if err := e.LoadImages(ctx, images.NATSServer(oldVersion)); err != nil {
+		return err
+	}
+	load, err := createNATS(ctx, e, oldVersion)
 	if err != nil {
 		return err
 	}
-	acts, err := play(ctx, l, book)
+	candidates, err := e.ServersAwayFrom(ctx, namespace, v1beta1.LabelServer, "ledger")
 	if err != nil {
 		return err
 	}
-	say("comparing what was acknowledged with what is there")
-	report, err := book.Finish(ctx)
+	changes := []*natsChange{memoryChange(oldVersion), {
+		name: "nats-server to " + newVersion, patch: fmt.Sprintf(`{"spec":{"version":%q}}`, newVersion),
+		version: newVersion, lost: &outage{candidates: candidates},
+	}}
+	report, err := changeNATS(ctx, e, load, changes)
 	if err != nil {
 		return err
 	}
-	return conclude(os.Stdout, report, acts)
+	return reportNATS(os.Stdout, report, changes)
 }
 
-// create makes the NATS cluster of the sample, on the version before, and starts the load.
-func create(ctx context.Context, l *lab.Lab) (*ledger.Client, error) {
-	say("a NATS cluster from config/samples/quickstart.yaml, with nats-server %s", oldVersion)
-	if err := l.Apply(ctx, namespace, os.DirFS(l.Box.Root), "config/samples/quickstart.yaml", "version: "+newVersion, "version: "+oldVersion); err != nil {
-		return nil, err
-	}
-	if _, err := watch(ctx, l, 4*time.Minute, nil); err != nil {
-		return nil, err
-	}
-	say("starting producers and consumers that keep account of every message")
-	cluster, err := l.Get(ctx, namespace, name)
+// createNATS applies the quickstart sample with the given version and starts the load generator.
+func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.Client, error) {
+	const sample = "config/samples/quickstart.yaml"
+	logf("applying %s with nats-server %s", sample, version)
+	err := e.Apply(ctx, namespace, os.DirFS(e.Box.Root), sample, "version: "+newVersion, "version: "+version)
 	if err != nil {
 		return nil, err
 	}
-	return l.StartLedger(ctx, namespace, cluster.Status.Endpoints.Client)
+	if _, err := watch(ctx, e, 4*time.Minute, nil); err != nil {
+		return nil, err
+	}
+	logf("starting producers and consumers that record every acknowledged message")
+	cluster, err := e.Get(ctx, namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	return e.StartLedger(ctx, namespace, cluster.Status.Endpoints.Client)
 }
 
-// An act is one change of the NatsCluster, and what was seen of it.
-type act struct {
+// natsChange is one edit of the NatsCluster and its observed result.
+type natsChange struct {
 	name, patch string
-	// version is what every server runs at its end.
+	// version is the version that every server must report afterwards.
 	version string
-	// lost is the node that is lost in the middle of it; nil for none.
+	// lost, if set, is an outage to inject during the rollout.
 	lost *outage
 
-	told          steps
+	restarts      steps
 	before, after map[string]server
 }
 
-// A server is one as it runs.
 type server struct {
-	lab.Process
+	framework.Process
 	version string
 }
 
-// play does one change after the other.
-func play(ctx context.Context, l *lab.Lab, book *ledger.Client) ([]*act, error) {
-	elsewhere, err := l.Elsewhere(ctx, namespace, v1beta1.LabelServer, "ledger")
-	if err != nil {
-		return nil, err
-	}
-	acts := []*act{
-		{name: "memory to " + newMemory, patch: fmt.Sprintf(`{"spec":{"resources":{"limits":{"memory":%q}}}}`, newMemory), version: oldVersion},
-		{name: "nats-server to " + newVersion, patch: fmt.Sprintf(`{"spec":{"version":%q}}`, newVersion), version: newVersion,
-			lost: &outage{may: elsewhere}},
-	}
-	for _, a := range acts {
-		say("changing %s", a.name)
-		if err := a.play(ctx, l, book); err != nil {
-			return nil, err
-		}
-	}
-	return acts, nil
+func memoryChange(version string) *natsChange {
+	patch := fmt.Sprintf(`{"spec":{"resources":{"limits":{"memory":%q}}}}`, newMemory)
+	return &natsChange{name: "memory limit to " + newMemory, patch: patch, version: version}
 }
 
-// play edits the NatsCluster, as a person would, and watches until the change has arrived everywhere.
-func (a *act) play(ctx context.Context, l *lab.Lab, book *ledger.Client) (err error) {
-	if a.before, err = running(ctx, l); err != nil {
+// changeNATS applies the changes in order, stops the load generator and returns its report.
+func changeNATS(
+	ctx context.Context, e *framework.Env, load *ledger.Client, changes []*natsChange,
+) (ledger.Report, error) {
+	for _, change := range changes {
+		logf("changing %s", change.name)
+		if err := change.apply(ctx, e, load); err != nil {
+			return ledger.Report{}, err
+		}
+	}
+	logf("verifying every acknowledged message")
+	return load.Finish(ctx)
+}
+
+// apply patches the NatsCluster and watches it until it is up to date.
+func (a *natsChange) apply(ctx context.Context, e *framework.Env, load *ledger.Client) (err error) {
+	if a.before, err = running(ctx, e); err != nil {
 		return err
 	}
-	if err := book.Mark(ctx, a.name); err != nil {
+	if err := load.Mark(ctx, a.name); err != nil {
 		return err
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-	if err := l.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(a.patch)), client.FieldOwner(lab.FieldOwner)); err != nil {
+	if err := e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(a.patch)), client.FieldOwner(framework.FieldOwner)); err != nil {
 		return err
 	}
-	if a.told, err = watch(ctx, l, 8*time.Minute, a.lost); err != nil {
+	if a.restarts, err = watch(ctx, e, 8*time.Minute, a.lost); err != nil {
 		return err
 	}
-	if err := book.EndWithEnough(ctx); err != nil {
+	if err := load.EndWithEnough(ctx); err != nil {
 		return err
 	}
-	a.after, err = running(ctx, l)
+	a.after, err = running(ctx, e)
 	return err
 }
 
-// running asks the servers who they are, and the NatsCluster which version each runs.
-func running(ctx context.Context, l *lab.Lab) (map[string]server, error) {
-	processes, err := l.Processes(ctx, namespace, name)
+// running returns the process and version of each server.
+func running(ctx context.Context, e *framework.Env) (map[string]server, error) {
+	processes, err := e.Processes(ctx, namespace, name)
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := l.Get(ctx, namespace, name)
+	cluster, err := e.Get(ctx, namespace, name)
 	if err != nil {
 		return nil, err
 	}

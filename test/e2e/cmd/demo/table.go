@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -13,67 +15,67 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// conclude prints the table and says whether the changes were what they promise to be.
-func conclude(out io.Writer, report ledger.Report, acts []*act) error {
+// reportNATS prints the result tables and returns an error if any check failed.
+func reportNATS(out io.Writer, report ledger.Report, changes []*natsChange) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, "\nCHANGE\tSERVER\tSECONDS\tVERSION\tPROCESS BEFORE\tPROCESS AFTER\tSTARTED\n")
-	var wrong []string
-	for _, a := range acts {
-		wrong = append(wrong, a.rows(table)...)
+	var problems []string
+	for _, a := range changes {
+		problems = append(problems, a.rows(table)...)
 	}
 	fmt.Fprintln(table)
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	for _, a := range acts {
+	for _, a := range changes {
 		if a.lost != nil {
-			fmt.Fprintf(out, "%s: %s; nobody else was touched meanwhile\n\n", a.name, a.lost)
+			fmt.Fprintf(out, "%s: %s; the rollout waited for it\n\n", a.name, a.lost)
 		}
 	}
 	if err := ledger.WriteTable(out, report); err != nil {
 		return err
 	}
-	if wrong = append(wrong, judge(report, len(acts), minimum)...); len(wrong) > 0 {
-		return errors.New(strings.Join(wrong, "; "))
+	if problems = append(problems, checkReport(report, len(changes), minimum)...); len(problems) > 0 {
+		return errors.New(strings.Join(problems, "; "))
 	}
 	return nil
 }
 
-// judge says what is wrong with a report of so many changes, during each of which so much must have been acknowledged.
-func judge(report ledger.Report, changes int, least uint64) []string {
-	wrong := slices.Clone(report.Reasons)
+// checkReport returns the ledger's findings, and checks the number of changes and of writes during each.
+func checkReport(report ledger.Report, changes int, least uint64) []string {
+	problems := slices.Clone(report.Reasons)
 	for _, change := range report.Changes {
 		if change.Acknowledged < least {
-			wrong = append(wrong, fmt.Sprintf("%d %s were acknowledged during %s, fewer than the %d that say something", change.Acknowledged, report.Unit, change.Name, least))
+			problems = append(problems, fmt.Sprintf("%d %s were acknowledged during %s, fewer than the %d required", change.Acknowledged, report.Unit, change.Name, least))
 		}
 	}
 	if len(report.Changes) != changes {
-		wrong = append(wrong, fmt.Sprintf("%d changes were marked, want %d", len(report.Changes), changes))
+		problems = append(problems, fmt.Sprintf("%d changes were marked, want %d", len(report.Changes), changes))
 	}
-	return wrong
+	return problems
 }
 
-// rows prints a line for each server, and says what is wrong.
-func (a *act) rows(table io.Writer) (wrong []string) {
+// rows prints one line per server and returns the failed checks.
+func (a *natsChange) rows(table io.Writer) (problems []string) {
 	for _, name := range slices.Sorted(maps.Keys(a.before)) {
 		took := "-"
-		if i := slices.IndexFunc(a.told, func(s step) bool { return s.server == name }); i >= 0 {
-			took = fmt.Sprintf("%.0f", a.told[i].lasted(time.Now()).Seconds())
+		if i := slices.IndexFunc(a.restarts, func(s step) bool { return s.server == name }); i >= 0 {
+			took = fmt.Sprintf("%.0f", a.restarts[i].duration(time.Now()).Seconds())
 		}
-		old, renewed := a.before[name], a.after[name]
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.name, name, took, renewed.version, brief(old.ID), brief(renewed.ID), renewed.Start.Format(time.TimeOnly))
-		if old.ID == renewed.ID || !renewed.Start.After(old.Start) {
-			wrong = append(wrong, fmt.Sprintf("%s: %s was not restarted", a.name, name))
+		old, restarted := a.before[name], a.after[name]
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.name, name, took, restarted.version, brief(old.ID), brief(restarted.ID), restarted.Start.Format(time.TimeOnly))
+		if old.ID == restarted.ID || !restarted.Start.After(old.Start) {
+			problems = append(problems, fmt.Sprintf("%s: %s was not restarted", a.name, name))
 		}
-		if renewed.version != a.version {
-			wrong = append(wrong, fmt.Sprintf("%s: %s runs %s, want %s", a.name, name, renewed.version, a.version))
+		if restarted.version != a.version {
+			problems = append(problems, fmt.Sprintf("%s: %s runs %s, want %s", a.name, name, restarted.version, a.version))
 		}
 	}
 	if a.lost != nil && a.lost.end.IsZero() {
-		wrong = append(wrong, a.name+": no node was lost in the middle of it")
+		problems = append(problems, a.name+": no node was lost during the rollout")
 	}
-	return wrong
+	return problems
 }
 
-// brief is enough of a server's id to tell two apart.
+// brief abbreviates an ID.
 func brief(id string) string { return id[:min(len(id), 10)] }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -11,20 +13,19 @@ import (
 	"golang.org/x/term"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/e2e/lab"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
-// A step is one server's turn, as it was seen.
+// step is the observed restart of one server.
 type step struct {
 	server     string
 	begin, end time.Time
 }
 
-// steps are in the order in which they began.
 type steps []step
 
-// see takes up what the journal says: a step lasts until the next server is chosen or the rollout is over.
-func (s steps) see(cluster *v1beta1.NatsCluster, now time.Time) steps {
+// observe records a status update. A step lasts until the next server is selected or the rollout ends.
+func (s steps) observe(cluster *v1beta1.NatsCluster, now time.Time) steps {
 	current := ""
 	if cluster.Status.Rollout != nil {
 		current = cluster.Status.Rollout.Current
@@ -38,66 +39,64 @@ func (s steps) see(cluster *v1beta1.NatsCluster, now time.Time) steps {
 	return s
 }
 
-// watch shows the NatsCluster until it is up to date: on a live screen on a terminal, else as a line for each
-// thing that changed. In the middle of it a node may be lost.
-func watch(ctx context.Context, l *lab.Lab, within time.Duration, lost *outage) (steps, error) {
+// watch displays the NatsCluster until it is up to date, and injects the outage if there is one.
+func watch(ctx context.Context, e *framework.Env, within time.Duration, lost *outage) (steps, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	show, finish := stage(stop)
-	var told steps
+	show, finish := newDisplay(stop)
+	var restarts steps
 	var broken error
-	_, err := l.UntilCluster(ctx, within, namespace, name, "up to date", func(cluster *v1beta1.NatsCluster) (bool, string) {
-		told = told.see(cluster, time.Now())
-		picture := frame(cluster, told, time.Now())
+	_, err := e.UntilCluster(ctx, within, namespace, name, "up to date", func(cluster *v1beta1.NatsCluster) (bool, string) {
+		restarts = restarts.observe(cluster, time.Now())
+		view := frame(cluster, restarts, time.Now())
 		if lost != nil {
-			broken = lost.see(ctx, l, cluster)
-			picture.outage = lost.String()
+			broken = lost.observe(ctx, e, cluster)
+			view.outage = lost.String()
 		}
-		show(picture)
-		done, state := lab.UpToDate(cluster)
+		show(view)
+		done, state := framework.UpToDate(cluster)
 		return done || broken != nil, state
 	})
 	finish()
-	return told, errors.Join(err, broken)
+	return restarts, errors.Join(err, broken)
 }
 
-// stage is where pictures are shown: a live screen on a terminal, else lines. quit ends what is shown.
-func stage(quit func()) (show func(picture), finish func()) {
+// newDisplay returns a live display on a terminal, and a line printer otherwise. Ctrl-C calls quit.
+func newDisplay(quit func()) (show func(view), finish func()) {
 	if term.IsTerminal(int(os.Stdout.Fd())) {
 		return liveScreen(quit)
 	}
 	return printLines(), func() {}
 }
 
-// printLines prints the sentence of a picture when it speaks of something else than the last one: another server, or
-// another thing that is waited for. The details of one wait are left to the live screen.
-func printLines() func(picture) {
+// printLines prints a view's message whenever its headline changes.
+func printLines() func(view) {
 	last, outage := "", ""
-	return func(p picture) {
+	return func(p view) {
 		if p.outage != outage {
-			say("%s", p.outage)
+			logf("%s", p.outage)
 			outage = p.outage
 		}
-		if about := p.about(); about != last {
-			say("%s", p.sentence)
-			last = about
+		if headline := p.headline(); headline != last {
+			logf("%s", p.message)
+			last = headline
 		}
 	}
 }
 
 type screen struct {
-	picture picture
-	quit    func()
+	view view
+	quit func()
 }
 
-// Init is part of tea.Model; the pictures come from outside.
+// Init implements tea.Model.
 func (s screen) Init() tea.Cmd { return nil }
 
-// Update takes a new picture, or ctrl-c, which the terminal in its raw mode does not turn into a signal.
+// Update handles a new view, or Ctrl-C, which sends no signal while the terminal is in raw mode.
 func (s screen) Update(message tea.Msg) (tea.Model, tea.Cmd) {
 	switch message := message.(type) {
-	case picture:
-		s.picture = message
+	case view:
+		s.view = message
 	case tea.KeyPressMsg:
 		if message.String() == "ctrl+c" {
 			s.quit()
@@ -107,20 +106,20 @@ func (s screen) Update(message tea.Msg) (tea.Model, tea.Cmd) {
 	return s, nil
 }
 
-// View is part of tea.Model.
-func (s screen) View() tea.View { return tea.NewView(s.picture.String()) }
+// View implements tea.Model.
+func (s screen) View() tea.View { return tea.NewView(s.view.String()) }
 
-// liveScreen runs the screen until finish is called; the last picture stays on the terminal.
-func liveScreen(quit func()) (show func(picture), finish func()) {
+// liveScreen runs the display until finish is called. The last view stays on the terminal.
+func liveScreen(quit func()) (show func(view), finish func()) {
 	program := tea.NewProgram(screen{quit: quit}, tea.WithoutSignalHandler())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		if _, err := program.Run(); err != nil {
-			fmt.Fprintln(os.Stderr, "demo: the screen:", err)
+			fmt.Fprintln(os.Stderr, "demo: display failed:", err)
 		}
 	}()
-	return func(p picture) { program.Send(p) }, func() {
+	return func(p view) { program.Send(p) }, func() {
 		program.Quit()
 		<-done
 	}

@@ -1,5 +1,5 @@
-// Command fast-garage-operator is garage-operator with a clock that is to a Garage with a short delay what time is to Garage. Only
-// stories run it.
+// Command fast-garage-operator is garage-operator with an accelerated clock that matches the short-delay Garage build.
+// It is used only by e2e tests.
 package main
 
 import (

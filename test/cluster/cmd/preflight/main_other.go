@@ -1,0 +1,13 @@
+//go:build !linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+)
+
+func main() {
+	fmt.Fprintln(os.Stderr, "preflight: the local cluster requires Linux namespaces and cgroups")
+	os.Exit(1)
+}

@@ -1,0 +1,87 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/ledger"
+)
+
+// summary collects the tables that end the demo.
+type summary struct {
+	stages  []stage
+	results []result
+}
+
+type stage struct {
+	name     string
+	duration time.Duration
+}
+
+type result struct {
+	system, change string
+	report         ledger.Report
+}
+
+// measure announces a stage, runs it and records its duration.
+func (s *summary) measure(name string, run func() error) error {
+	logf("%s", name)
+	started := time.Now()
+	err := run()
+	s.stages = append(s.stages, stage{name, time.Since(started)})
+	return err
+}
+
+// restartNATS is the NATS part of the default demo. It makes the same checks as the tour.
+func (s *summary) restartNATS(ctx context.Context, e *framework.Env) error {
+	load, err := createNATS(ctx, e, newVersion)
+	if err != nil {
+		return err
+	}
+	changes := []*natsChange{memoryChange(newVersion)}
+	report, err := changeNATS(ctx, e, load, changes)
+	if err != nil {
+		return err
+	}
+	s.results = append(s.results, result{"NATS", changes[0].name, report})
+	return reportNATS(io.Discard, report, changes)
+}
+
+// restartGarage is the Garage part of the default demo. It makes the same checks as the tour.
+func (s *summary) restartGarage(ctx context.Context, e *framework.Env) error {
+	changes := []*garageChange{
+		{name: "compression level to 3", patch: `{"spec":{"blocks":{"compressionLevel":"3"}}}`, restarted: true},
+	}
+	report, err := runGarage(ctx, garageenv.Env{Env: e}, images.QuickGarage(e.Box), changes)
+	if err != nil {
+		return err
+	}
+	s.results = append(s.results, result{"Garage", changes[0].name, report})
+	return reportGarage(io.Discard, report, changes)
+}
+
+func (s *summary) write(out io.Writer) error {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, "\nSTAGE\tTIME\n")
+	var total time.Duration
+	for _, stage := range s.stages {
+		fmt.Fprintf(table, "%s\t%s\n", stage.name, stage.duration.Round(time.Second))
+		total += stage.duration
+	}
+	fmt.Fprintf(table, "total\t%s\n", total.Round(time.Second))
+	if len(s.results) > 0 {
+		fmt.Fprint(table, "\nSYSTEM\tROLLING CHANGE\tACKNOWLEDGED WRITES\tLOST\n")
+	}
+	for _, r := range s.results {
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\n", r.system, r.change, r.report.Acknowledged, r.report.Faults[ledger.Lost])
+	}
+	return table.Flush()
+}

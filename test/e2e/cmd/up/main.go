@@ -1,0 +1,74 @@
+//go:build linux
+
+// Command up starts a local Kubernetes cluster with both operators installed and the images of the quickstart
+// samples loaded. The cluster keeps running until "make down".
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/holdfast-dev/holdfast/test/cluster"
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+const nextSteps = `
+Kubernetes %s is running with both operators. The default Garage image is %s.
+
+  export KUBECONFIG=%s
+  export PATH=%s:$PATH
+  kubectl apply -f config/samples/quickstart.yaml -f config/samples/garage-quickstart.yaml
+  kubectl wait natscluster/demo garagecluster/garage --for=condition=Ready --timeout=5m
+
+Remove the cluster with: %s
+`
+
+func main() {
+	config := cluster.Config{Progress: os.Stdout}
+	flag.StringVar(&config.Name, "name", cluster.DefaultName, "cluster name")
+	flag.IntVar(&config.Nodes, "nodes", cluster.DefaultNodes, "number of Kubernetes nodes")
+	replace := flag.Bool("replace", false, "delete a running cluster of the same name, including its data")
+	flag.Parse()
+	if err := run(config, *replace); err != nil {
+		fmt.Fprintln(os.Stderr, "up:", err)
+		os.Exit(1)
+	}
+}
+
+func run(config cluster.Config, replace bool) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	down := "make down"
+	if config.Name != cluster.DefaultName {
+		down += " ARGS=--name=" + config.Name
+	}
+	if existing, err := cluster.Open(config.Name); err == nil && existing.CameUp() && !replace {
+		return fmt.Errorf("cluster %s is already running with KUBECONFIG=%s; to start over, first run: %s",
+			config.Name, existing.Kubeconfig(), down)
+	}
+	nats, garage := framework.NATS(), framework.GarageQuick()
+	env, err := framework.Up(ctx, config, nats, garage)
+	if err != nil {
+		return err
+	}
+	fmt.Println("building the images and installing the operators")
+	if err := env.Use(ctx, nats); err != nil {
+		return err
+	}
+	if err := env.LoadImages(ctx, garage.Images(env.Box)...); err != nil {
+		return err
+	}
+	image := images.QuickGarage(env.Box)
+	if err := env.Install(ctx, garage, "operator.garageImage="+image); err != nil {
+		return err
+	}
+	c := env.Cluster
+	fmt.Printf(nextSteps, c.KubernetesVersion(), image, c.Kubeconfig(), filepath.Dir(c.Kubectl()), down)
+	return nil
+}

@@ -1,0 +1,115 @@
+//go:build linux
+
+package framework
+
+import (
+	"context"
+	"flag"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/test/cluster"
+)
+
+// runCtx is canceled by the first interrupt, which fails the tests but lets them remove their clusters.
+var runCtx = context.Background()
+
+// Main runs the tests of a package that uses shards. Call it from TestMain.
+func Main(m *testing.M) {
+	flag.Parse()
+	// Tests that wait for their shard count against -parallel, so a low limit would leave other shards idle.
+	if err := flag.Set("test.parallel", "256"); err != nil {
+		panic(err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second interrupt exits immediately
+	runCtx = ctx
+	m.Run()
+}
+
+// Shard is a cluster that several top-level tests share. Its tests run one at a time, in any order, and in parallel
+// with those of other shards. The first test starts the cluster and the last removes it. After a failure, the next
+// test gets a new cluster unless a concurrent test still uses the old one.
+//
+// The default fs.inotify.max_user_instances of 128 allows about three clusters at a time.
+type Shard struct {
+	// Name is the cluster's name. It must be unique across packages.
+	Name string
+
+	turn    sync.Mutex   // held for the duration of each test that called Start
+	pending atomic.Int32 // tests that have not finished
+
+	mu      sync.Mutex
+	env     *Env
+	running int
+}
+
+// Start marks the test as parallel, waits for its turn, installs the system and creates a namespace.
+func (s *Shard) Start(t *testing.T, system System) *Test {
+	t.Helper()
+	s.pending.Add(1)
+	t.Parallel()
+	s.turn.Lock()
+	t.Cleanup(s.turn.Unlock)
+	return s.begin(t, system)
+}
+
+// StartConcurrent is like Start, but runs alongside the shard's other tests. It suits tests that mostly wait.
+// No test of such a shard may disrupt Kubernetes nodes or the operator.
+func (s *Shard) StartConcurrent(t *testing.T, system System) *Test {
+	t.Helper()
+	s.pending.Add(1)
+	t.Parallel()
+	return s.begin(t, system)
+}
+
+func (s *Shard) begin(t *testing.T, system System) *Test {
+	t.Helper()
+	started := time.Now()
+	t.Cleanup(func() {
+		if err := s.release(t.Failed()); err != nil {
+			t.Error(err)
+		}
+		t.Logf("used cluster %s for %s", s.Name, time.Since(started).Round(time.Second))
+	})
+	env, err := s.acquire(system)
+	if err == nil {
+		err = env.Use(runCtx, system)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return env.newTest(runCtx, t, system)
+}
+
+func (s *Shard) acquire(system System) (*Env, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running++
+	if s.env == nil {
+		// Progress does not go to the test's log, because the cluster outlives the test that starts it.
+		env, err := Up(runCtx, cluster.Config{Name: s.Name, Progress: os.Stdout}, system)
+		if err != nil {
+			return nil, err
+		}
+		s.env = env
+	}
+	return s.env, nil
+}
+
+func (s *Shard) release(failed bool) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running--
+	if s.pending.Add(-1) == 0 || failed && s.running == 0 {
+		s.env = nil
+		return Down(s.Name)
+	}
+	return nil
+}

@@ -1,0 +1,202 @@
+//go:build linux
+
+package framework
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
+)
+
+// System describes an operator and the server image that it runs.
+type System struct {
+	// Name is "nats" or "garage".
+	Name string
+	// Release is the Helm release name.
+	Release string
+
+	chart       string        // directory under charts/
+	program     string        // name of the operator's binary and image
+	tag         string        // tag of the operator's image
+	valuesKey   string        // the operator's key in the chart values
+	lease       string        // suffix of the leader election Lease
+	serverImage string        // empty means images.QuickGarage
+	sidecars    []string      // other images in the server Pods
+	kind        client.Object // an empty cluster resource
+	kinds       string        // resource names for kubectl
+	label       string        // Pod label that holds the cluster name
+	server      string        // Pod label that holds the server name
+	forceDelete string        // annotation that allows deleting a cluster with data, if one is needed
+	resync      time.Duration // how long ExpectSteadyState watches for writes
+
+	// lists returns empty lists of the custom resources that the operator writes.
+	lists func() map[string]client.ObjectList
+	// version returns a value that changes when the object is written.
+	version func(client.Object) string
+}
+
+// NATS returns the NATS cluster controller with the newest nats-server.
+func NATS() System {
+	return System{
+		Name: images.NATS, Release: Namespace, chart: "holdfast-nats", valuesKey: "cluster",
+		program: "nats-cluster-controller", tag: "dev", lease: "cluster.nats.mikluko.io",
+		serverImage: images.NATSServer(toolbox.Newest(toolbox.NATSServers)), sidecars: []string{images.Exporter},
+		kind: &v1beta1.NatsCluster{}, kinds: "natsclusters", label: v1beta1.LabelCluster, server: v1beta1.LabelServer,
+		forceDelete: v1beta1.AnnotationForceDelete, resync: 15 * time.Second,
+		lists: func() map[string]client.ObjectList {
+			return map[string]client.ObjectList{"NatsCluster": &v1beta1.NatsClusterList{}}
+		},
+		version: client.Object.GetResourceVersion,
+	}
+}
+
+// Garage returns the Garage operator with the newest Garage, which is built from source.
+func Garage() System {
+	return System{
+		Name: images.Garage, Release: Namespace + "-garage", chart: "holdfast-garage", valuesKey: "operator",
+		program: "garage-operator", tag: "dev", lease: "garage.rajsingh.info",
+		serverImage: images.GarageServer(toolbox.Newest(toolbox.GarageServers)),
+		kind:        &v1beta2.GarageCluster{}, kinds: "garageclusters,garagenodes",
+		label: v1beta2.LabelCluster, server: v1beta2.LabelNode, resync: 75 * time.Second,
+		lists: func() map[string]client.ObjectList {
+			return map[string]client.ObjectList{
+				"GarageCluster": &v1beta2.GarageClusterList{}, "GarageNode": &garagev1beta1.GarageNodeList{},
+			}
+		},
+		version: versionOfGarage,
+	}
+}
+
+// GarageQuick is like Garage, but loads images.QuickGarage, which needs no Rust if a conda client is installed.
+// The caller must select that image in spec.image or in the chart values.
+func GarageQuick() System {
+	system := Garage()
+	system.serverImage = ""
+	return system
+}
+
+// GarageShortDelay is like Garage, but loads the short-delay test build, which uses less CPU. Manifests must name
+// its image.
+func GarageShortDelay() System {
+	system := Garage()
+	system.serverImage = images.ShortDelayGarage()
+	return system
+}
+
+// GarageFastClock is like GarageShortDelay, with an operator whose clock is accelerated to match that build's
+// 20-second block deletion delay.
+func GarageFastClock() System {
+	system := GarageShortDelay()
+	system.tag = "fast"
+	return system
+}
+
+// Images returns the images of the operator and its server Pods.
+func (s System) Images(box *toolbox.Box) []string {
+	server := cmp.Or(s.serverImage, images.QuickGarage(box))
+	return append([]string{s.repository() + ":" + s.tag, server}, s.sidecars...)
+}
+
+func (s System) repository() string { return "holdfast.dev/" + s.program }
+
+// versionOfGarage ignores disk usage, which changes constantly because all nodes share the host's file system.
+func versionOfGarage(object client.Object) string {
+	node, is := object.(*garagev1beta1.GarageNode)
+	if !is {
+		return object.GetResourceVersion()
+	}
+	seen := node.DeepCopy()
+	seen.ResourceVersion, seen.ManagedFields, seen.Status.DataPartition, seen.Status.MetadataPartition = "", nil, nil, nil
+	content, err := json.Marshal(seen)
+	if err != nil {
+		return err.Error()
+	}
+	return string(content)
+}
+
+// Use loads the system's images and installs its chart, unless the same operator image is already installed.
+func (e *Env) Use(ctx context.Context, system System) error {
+	if err := e.LoadImages(ctx, system.Images(e.Box)...); err != nil {
+		return err
+	}
+	e.installMu.Lock()
+	defer e.installMu.Unlock()
+	if e.installed[system.Name] == system.tag {
+		return nil
+	}
+	if err := e.Install(ctx, system); err != nil {
+		return err
+	}
+	e.installed[system.Name] = system.tag
+	return nil
+}
+
+// Install installs or upgrades the system's chart and waits until the operator is ready. values are extra
+// "key=value" chart settings.
+func (e *Env) Install(ctx context.Context, system System, values ...string) error {
+	image := system.valuesKey + ".image."
+	values = append([]string{image + "repository=" + system.repository(), image + "tag=" + system.tag}, values...)
+	_, err := e.Helm(ctx, "upgrade", "--install", system.Release, filepath.Join(e.Box.Root, "charts", system.chart),
+		"--namespace", Namespace, "--create-namespace", "--wait", "--timeout", "3m", "--set", strings.Join(values, ","))
+	return err
+}
+
+// Uninstall removes the chart and waits until the controllers are gone.
+func (e *Env) Uninstall(ctx context.Context, system System) error {
+	_, err := e.Helm(ctx, "uninstall", system.Release, "--namespace", Namespace, "--wait", "--timeout", "3m")
+	return err
+}
+
+// DeleteClusters deletes the system's clusters in a namespace, even if they hold data, and waits for their Pods to
+// terminate.
+func (e *Env) DeleteClusters(ctx context.Context, system System, namespace string) error {
+	gvk, err := apiutil.GVKForObject(system.kind, e.Client.Scheme())
+	if err != nil {
+		return err
+	}
+	list := &unstructured.UnstructuredList{}
+	list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
+	if err := e.Client.List(ctx, list, client.InNamespace(namespace)); err != nil {
+		return err
+	}
+	for _, object := range list.Items {
+		if system.forceDelete == "" {
+			break
+		}
+		before := object.DeepCopy()
+		object.SetAnnotations(with(object.GetAnnotations(), system.forceDelete))
+		if err := e.Client.Patch(ctx, &object, client.MergeFrom(before)); err != nil {
+			return err
+		}
+	}
+	if err := e.Client.DeleteAllOf(ctx, system.kind, client.InNamespace(namespace)); err != nil {
+		return err
+	}
+	return Until(ctx, 3*time.Minute, "the servers to be gone", func(ctx context.Context) (bool, string) {
+		var pods corev1.PodList
+		err := e.Client.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{system.label})
+		return err == nil && len(pods.Items) == 0, fmt.Sprintf("%d Pods, %v", len(pods.Items), err)
+	})
+}
+
+func with(annotations map[string]string, name string) map[string]string {
+	meta := metav1.ObjectMeta{Annotations: annotations}
+	metav1.SetMetaDataAnnotation(&meta, name, "")
+	return meta.Annotations
+}

@@ -1,0 +1,20 @@
+//go:build linux && e2e
+
+// Package garage_test tests the Garage operator on local Kubernetes clusters. The tests need root.
+// All but one also need HOLDFAST_FULL=1.
+package garage_test
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+var (
+	// changes runs the tests that leave the Kubernetes nodes and the operator running.
+	changes = &framework.Shard{Name: "e2e-garage-changes"}
+	// faults runs the tests that may disrupt nodes or replace the operator.
+	faults = &framework.Shard{Name: "e2e-garage-faults"}
+)
+
+func TestMain(m *testing.M) { framework.Main(m) }

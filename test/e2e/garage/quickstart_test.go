@@ -1,0 +1,78 @@
+//go:build linux && e2e
+
+package garage_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// TestQuickstartBecomesReadyAndScalesUp creates three nodes from one manifest, runs the chart's test, and adds a fourth
+// node under load. The new node joins in layout version 2 without restarting the others. No object is lost, and the
+// operator then writes nothing.
+func TestQuickstartBecomesReadyAndScalesUp(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(changes.Start(t, framework.Garage()))
+	ctx := f.Context()
+	started := time.Now()
+	cluster := f.Apply("quickstart/cluster.yaml", 3*time.Minute)
+	f.Logf("ready %.0f s after apply", time.Since(started).Seconds())
+	three := f.Nodes()
+	_, err := f.Helm(ctx, "test", f.System.Release, "--namespace", framework.Namespace, "--timeout", "1m")
+	f.Must(err)
+	checkStatus(f, cluster, 1, "garage-storage-0", "garage-storage-1", "garage-storage-2")
+	load := f.StartLoad(cluster)
+
+	f.Must(load.Mark(ctx, "a fourth node"))
+	cluster = f.Apply("quickstart/four.yaml", 5*time.Minute)
+	f.Must(load.EndWithEnough(ctx))
+	checkStatus(f, cluster, 2, "garage-storage-0", "garage-storage-1", "garage-storage-2", "garage-storage-3")
+	checkNotRestarted(f, three)
+
+	f.VerifyLoad(load)
+	f.ExpectSteadyState()
+}
+
+func checkStatus(f *garageenv.Test, cluster *v1beta2.GarageCluster, version int64, names ...string) {
+	f.Helper()
+	if got, want := cluster.Status.Endpoints.S3, fmt.Sprintf("http://garage.%s.svc:3900", f.Namespace); got != want {
+		f.Errorf("S3 is at %s, want %s", got, want)
+	}
+	if got := *cluster.Status.LayoutVersion; got != version {
+		f.Errorf("the layout is at version %d, want %d", got, version)
+	}
+	nodes := f.Nodes()
+	if got := slices.Sorted(maps.Keys(nodes)); !slices.Equal(got, names) {
+		f.Errorf("nodes %v, want %v", got, names)
+	}
+	for name, node := range nodes {
+		if status := node.Status; status.NodeID == "" || status.InLayout == nil || !*status.InLayout {
+			f.Errorf("%s: %+v", name, status)
+		}
+	}
+}
+
+// checkNotRestarted expects the original nodes to have the same IDs, Pods and processes.
+func checkNotRestarted(f *garageenv.Test, before map[string]v1beta1.GarageNode) {
+	f.Helper()
+	pods, err := f.PodsWith(f.Context(), f.Namespace, v1beta2.LabelCluster, garageenv.Name)
+	f.Must(err)
+	now := f.Nodes()
+	for name, was := range before {
+		if is := now[name].Status; is.NodeID != was.Status.NodeID || is.ObservedPodUID != was.Status.ObservedPodUID {
+			f.Errorf("%s was %s in Pod %s, and is %s in %s", name, was.Status.NodeID, was.Status.ObservedPodUID, is.NodeID, is.ObservedPodUID)
+		}
+		if restarts := pods[name+"-0"].Status.ContainerStatuses[0].RestartCount; restarts != 0 {
+			f.Errorf("%s restarted %d times", name, restarts)
+		}
+	}
+}

@@ -1,0 +1,12 @@
+# Four Garage nodes with replication factor 3.
+apiVersion: garage.rajsingh.info/v1beta2
+kind: GarageCluster
+metadata:
+  name: garage
+spec:
+  storage:
+    replicas: 4
+    metadata:
+      size: 2Gi
+    data:
+      size: 10Gi

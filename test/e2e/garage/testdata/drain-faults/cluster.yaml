@@ -1,0 +1,18 @@
+# Three Garage nodes with a short block deletion delay.
+apiVersion: garage.rajsingh.info/v1beta2
+kind: GarageCluster
+metadata:
+  name: garage
+spec:
+  # A test build that is not published in any registry.
+  image: dxflrs/garage:v2.4.1-short-block-delay
+  network:
+    rpcTimeout: 10s
+  storage:
+    replicas: 3
+    pvcRetentionPolicy:
+      whenScaled: Delete
+    metadata:
+      size: 2Gi
+    data:
+      size: 10Gi

@@ -1,0 +1,18 @@
+# One more node.
+apiVersion: garage.rajsingh.info/v1beta2
+kind: GarageCluster
+metadata:
+  name: garage
+spec:
+  # A test build that is not published in any registry.
+  image: dxflrs/garage:v2.4.1-short-block-delay
+  network:
+    rpcTimeout: 10s
+  storage:
+    replicas: 4
+    pvcRetentionPolicy:
+      whenScaled: Delete
+    metadata:
+      size: 2Gi
+    data:
+      size: 10Gi

@@ -1,0 +1,14 @@
+# One more node.
+apiVersion: garage.rajsingh.info/v1beta2
+kind: GarageCluster
+metadata:
+  name: garage
+spec:
+  storage:
+    replicas: 4
+    pvcRetentionPolicy:
+      whenScaled: Delete
+    metadata:
+      size: 2Gi
+    data:
+      size: 10Gi

@@ -1,0 +1,71 @@
+//go:build linux && e2e
+
+package garage_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// TestUpgradeRecoversFromBadImage upgrades Garage 2.3 under load.
+//   - An image that does not exist stops the rollout at the first node, and the status names the image.
+//   - The corrected image resumes with that node. Node IDs are kept, and one Pod is down at a time.
+//   - A downgrade is rejected without a restart.
+func TestUpgradeRecoversFromBadImage(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(changes.Start(t, framework.Garage()))
+	f.Must(f.LoadImages(f.Context(), images.GarageServer("2.3.0")))
+	ctx := f.Context()
+	cluster := f.Apply("upgrade/cluster.yaml", 3*time.Minute)
+	before := f.Nodes()
+	load := f.StartLoad(cluster)
+	disruptions := f.WatchPods(f.Namespace, client.MatchingLabels{v1beta2.LabelCluster: garageenv.Name}, v1beta2.LabelNode)
+
+	f.Must(load.Mark(ctx, "a missing image"))
+	f.ApplyManifest("upgrade/missing-image.yaml")
+	untilMessage(f, v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut,
+		"garage-storage-0 is being replaced (1 of 3, each done 3s after it has caught up at the earliest), from dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0; waiting: its new Pod is not ready: container garage, ImagePullBackOff")
+	f.Must(load.EndWithEnough(ctx))
+
+	f.Must(load.Mark(ctx, "the next minor version"))
+	f.Apply("upgrade/newer.yaml", 5*time.Minute)
+	f.Must(load.EndWithEnough(ctx))
+	for name, node := range f.Nodes() {
+		if node.Status.NodeID != before[name].Status.NodeID || node.Status.ObservedPodUID == before[name].Status.ObservedPodUID || !strings.Contains(node.Status.Version, "2.4.1") {
+			f.Errorf("%s was %+v, and is %+v", name, before[name].Status, node.Status)
+		}
+	}
+
+	f.ApplyManifest("upgrade/cluster.yaml")
+	untilMessage(f, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed, "GarageNode garage-storage-0: spec.image: the node has run Garage 2.4, and dxflrs/garage:v2.3.0 is older")
+	f.Apply("upgrade/newer.yaml", time.Minute)
+	seen := disruptions()
+	if seen.MostDown != 1 || seen.Times["garage-storage-0"] != 2 || seen.Times["garage-storage-1"] != 1 || seen.Times["garage-storage-2"] != 1 {
+		f.Errorf("at most %d Pods were down at a time; replacements per node: %v", seen.MostDown, seen.Times)
+	}
+	f.VerifyLoad(load)
+}
+
+// untilMessage waits for a condition with the given reason and message prefix.
+func untilMessage(f *garageenv.Test, kind, reason, message string) {
+	f.Helper()
+	f.Must(framework.Until(f.Context(), 2*time.Minute, reason, func(ctx context.Context) (bool, string) {
+		cluster, err := f.Garage().Get(ctx, f.Namespace)
+		if err != nil {
+			return false, err.Error()
+		}
+		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
+		return found != nil && found.Reason == reason && strings.HasPrefix(found.Message, message), garageenv.Summary(cluster)
+	}))
+}

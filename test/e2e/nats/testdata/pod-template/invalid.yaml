@@ -1,0 +1,13 @@
+# The API server does not validate podTemplate.spec. This one has an unknown field.
+apiVersion: cluster.nats.mikluko.io/v1beta1
+kind: NatsCluster
+metadata:
+  name: demo
+spec:
+  version: 2.15.3
+  replicas: 3
+  podTemplate:
+    metadata:
+      labels: {team: messaging}
+    spec:
+      terminationGracePeriod: 240
