@@ -5,91 +5,92 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// StorageDrain is the removal of one node from the layout: where it stands, and what was seen of it (Additive node-local pools,
-// Reversible live-node drain transaction).
+// StorageDrain reports the progress of a storage node's drain and records the evidence that its data is on the
+// remaining nodes. The operator resumes from it after a restart.
 type StorageDrain struct {
-	// garageNodeName is the node's name.
+	// garageNodeName is the name of the GarageNode being drained.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	GarageNodeName string `json:"garageNodeName,omitempty"`
-	// garageNodeId is the identity whose role goes.
+	// garageNodeId is the Garage node ID whose role is being removed.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	GarageNodeID string `json:"garageNodeId,omitempty"`
-	// role is the one that it had, and gets back if the drain is called off.
+	// role is the node's layout role before the drain. It is restored if the drain is cancelled.
 	// +required
 	Role DrainedRole `json:"role,omitzero"`
-	// layoutVersion is the version of the layout that the removal makes.
+	// layoutVersion is the layout version that removes the role.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	LayoutVersion int64 `json:"layoutVersion,omitempty"`
-	// targetHash is of the removal, by which it is known as the controller's own where it is staged.
+	// targetHash is a digest of the removal. The operator uses it to recognize its own staged change.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	TargetHash string `json:"targetHash,omitempty"`
-	// refused is Garage's reason for not making that version.
+	// refused is Garage's reason for rejecting the layout change.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	Refused string `json:"refused,omitempty"`
-	// startedAt is when the drain began.
+	// startedAt is when the drain started.
 	// +required
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// cancelled says that it was called off: the role is given back.
+	// cancelled is true if the drain was cancelled and the role is being restored.
 	// +optional
 	Cancelled *bool `json:"cancelled,omitempty"`
-	// seenLayoutVersion is the layout without the node that every member has shown.
+	// seenLayoutVersion is the layout version without the node that every member has reported.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	SeenLayoutVersion int64 `json:"seenLayoutVersion,omitempty"`
-	// roleHash is a digest of that layout's roles.
+	// roleHash is a digest of the roles in seenLayoutVersion.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	RoleHash string `json:"roleHash,omitempty"`
-	// settledAt is since when no member has used an older layout.
+	// settledAt is when all members had stopped using older layout versions.
 	// +optional
 	SettledAt *metav1.Time `json:"settledAt,omitempty"`
-	// quietSince is since when the node has had no row in any table.
+	// quietSince is when the node's metadata tables became empty.
 	// +optional
 	QuietSince *metav1.Time `json:"quietSince,omitempty"`
-	// copies are the repairs by which every other node fetches what it lacks, while the node that goes still has it.
+	// copies are the block repairs with which the remaining nodes fetch their missing blocks, in phase CopyingBlocks.
 	// +optional
 	// +listType=map
 	// +listMapKey=nodeId
 	// +kubebuilder:validation:MaxItems=256
 	Copies []DrainRepair `json:"copies,omitempty"`
-	// checks are the repairs by which every other node looks once more for what it lacks.
+	// checks are the second block repairs of the remaining nodes, in phase VerifyingDestinations.
 	// +optional
 	// +listType=map
 	// +listMapKey=nodeId
 	// +kubebuilder:validation:MaxItems=256
 	Checks []DrainRepair `json:"checks,omitempty"`
-	// paced are the nodes that check blocks without rests for as long as the drain lasts, since they did not come to an end.
+	// paced lists the nodes whose resync-tranquility is set to 0 until the drain ends, because their resync lagged.
 	// +optional
 	// +listType=map
 	// +listMapKey=nodeId
 	// +kubebuilder:validation:MaxItems=256
 	Paced []PacedNode `json:"paced,omitempty"`
-	// sourceRepair is the repair by which the node that goes looks at all its blocks.
+	// sourceRepair is the block repair of the draining node, in phase FlushingSource.
 	// +optional
 	SourceRepair DrainRepair `json:"sourceRepair,omitzero"`
-	// recount is the repair by which the node that goes counts anew what refers to its blocks.
+	// recount is the repair that recalculates the draining node's block reference counts. It runs only if a disk scan
+	// finds remaining blocks.
 	// +optional
 	Recount DrainRepair `json:"recount,omitzero"`
-	// listing is a look at its disks for blocks.
+	// listing is the scan of the node's disks in phase VerifyingSourceEmpty.
 	// +optional
 	Listing DrainListing `json:"listing,omitzero"`
-	// lastListing is the look that ends the proof.
+	// lastListing is the scan of the node's disks in phase FinalCheck.
 	// +optional
 	LastListing DrainListing `json:"lastListing,omitzero"`
-	// completedAt is when all was seen.
+	// completedAt is when every phase had passed.
 	// +optional
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
 	// step is the current phase. In order, the phases are RemovingRole, SettlingLayout, MovingMetadata, CopyingBlocks,
@@ -100,74 +101,74 @@ type StorageDrain struct {
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=32
 	Step string `json:"step,omitempty"`
-	// rows is how many are in the node's tables, as a power of ten that they are not above.
+	// rows is the number of rows in the node's metadata tables, rounded up to a power of ten.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Rows *int64 `json:"rows,omitempty"`
-	// queueLength is how many blocks the node is to look at, as a power of ten that they are not above.
+	// queueLength is the node's resync queue length, rounded up to a power of ten.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	QueueLength *int64 `json:"queueLength,omitempty"`
-	// blocks is how many lie on the node's disks, as a power of ten that they are not above.
+	// blocks is the number of block files on the node's disks, rounded up to a power of ten.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Blocks *int64 `json:"blocks,omitempty"`
-	// destinationsLeft is how many of the others still have a repair to end.
+	// destinationsLeft is the number of remaining nodes that have not finished the current round of repairs.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	DestinationsLeft *int32 `json:"destinationsLeft,omitempty"`
-	// earliestEnd is before when it cannot end, whatever happens.
+	// earliestEnd is the earliest time at which the drain can complete, given Garage's fixed delays.
 	// +optional
 	EarliestEnd *metav1.Time `json:"earliestEnd,omitempty"`
 }
 
-// DrainedRole is a role in the layout.
+// DrainedRole is the layout role that a node had before its drain.
 type DrainedRole struct {
-	// zone is its zone.
+	// zone is the role's zone.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Zone string `json:"zone,omitempty"`
-	// tags are its tags.
+	// tags are the role's tags.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=512
 	Tags []string `json:"tags,omitempty"`
-	// capacity is its capacity in bytes.
+	// capacity is the role's storage capacity in bytes.
 	// +required
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
 }
 
-// DrainRepair is a repair of one node's blocks.
+// DrainRepair records a Garage repair that a drain runs on one node.
 type DrainRepair struct {
-	// nodeId is the node's identity.
+	// nodeId is the ID of the node that runs the repair.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	NodeID string `json:"nodeId,omitempty"`
-	// life is the Pod of the process and how often it was started again. With another one the repair counts no more.
+	// life identifies the Garage process by Pod UID and restart count. The repair is repeated if it changes.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	Life string `json:"life,omitempty"`
-	// startedAt is when it was decided on.
+	// startedAt is when the operator decided to launch the repair.
 	// +required
 	StartedAt *metav1.Time `json:"startedAt,omitempty"`
-	// baseline is the highest number of a worker of the process before it.
+	// baseline is the node's highest worker ID before the launch. Only a worker with a higher ID counts.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Baseline *int64 `json:"baseline,omitempty"`
-	// worker is the number of its worker; unset while none was seen.
+	// worker is the ID of the repair's worker. It is unset until the worker appears.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	Worker int64 `json:"worker,omitempty"`
-	// doneAt is when it was seen to have ended without an error.
+	// doneAt is when the repair was first seen finished without errors.
 	// +optional
 	DoneAt *metav1.Time `json:"doneAt,omitempty"`
-	// idle are the numbers of the workers that check blocks and were seen idle after that.
+	// idle lists the IDs of the resync workers seen idle since doneAt.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
@@ -175,35 +176,35 @@ type DrainRepair struct {
 	Idle []int64 `json:"idle,omitempty"`
 }
 
-// DrainListing is a look at a node's disks.
+// DrainListing records a scan of the draining node's data directories for block files.
 type DrainListing struct {
-	// token tells it from every other.
+	// token uniquely identifies the scan and its Pod.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Token string `json:"token,omitempty"`
-	// life is the Pod of the node's process and how often it was started again.
+	// life identifies the Garage process by Pod UID and restart count. The scan is repeated if it changes.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	Life string `json:"life,omitempty"`
-	// orderedAt is when it was decided on.
+	// orderedAt is when the operator requested the scan.
 	// +required
 	OrderedAt *metav1.Time `json:"orderedAt,omitempty"`
-	// empty says that it has ended, and found no block.
+	// empty is true if the scan finished and found no block files.
 	// +optional
 	Empty *bool `json:"empty,omitempty"`
 }
 
 // PacedNode is a node whose resync-tranquility the drain has set to 0.
 type PacedNode struct {
-	// nodeId is the node's identity.
+	// nodeId is the Garage node ID.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	NodeID string `json:"nodeId,omitempty"`
-	// resyncTranquility is what it was before, and is to be again.
+	// resyncTranquility is the value to restore when the drain ends.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	ResyncTranquility int64 `json:"resyncTranquility,omitempty"`

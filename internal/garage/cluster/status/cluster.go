@@ -20,16 +20,15 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
-// maxSnapshots is how many Secrets with tokens are on record. Those before go with the GarageCluster.
+// maxSnapshots limits the credential Secrets listed in the status. Older ones are deleted with the GarageCluster.
 const maxSnapshots = 64
 
-// maxStaged is how many bytes of the diagnosis may list what somebody else has staged: the rest says what can be done about it.
+// maxStaged limits, in bytes, the list of foreign staged changes in the diagnosis, leaving room for the instructions.
 const maxStaged = 3584
 
-// most is how many versions of a layout are reported.
 const most = 64
 
-// Build makes the GarageCluster's status. nodes are the statuses of its GarageNodes, by name.
+// Build returns the GarageCluster's status. nodes holds the statuses of its GarageNodes, by name.
 func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) v1beta2.GarageClusterStatus {
 	next := *r.Cluster.Status.DeepCopy()
 	next.ObservedGeneration = r.Cluster.Generation
@@ -71,16 +70,16 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	topology, rolled := r.topology(), r.rolled(next, nodes)
 	ready := r.readiness(next, topology, rolled)
 	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
-		ready.Message += r.unready(nodes)
+		ready.Message = joinSentences(ready.Message, r.unready(nodes))
 	}
-	ready.Message += r.stranded() + r.doomed()
+	ready.Message = joinSentences(ready.Message, r.stranded(), r.doomed())
 	next.Conditions = r.unlooked(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, append([]metav1.Condition{
 		ready, topology, rolled, r.drainReady(next.StorageDrain), r.blocked(), r.quorum(next.Health), r.unreachable(),
 	}, r.suspension()...)...))
 	return next
 }
 
-// snapshots are the Secrets with tokens: that of now, and those of earlier that are still there.
+// snapshots returns the current credential Secret and the earlier ones that still exist.
 func (r Report) snapshots(was []string) []string {
 	all := slices.DeleteFunc(slices.Clone(was), func(name string) bool { return slices.Contains(r.Forgotten, name) })
 	if r.Static != "" && !slices.Contains(all, r.Static) {
@@ -89,16 +88,15 @@ func (r Report) snapshots(was []string) []string {
 	return all[max(0, len(all)-maxSnapshots):]
 }
 
-// Deleting makes the status of a GarageCluster that is being deleted and waits for something.
+// Deleting returns the status of a GarageCluster whose deletion is waiting for the given reason.
 func Deleting(cluster *v1beta2.GarageCluster, waits string, now time.Time) v1beta2.GarageClusterStatus {
 	next := *cluster.Status.DeepCopy()
 	next.ObservedGeneration, next.Phase = cluster.Generation, v1beta2.PhaseDeleting
 	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now,
-		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting, "it is being deleted: "+waits))
+		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting, "The cluster is being deleted: "+waits))
 	return next
 }
 
-// count are the nodes that are wanted and those that are ready.
 func (r Report) count(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) {
 	wanted, ready, made := int32(len(r.Wanted)), int32(0), int32(0)
 	for _, node := range r.nodes() {
@@ -126,7 +124,7 @@ func phase(next v1beta2.GarageClusterStatus) v1beta2.Phase {
 	return v1beta2.PhaseRunning
 }
 
-// clusterID stays while its node is known, and is the smallest identity otherwise.
+// clusterID keeps the previous ID while that node exists, and otherwise picks the smallest node ID.
 func (r Report) clusterID(was string) string {
 	var all []string
 	for _, node := range r.nodes() {
@@ -140,7 +138,7 @@ func (r Report) clusterID(was string) string {
 	return slices.Min(all)
 }
 
-// draining counts the nodes that Garage still has data move away from, and the one that is being proved to hold none that is needed.
+// draining counts the nodes that Garage reports as draining, and the source of the operator's drain.
 func (r Report) draining(status adminapi.ClusterStatus) int32 {
 	n := int32(0)
 	for _, node := range status.Nodes {
@@ -151,7 +149,7 @@ func (r Report) draining(status adminapi.ClusterStatus) int32 {
 	return n
 }
 
-// history is the newest versions, the oldest first.
+// history returns the most recent layout versions, oldest first.
 func history(said adminapi.LayoutHistory) *v1beta2.LayoutHistory {
 	number := func(n uint64) *int64 { return new(int64(min(n, math.MaxInt64))) }
 	count := func(n uint64) *int32 { return new(int32(min(n, math.MaxInt32))) }
@@ -166,12 +164,12 @@ func history(said adminapi.LayoutHistory) *v1beta2.LayoutHistory {
 	return out
 }
 
-// health is that of the member who is worst off: one that says "healthy" may not have noticed yet.
+// health returns the worst health that any member reports. A healthy report may be stale.
 func (r Report) health() *v1beta2.ClusterHealth {
 	return r.worst(func(adminapi.ClusterHealth) bool { return true })
 }
 
-// worst is the health of the worst off among the members that count; nil if none does.
+// worst returns the worst health among the reports that pass the filter, or nil if none does.
 func (r Report) worst(counts func(adminapi.ClusterHealth) bool) *v1beta2.ClusterHealth {
 	var worst *adminapi.ClusterHealth
 	rank := []adminapi.HealthStatus{adminapi.OutOfService, adminapi.Degraded, adminapi.Healthy}
@@ -199,7 +197,7 @@ func (r Report) worst(counts func(adminapi.ClusterHealth) bool) *v1beta2.Cluster
 	}
 }
 
-// staged is a condition's list of what somebody else has staged.
+// staged returns a short list of the foreign staged changes, for a condition message.
 func (r Report) staged() string {
 	some := msgfmt.Names(r.Layout.Foreign)
 	if some != strings.Join(r.Layout.Foreign, ", ") {
@@ -208,7 +206,7 @@ func (r Report) staged() string {
 	return some
 }
 
-// diagnosis says in a sentence what the layout waits for. staged lists what somebody else has staged.
+// diagnosis explains the state of the layout. staged lists the changes that the operator did not stage.
 func (r Report) diagnosis(staged string) string {
 	plan := r.Layout
 	var why []string
@@ -217,23 +215,23 @@ func (r Report) diagnosis(staged string) string {
 	}
 	switch {
 	case plan.Refused != "":
-		return "Garage refuses the next layout: " + plan.Refused
+		return "Garage rejected the layout change: " + plan.Refused
 	case len(plan.Foreign) > 0:
-		return "somebody else has staged a change, which is neither applied nor dropped, unless " + v1beta2.AnnotationRevertLayout +
-			" is set to true, which drops all of it: " + staged
+		return "The layout has staged changes that the operator did not make. To discard them all, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout +
+			"=true. Staged: " + staged
 	case plan.Wanted && len(why) > 0:
-		return "a change waits: " + strings.Join(why, "; ")
+		return "A layout change is blocked: " + strings.Join(why, "; ")
 	case plan.Action != nil:
-		return "a change is made: " + plan.Action.For
+		return "Changing the layout: " + plan.Action.For
 	case plan.Version == 0:
-		return "there is no layout that all nodes share"
+		return "The nodes do not share a layout version yet."
 	case len(r.Growth.Growing)+len(r.Growth.Stuck) > 0:
-		return "disks are not as large as they are to be: " + msgfmt.Clauses(slices.Concat(r.Growth.Stuck, r.Growth.Growing))
+		return "Volumes are smaller than requested: " + msgfmt.Clauses(slices.Concat(r.Growth.Stuck, r.Growth.Growing))
 	}
-	return fmt.Sprintf("version %d of the layout is what the spec asks for%s", plan.Version, r.left())
+	return joinSentences(fmt.Sprintf("Layout version %d matches the spec.", plan.Version), r.left())
 }
 
-// sortedKnown are the processes that said something, by name.
+// sortedKnown returns the values of known, sorted by node name.
 func (r Report) sortedKnown() []observe.Process {
 	known := r.known()
 	var out []observe.Process

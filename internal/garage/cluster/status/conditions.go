@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// ready is evaluated in the order of its reasons.
+// ready builds the Ready condition. The first matching reason wins.
 func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolled metav1.Condition) metav1.Condition {
 	not := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionReady, metav1.ConditionFalse, reason, message)
@@ -27,9 +28,9 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolled metav1.
 	case r.Failure.Text != "":
 		return not(v1beta2.ReasonReconcileFailed, r.Failure.Text)
 	case r.Nodes == nil || next.Replicas == nil:
-		return not(v1beta2.ReasonReconcileFailed, "the nodes could not be read")
+		return not(v1beta2.ReasonReconcileFailed, "The operator could not read the GarageNodes.")
 	case *next.ReadyReplicas < *next.Replicas:
-		return not(v1beta2.ReasonNotAllReplicasReady, fmt.Sprintf("%d of %d nodes are ready", *next.ReadyReplicas, *next.Replicas))
+		return not(v1beta2.ReasonNotAllReplicasReady, fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
 	case r.ScaleDown != "":
 		return not(v1beta2.ReasonStorageScaleDownBlocked, r.ScaleDown)
 	case topology.Status != metav1.ConditionTrue:
@@ -37,31 +38,31 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolled metav1.
 	case behind != "":
 		return not(v1beta2.ReasonStorageRolloutNotReady, behind)
 	case next.Health == nil || !*next.Health.Healthy:
-		return not(v1beta2.ReasonLayoutNotReady, "a member does not see every node of the layout")
+		return not(v1beta2.ReasonLayoutNotReady, "At least one member is not connected to every node in the layout.")
 	}
-	message := fmt.Sprintf("%d nodes are connected and have their roles", *next.Replicas)
+	message := fmt.Sprintf("All %d nodes are connected and have their roles.", *next.Replicas)
 	if r.Warning != "" {
-		message += "; " + r.Warning
+		message = joinSentences(message, r.Warning)
 	}
 	if len(r.Growth.Stuck) > 0 {
-		message += "; " + msgfmt.Clauses(r.Growth.Stuck)
+		message = joinSentences(message, msgfmt.Clauses(r.Growth.Stuck))
 	}
 	return condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady, message)
 }
 
-// behindSpec says why the nodes may not run what the present spec asks for; empty when they do. A condition that is carried over is of the spec that it was
-// found for.
+// behindSpec returns why the nodes may not run the current spec, or "". A condition carried over from an earlier
+// generation proves nothing about the current one.
 func (r Report) behindSpec(rolled metav1.Condition) string {
 	switch {
 	case rolled.Status != metav1.ConditionTrue:
 		return rolled.Message
 	case rolled.ObservedGeneration != 0 && rolled.ObservedGeneration != r.Cluster.Generation:
-		return "what the nodes run has not been compared with the present spec yet"
+		return "The Pods have not been compared with the current spec yet."
 	}
 	return ""
 }
 
-// unready names the nodes that are not ready, after their number; empty where those that are missing are still to be made.
+// unready names the existing nodes that are not ready, or returns "".
 func (r Report) unready(nodes map[string]v1beta1.GarageNodeStatus) string {
 	var names []string
 	for _, node := range r.nodes() {
@@ -72,19 +73,19 @@ func (r Report) unready(nodes map[string]v1beta1.GarageNodeStatus) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; not ready: %s; kubectl describe garagenode %s -n %s says why", msgfmt.Names(names), names[0], r.Cluster.Namespace)
+	return fmt.Sprintf("Not ready: %s (see kubectl describe garagenode %s -n %s).", msgfmt.Names(names), names[0], r.Cluster.Namespace)
 }
 
-// stranded names the claims that no node runs and that may be missed, after whatever else Ready says; empty for none.
+// stranded warns about unused PVCs of nodes that were never drained, or returns "".
 func (r Report) stranded() string {
 	if len(r.Stranded) == 0 {
 		return ""
 	}
-	return "; no node runs " + msgfmt.Names(r.Stranded) + ", kept of nodes that were not drained: what is on them may be nowhere else, and is back with as many spec.storage.replicas as there were, if the other nodes still have their disks of that time"
+	return "Unused PVCs of undrained nodes may hold the only replica of some data: " + msgfmt.Names(r.Stranded) + ". To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."
 }
 
-// doomed names the claims that somebody has deleted under a node that is to stay, after whatever else Ready says; empty for none. They go with
-// the Pod, which until then runs as if nothing had happened.
+// terminatingPVCs warns about deleted PVCs of nodes that are meant to stay, or returns "". The Pod keeps running
+// normally, but the volumes disappear with it.
 func (r Report) doomed() string {
 	var claims []string
 	first := ""
@@ -102,39 +103,39 @@ func (r Report) doomed() string {
 	if len(claims) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; %s was deleted, which cannot be taken back, and is gone with what is on it as soon as the Pod is: have the node drained before that "+
-		"(kubectl annotate garagenode %s -n %s %s=true; with one more in spec.storage.replicas if the others are too few), and delete it then",
+	return fmt.Sprintf("PVC %s is terminating, and its data will be lost when the Pod is deleted. Drain the node first "+
+		"(kubectl annotate garagenode %s -n %s %s=true), then delete it. Increase spec.storage.replicas if too few nodes would remain.",
 		msgfmt.Names(claims), first, r.Cluster.Namespace, v1beta2.AnnotationDrain)
 }
 
-// topology says whether the nodes are those that are asked for.
+// topology builds the StorageTopologyReady condition.
 func (r Report) topology() metav1.Condition {
 	not := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, reason, message)
 	}
 	switch {
 	case r.Layout == nil:
-		return not(v1beta2.ReasonWaitingForLayoutSync, "the layout could not be looked at")
+		return not(v1beta2.ReasonWaitingForLayoutSync, "The operator could not evaluate the layout.")
 	case r.ScaleDown != "":
 		return not(v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
 	case r.Drain != nil && r.Drain.Source != "":
-		return not(v1beta2.ReasonDrainingMember, r.Drain.what()+", as condition StorageDrainReady says")
+		return not(v1beta2.ReasonDrainingMember, r.Drain.what()+". See condition StorageDrainReady.")
 	case len(r.Workload.Surplus) > 0:
-		return not(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" is not asked for any more, and goes")
+		return not(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
 	case len(r.Workload.Add)+len(r.Workload.Later) > 0:
-		return not(v1beta2.ReasonAddingMembers, "still to come: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later))+r.waitsForLost())
+		return not(v1beta2.ReasonAddingMembers, joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.waitsForLost()))
 	case len(r.Growth.Growing) > 0:
-		return not(v1beta2.ReasonWaitingForLayoutSync, "before the layout counts with more, disks grow: "+msgfmt.Clauses(r.Growth.Growing))
+		return not(v1beta2.ReasonWaitingForLayoutSync, "Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Growth.Growing))
 	case r.Layout.Wanted || len(r.Layout.Gates) > 0 || r.Layout.Version == 0:
-		return not(v1beta2.ReasonWaitingForLayoutSync, r.diagnosis(r.staged())+r.waitsForLost())
+		return not(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.waitsForLost()))
 	case r.moving():
-		return not(v1beta2.ReasonWaitingForLayoutSync, fmt.Sprintf("version %d of the layout is being taken over", r.Layout.Version)+r.waitsForLost())
+		return not(v1beta2.ReasonWaitingForLayoutSync, joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.waitsForLost()))
 	}
 	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionTrue, v1beta2.ReasonConverged,
-		fmt.Sprintf("version %d of the layout has every node%s", r.Layout.Version, r.left()))
+		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.left()))
 }
 
-// waitsForLost says that the layout waits for nodes that are away and have no role any more, and how it goes on without them; empty when it does not.
+// lostNodeHint explains how to skip unreachable nodes without a role that block the layout sync, or returns "".
 func (r Report) waitsForLost() string {
 	view, _ := r.view()
 	var lost []string
@@ -145,8 +146,8 @@ func (r Report) waitsForLost() string {
 		}
 		lost = append(lost, fmt.Sprintf("node %.16s", id))
 		for _, node := range r.nodes() {
-			if r.recorded(node.Name()) == id { // by which it may come back
-				before = fmt.Sprintf("give up and delete its GarageNode (kubectl annotate garagenode %s -n %s %s=true), and then ", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
+			if r.recorded(node.Name()) == id { // the node could return while its GarageNode exists
+				before = fmt.Sprintf("accept the loss of its data (kubectl annotate garagenode %s -n %s %s=true), delete its GarageNode, and then ", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
 			}
 		}
 	}
@@ -158,7 +159,7 @@ func (r Report) waitsForLost() string {
 	if render.Factor(r.Cluster) < 3 {
 		order += fmt.Sprintf(" %s=%d", v1beta2.AnnotationAllowMissingData, view.Layout.Version)
 	}
-	return "; " + msgfmt.Names(lost) + " has no role any more, is away, and may never say that it gave everything away: if it is lost for good, " + before + "have the layout go on without its word: " + order
+	return "The sync is waiting for " + msgfmt.Names(lost) + ", which is unreachable and no longer has a role. If it is permanently lost, " + before + "skip it: " + order
 }
 
 func (r Report) moving() bool {
@@ -170,39 +171,50 @@ func (r Report) moving() bool {
 	return false
 }
 
-// quorum says whether every partition can be written. A member that is connected to nobody has just started, or is cut off: it speaks
-// for itself alone, unless all do.
+// quorum builds the QuorumAtRisk condition. A member without peers has just started or is partitioned, so its report is
+// ignored unless all members are in that state.
 func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 	if met := r.worst(func(said adminapi.ClusterHealth) bool { return said.ConnectedNodes > 1 }); met != nil {
 		health = met
 	}
 	switch {
 	case health == nil:
-		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum, "no node has answered yet")
-	case len(r.Processes) > 0 && len(r.known()) == 0: // health is what was said last
-		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum, "no node answers")
+		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum, "Quorum is unknown: no node has responded yet.")
+	case len(r.Processes) > 0 && len(r.known()) == 0: // health is left over from an earlier reconcile
+		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum, "Quorum is unknown: no node is responding.")
 	}
 	if *health.PartitionsQuorum < *health.Partitions {
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionTrue, v1beta2.ReasonPartitionsBelowQuorum,
-			fmt.Sprintf("%d of %d partitions cannot be written", *health.Partitions-*health.PartitionsQuorum, *health.Partitions))
+			fmt.Sprintf("%d of %d partitions have no write quorum. Bring the unavailable nodes back.", *health.Partitions-*health.PartitionsQuorum, *health.Partitions))
 	}
-	return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionFalse, v1beta2.ReasonAllPartitionsQuorate, "every partition can be written")
+	return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionFalse, v1beta2.ReasonAllPartitionsQuorate, "All partitions have write quorum.")
 }
 
-// unreachable says which nodes some member has not heard of for ten minutes.
+// unreachable builds the PeerUnreachable condition from the nodes that some member has not seen for ten minutes.
 func (r Report) unreachable() metav1.Condition {
 	var away []string
 	for _, node := range r.nodes() {
 		id := r.recorded(node.Name())
 		for _, process := range r.sortedKnown() {
-			young := node.Pod != nil && r.Asked.Sub(node.Pod.CreationTimestamp.Time) < observe.AwayTooLong*time.Second // and may not have met everybody
+			young := node.Pod != nil && r.Asked.Sub(node.Pod.CreationTimestamp.Time) < observe.AwayTooLong*time.Second // may still be connecting
 			if misses, known := process.Misses(id, r.Asked).Get(); known && misses && !young && !slices.Contains(away, node.Name()) {
 				away = append(away, node.Name())
 			}
 		}
 	}
 	if len(away) > 0 {
-		return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionTrue, v1beta2.ReasonSustainedUnreachable, msgfmt.Names(away)+": away for ten minutes or more")
+		return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionTrue, v1beta2.ReasonSustainedUnreachable, "Unreachable for ten minutes or more: "+msgfmt.Names(away)+". Check the Pods and their network.")
 	}
-	return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionFalse, v1beta2.ReasonAllReachable, "no node has been away for ten minutes")
+	return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionFalse, v1beta2.ReasonAllReachable, "No node has been unreachable for ten minutes.")
+}
+
+// joinSentences joins the non-empty parts and adds missing full stops between them. It adds none at the end, where a
+// message often has a command to copy.
+func joinSentences(message string, more ...string) string {
+	for _, part := range more {
+		if part != "" {
+			message = strings.TrimSuffix(message, ".") + ". " + part
+		}
+	}
+	return message
 }

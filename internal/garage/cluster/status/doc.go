@@ -1,6 +1,6 @@
-// Package status builds the status of a GarageCluster and of its GarageNodes from what one pass has seen ("Additive
-// node-local pools", Status). It is pure; the controller writes what differs.
+// Package status builds the status of a GarageCluster and its GarageNodes from the results of one reconcile. It
+// performs no I/O.
 //
-// What a pass could not find out stays as it was last reported, and is never shown as a zero. Figures that move all the time,
-// such as the free space of a disk, are written only when their class changes, so that a cluster at rest writes nothing.
+// A value that could not be observed keeps its last reported value and is never shown as zero. Values that change
+// constantly, such as free disk space, are coarsened so that a cluster in steady state causes no writes.
 package status

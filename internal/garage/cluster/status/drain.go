@@ -18,19 +18,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Drain is what a pass has found out about taking a node away.
+// Drain is the result of a reconcile's drain step.
 type Drain struct {
 	drain.Plan
-	// Source is the node that somebody wants to be taken away, or that is; empty for none.
+	// Source is the name of the node that is draining or waiting to drain, or "".
 	Source string
 }
 
-// Takes says that the node is on its way out.
+// IsDraining reports whether the node is the source of a drain that has started and is not cancelled.
 func (d *Drain) Takes(node string) bool {
 	return d != nil && d.Journal != nil && !d.Journal.Cancelled && d.Journal.Name == node
 }
 
-// drainReady says whether a node is being taken away, how far that is, and what it waits for.
+// drainReady builds the StorageDrainReady condition.
 func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
 	not := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionFalse, reason, message)
@@ -40,17 +40,17 @@ func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
 	case r.Drain == nil && before != nil:
 		return *before
 	case r.Drain == nil || r.Drain.Step == "":
-		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle, "no node is being taken away")
+		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle, "No drain is in progress.")
 	case r.Drain.Step == drain.PhasePreflight:
-		return not(r.refusal(), r.yours()+msgfmt.Because(r.Drain.Source+" is to be taken away, which cannot begin", r.Drain.gates()))
+		return not(r.refusal(), r.yours()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.Drain.gates()))
 	case r.Drain.Journal != nil && !r.Drain.Journal.CompletedAt.IsZero():
-		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted, r.yours()+r.Drain.Source+" holds nothing that is needed, and may be deleted")
+		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted, r.yours()+r.Drain.Source+" is drained and can be deleted.")
 	}
 	message := r.Drain.progress(said)
 	if how := r.giveUp(); how != "" {
-		message += "; if " + r.Drain.Source + " is lost for good, give up what only it has, and delete it: " + how
+		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, accept the loss of any data that only it holds, then delete it: "+how)
 	} else if how := r.callOff(); how != "" {
-		message += "; to call it off, " + how
+		message = joinSentences(message, "To cancel, "+how)
 	}
 	if r.Drain.steps() {
 		message = r.yours() + message
@@ -58,26 +58,26 @@ func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
 	return not(v1beta2.ReasonDraining, message)
 }
 
-// yours is what a drain does not show of a node that runs elsewhere, or where there are fewer than three copies. It goes before everything
-// else, of which the end may be cut off.
+// drainCaveats states what a drain cannot verify for an external node or below replication factor 3. It comes first in
+// the message, because long messages are truncated.
 func (r Report) yours() string {
 	message := ""
 	if source, exists := r.nodes().Get(r.Drain.Source); exists && source.External() {
-		message = source.Name() + " runs elsewhere, so that nobody looks at its disks: that no block is left there is Garage's word alone; "
+		message = source.Name() + " is external, so its disks are not scanned and the drain relies on Garage's own counts. "
 	}
 	factor := render.Factor(r.Cluster)
 	if factor >= 3 {
 		return message
 	}
-	message += fmt.Sprintf("with a replication factor of %d a scrub and a blockRc repair before the drain are yours: it sees that a block is there, not that its bytes are right; ", factor)
+	message += fmt.Sprintf("With replication factor %d, run a scrub and a blockRc repair first: a drain does not verify block contents. ", factor)
 	if !ptr.Deref(r.Cluster.Spec.Storage.DataFsync, false) {
-		message += "and with storage.dataFsync off, a host that loses its power within about a minute of a copy can lose it; "
+		message += "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
 	}
 	return message
 }
 
-// giveUp is what a person does about a node that is lost when its role has gone: without its word there is neither a proof nor a way back. Empty while it
-// answers.
+// abandonCommand returns the command that gives up on a source lost after its role was removed, or "" if it is not
+// lost. Without the source, the drain can neither complete nor be cancelled.
 func (r Report) giveUp() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
 	view, seen := r.view()
@@ -89,22 +89,22 @@ func (r Report) giveUp() string {
 	return fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
 }
 
-// callOff is what a person does who wants the node to stay; empty where it is too late, or done.
+// cancelHint returns how to cancel the drain, or "" if it is too late or already cancelled.
 func (r Report) callOff() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
 	switch {
 	case !r.Drain.steps() || !exists || node.GarageNode.DeletionTimestamp != nil:
 		return ""
 	case node.Marked():
-		return fmt.Sprintf("kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationDrain)
+		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationDrain)
 	}
 	if ordinal, auto := render.Ordinal(node.GarageNode); auto {
-		return fmt.Sprintf("put spec.storage.replicas back to %d", ordinal+1)
+		return fmt.Sprintf("set spec.storage.replicas back to %d", ordinal+1)
 	}
 	return ""
 }
 
-// refusal is the reason of what holds the beginning: what a person has to change goes before what passes.
+// preflightReason picks the condition reason. Gates that need user action take priority over transient ones.
 func (r Report) refusal() string {
 	closed := map[string]bool{}
 	for _, gate := range r.Drain.Gates {
@@ -129,32 +129,30 @@ func (d Drain) gates() string {
 	return msgfmt.Clauses(why)
 }
 
-// what is done with the source.
 func (d Drain) what() string {
 	if d.Step == drain.PhaseCancelling {
-		return d.Source + " gets its role back"
+		return d.Source + " is getting its role back"
 	}
 	if d.Step == drain.PhaseSourceGone {
-		return d.Source + " is gone, and nothing shows that what it held is on the other nodes"
+		return d.Source + " was deleted before its data was verified on the other nodes"
 	}
-	return d.Source + " is being taken away"
+	return d.Source + " is draining"
 }
 
-// steps says that the drain is on its way to a proof.
 func (d Drain) steps() bool {
 	return d.Step != drain.PhaseCancelling && d.Step != drain.PhaseSourceGone
 }
 
-// progress is where a drain stands, in figures that change seldom.
+// progress describes the drain using the coarse counts from the status, so that the message rarely changes.
 func (d Drain) progress(said v1beta2.StorageDrain) string {
 	parts := []string{d.what()}
 	if d.steps() {
-		parts = append(parts, fmt.Sprintf("step %s", d.Step))
+		parts = append(parts, fmt.Sprintf("phase %s", d.Step))
 	}
 	for _, figure := range []struct {
 		most *int64
 		what string
-	}{{said.Rows, "rows left on it"}, {said.QueueLength, "blocks in its queue"}, {said.Blocks, "blocks on its disks"}} {
+	}{{said.Rows, "metadata rows left"}, {said.QueueLength, "blocks queued for resync"}, {said.Blocks, "blocks on disk"}} {
 		switch {
 		case figure.most == nil || !d.steps():
 		case *figure.most == 0:
@@ -165,23 +163,23 @@ func (d Drain) progress(said v1beta2.StorageDrain) string {
 	}
 	message := strings.Join(parts, ", ")
 	if said.EarliestEnd != nil {
-		message += "; the end is not before " + said.EarliestEnd.UTC().Format(time.DateTime) + " UTC"
+		message += ", earliest completion " + said.EarliestEnd.UTC().Format(time.DateTime) + " UTC"
 	}
 	if why := d.gates(); why != "" {
-		message += "; waiting for " + why
+		message += ". Waiting for " + why
 	}
 	return message
 }
 
-// blocked says whether fewer nodes are asked for than there are copies.
+// scaleDownBlocked builds the StorageScaleDownBlocked condition.
 func (r Report) blocked() metav1.Condition {
 	if r.ScaleDown != "" {
 		return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionTrue, v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
 	}
-	return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionFalse, v1beta2.ReasonScaleDownSafe, "there are nodes enough for every copy")
+	return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionFalse, v1beta2.ReasonScaleDownSafe, "No scale-down is blocked by the replication factor.")
 }
 
-// drainOf says how a node stands that is to be taken away; nothing where that is not said of it.
+// drainOf returns the node's DrainPrepared condition as far as a drain determines it, or nil.
 func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
 	say := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
 		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, message)}
@@ -194,20 +192,20 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 		return nil
 	case r.Drain.Source != node.Name():
 		if node.Marked() && NeverInLayout(next) {
-			return say(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "it has never had a role in the layout, and may be deleted")
+			return say(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "The node has never had a layout role and can be deleted.")
 		}
 		return nil
 	case r.Drain.Step == drain.PhasePreflight:
-		return say(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, msgfmt.Because("it cannot begin to give away what it holds", r.Drain.gates()))
+		return say(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, msgfmt.Because("The drain cannot start", r.Drain.gates()))
 	case r.Drain.Journal == nil || r.Drain.Journal.Cancelled:
 		return nil
 	case next.DrainProof.NodeID != "":
-		return say(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion, "everything on it is on the other nodes: it may be deleted")
+		return say(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion, "All of the node's data is on other nodes. It can be deleted.")
 	}
-	return say(metav1.ConditionFalse, v1beta1.ReasonPreparing, msgfmt.Because("it gives away what it holds, step "+string(r.Drain.Step), r.Drain.gates()))
+	return say(metav1.ConditionFalse, v1beta1.ReasonPreparing, msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
 }
 
-// NeverInLayout says that a node was never given a role.
+// NeverInLayout reports whether the node has never been assigned a layout role.
 func NeverInLayout(said v1beta1.GarageNodeStatus) bool {
 	return said.EverInLayout == nil && !ptr.Deref(said.InLayout, false)
 }

@@ -35,46 +35,46 @@ func TestConditionsOfADrain(t *testing.T) {
 		}
 	}
 	topology := map[string]string{
-		"under way":       "False DrainingMember: " + name(2) + " is being taken away, as condition",
-		"on the way back": "False DrainingMember: " + name(2) + " gets its role back, as condition",
+		"in progress": "False DrainingMember: " + name(2) + " is draining. See condition",
+		"cancelling":  "False DrainingMember: " + name(2) + " is getting its role back. See condition",
 	}
 	rolls := map[string]string{
-		"nothing":         "True Converged",
-		"under way":       "False Waiting: " + name(2) + " is being taken away: no Pod is replaced meanwhile",
-		"on the way back": "False Waiting: " + name(2) + " gets its role back: no Pod is replaced meanwhile",
+		"nothing":     "True Converged",
+		"in progress": "False Waiting: " + name(2) + " is draining. Rollouts wait until the drain ends.",
+		"cancelling":  "False Waiting: " + name(2) + " is getting its role back. Rollouts wait until the drain ends.",
 	}
 	for label, c := range map[string]struct {
 		change                func(*Report)
 		cluster, node, scaled string
 		proof                 bool
 	}{
-		"nothing": {func(r *Report) { r.Drain = &Drain{} }, "True Idle: no node is being taken away", "none", "False ScaleDownSafe", false},
-		"too few": {func(r *Report) { r.ScaleDown = "2 are too few" }, "True Idle: no node is being taken away", "none", "True WouldDropBelowReplicationFactor: 2 are too few", false},
+		"nothing": {func(r *Report) { r.Drain = &Drain{} }, "True Idle: No drain is in progress.", "none", "False ScaleDownSafe", false},
+		"too few": {func(r *Report) { r.ScaleDown = "2 are too few" }, "True Idle: No drain is in progress.", "none", "True WouldDropBelowReplicationFactor: 2 are too few", false},
 		"another mode": {
-			refused(drain.GateMode), "False UnsupportedConsistencyMode: " + name(2) + " is to be taken away, which cannot begin: StoreWhole (x); ConsistentMode (y)",
-			"False PreparationBlocked: it cannot begin", "False ScaleDownSafe", false,
+			refused(drain.GateMode), "False UnsupportedConsistencyMode: " + name(2) + " cannot start draining: ClusterHealthy (x); ConsistentMode (y)",
+			"False PreparationBlocked: The drain cannot start", "False ScaleDownSafe", false,
 		},
 		"unverified peers": {refused(drain.GatePeers), "False UnverifiedPeersBlocked: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
 		"a rollout":        {refused(drain.GateBusy), "False WaitingForStorageRollout: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
-		"not whole":        {refused(drain.GateAnswers), "False WaitingForClusterHealth: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
-		"under way": {
+		"unhealthy":        {refused(drain.GateAnswers), "False WaitingForClusterHealth: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
+		"in progress": {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
 					Step: drain.PhaseMovingMetadata, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
 					Figures: drain.Figures{Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x")},
 				}}
 			},
-			"False Draining: " + name(2) + " is being taken away, step MovingMetadata, at most 100 rows left on it; the end is not before " + now.UTC().Format(time.DateTime) +
-				" UTC; waiting for TablesEmpty (rows); to call it off, put spec.storage.replicas back to 3",
-			"False Preparing: it gives away what it holds, step MovingMetadata: TablesEmpty (rows)", "False ScaleDownSafe", false,
+			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, earliest completion " + now.UTC().Format(time.DateTime) +
+				" UTC. Waiting for TablesEmpty (rows). To cancel, set spec.storage.replicas back to 3",
+			"False Preparing: The node is draining, phase MovingMetadata: TablesEmpty (rows)", "False ScaleDownSafe", false,
 		},
-		"on the way back": {
+		"cancelling": {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseCancelling, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true}}}
 			},
-			"False Draining: " + name(2) + " gets its role back; waiting for TablesEmpty (rows)", "none", "False ScaleDownSafe", false,
+			"False Draining: " + name(2) + " is getting its role back. Waiting for TablesEmpty (rows)", "none", "False ScaleDownSafe", false,
 		},
-		"marked": {
+		"annotated": {
 			func(r *Report) {
 				marked := (*r.Nodes)[2].GarageNode
 				marked.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
@@ -82,12 +82,12 @@ func TestConditionsOfADrain(t *testing.T) {
 					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Figures: drain.Figures{Rows: fact.Known(uint64(0))},
 				}}
 			},
-			"False Draining: " + name(2) + " is being taken away, step WaitingForBlockGC, no rows left on it; to call it off, kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
+			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. To cancel, run kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
 			"False Preparing: ", "False ScaleDownSafe", false,
 		},
 		"proved": {
-			proved, "True Completed: " + name(2) + " holds nothing that is needed, and may be deleted",
-			"True PreparedForDeletion: everything on it is on the other nodes", "False ScaleDownSafe", true,
+			proved, "True Completed: " + name(2) + " is drained and can be deleted.",
+			"True PreparedForDeletion: All of the node's data is on other nodes", "False ScaleDownSafe", true,
 		},
 	} {
 		r := resting()
@@ -115,11 +115,10 @@ func TestConditionsOfADrain(t *testing.T) {
 	}
 }
 
-// What a drain does not show is said from the beginning, and first.
 func TestFewCopies(t *testing.T) {
 	const (
-		bytes = " a scrub and a blockRc repair before the drain are yours: it sees that a block is there, not that its bytes are right; "
-		power = "and with storage.dataFsync off, a host that loses its power within about a minute of a copy can lose it; "
+		bytes = ", run a scrub and a blockRc repair first: a drain does not verify block contents. "
+		power = "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
 	)
 	journal := &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}
 	done := *journal
@@ -130,43 +129,42 @@ func TestFewCopies(t *testing.T) {
 		plan   drain.Plan
 		want   string
 	}{
-		"two copies, as it is asked for":  {2, false, drain.Plan{Step: drain.PhasePreflight}, "with a replication factor of 2" + bytes + power + name(2) + " is to be taken away"},
-		"one copy, as it goes on":         {1, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "with a replication factor of 1" + bytes + power + name(2) + " is being taken away, step MovingMetadata"},
-		"one copy, and it may be deleted": {1, false, drain.Plan{Step: drain.PhaseFinalCheck, Journal: &done}, "with a replication factor of 1" + bytes + power + name(2) + " holds nothing"},
-		"data is written through":         {2, true, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "with a replication factor of 2" + bytes + name(2) + " is being taken away, step MovingMetadata"},
-		"it gets its role back":           {2, false, drain.Plan{Step: drain.PhaseCancelling, Journal: journal}, name(2) + " gets its role back"},
-		"it is gone":                      {2, false, drain.Plan{Step: drain.PhaseSourceGone, Journal: journal}, name(2) + " is gone, and nothing shows that what it held is on the other nodes"},
-		"it runs elsewhere": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " runs elsewhere, so that nobody looks at its disks: " +
-			"that no block is left there is Garage's word alone; " + name(2) + " is being taken away, step MovingMetadata"},
-		"three copies": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is being taken away, step MovingMetadata"},
+		"factor 2 in preflight":   {2, false, drain.Plan{Step: drain.PhasePreflight}, "With replication factor 2" + bytes + power + name(2) + " cannot start draining"},
+		"factor 1 while draining": {1, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "With replication factor 1" + bytes + power + name(2) + " is draining, phase MovingMetadata"},
+		"factor 1 when complete":  {1, false, drain.Plan{Step: drain.PhaseFinalCheck, Journal: &done}, "With replication factor 1" + bytes + power + name(2) + " is drained"},
+		"fsync enabled":           {2, true, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "With replication factor 2" + bytes + name(2) + " is draining, phase MovingMetadata"},
+		"cancelling":              {2, false, drain.Plan{Step: drain.PhaseCancelling, Journal: journal}, name(2) + " is getting its role back"},
+		"source gone":             {2, false, drain.Plan{Step: drain.PhaseSourceGone, Journal: journal}, name(2) + " was deleted before its data was verified on the other nodes"},
+		"external source": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is external, so its disks are not scanned " +
+			"and the drain relies on Garage's own counts. " + name(2) + " is draining, phase MovingMetadata"},
+		"factor 3": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is draining, phase MovingMetadata"},
 	} {
 		r := resting()
 		r.Cluster.Spec.Replication.Factor, r.Cluster.Spec.Storage.DataFsync = c.factor, &c.fsync
-		if label == "it runs elsewhere" {
+		if label == "external source" {
 			(*r.Nodes)[2].GarageNode.Spec.External, (*r.Nodes)[2].GarageNode.Spec.NodeID = &v1beta1.ExternalNode{}, string(id(2))
 		}
 		r.Drain = &Drain{Source: name(2), Plan: c.plan}
 		cluster, _ := r.all()
 		if got := meta.FindStatusCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady).Message; !strings.HasPrefix(got, c.want) {
-			t.Errorf("%s: it says\n%s, want\n%s", label, got, c.want)
+			t.Errorf("%s: got\n%s, want\n%s", label, got, c.want)
 		}
 	}
 }
 
-// The proof of a node stays while nothing is seen to the contrary, and goes when something is, or when no journal stands behind it.
 func TestProofStaysAndGoes(t *testing.T) {
 	for label, c := range map[string]struct {
 		change func(*Drain, *drain.Journal)
 		want   string
 	}{
-		"the pass did not come to it": {nil, "t"},
-		"a member is silent":          {func(d *Drain, _ *drain.Journal) { d.Proved = false }, "t"},
-		"it is seen once more":        {func(*Drain, *drain.Journal) {}, "t"},
-		"not any more":                {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, time.Time{} }, ""},
-		"no journal is there":         {func(d *Drain, _ *drain.Journal) { d.Proved, d.Journal = false, nil }, ""},
-		"another node's is":           {func(d *Drain, j *drain.Journal) { d.Proved, j.Name = false, name(1) }, ""},
-		"another proof is begun":      {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, now.Add(time.Hour) }, ""},
-		"another proof is there":      {func(_ *Drain, j *drain.Journal) { j.CompletedAt = now.Add(time.Hour) }, "0303030303030303-4"},
+		"drain not evaluated":           {nil, "t"},
+		"member unreachable":            {func(d *Drain, _ *drain.Journal) { d.Proved = false }, "t"},
+		"still proved":                  {func(*Drain, *drain.Journal) {}, "t"},
+		"completion revoked":            {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, time.Time{} }, ""},
+		"no journal":                    {func(d *Drain, _ *drain.Journal) { d.Proved, d.Journal = false, nil }, ""},
+		"journal of another node":       {func(d *Drain, j *drain.Journal) { d.Proved, j.Name = false, name(1) }, ""},
+		"newer completion, unconfirmed": {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, now.Add(time.Hour) }, ""},
+		"newer completion, confirmed":   {func(_ *Drain, j *drain.Journal) { j.CompletedAt = now.Add(time.Hour) }, "0303030303030303-4"},
 	} {
 		r := resting()
 		node, _ := r.Nodes.Get(name(2))
@@ -182,7 +180,7 @@ func TestProofStaysAndGoes(t *testing.T) {
 	}
 }
 
-// A source that is lost when its role has gone is called off by nobody: what a person can do is to give it up.
+// A drain whose source is lost after the removal cannot be cancelled, so the message explains how to abandon it.
 func TestALostSource(t *testing.T) {
 	for label, c := range map[string]struct {
 		roles  int
@@ -190,10 +188,10 @@ func TestALostSource(t *testing.T) {
 		ago    uint64
 		want   string
 	}{
-		"it has its role":        {3, true, 600, "; to call it off, put spec.storage.replicas back to 3"},
-		"it answers":             {2, false, 0, "; to call it off, put spec.storage.replicas back to 3"},
-		"it may only restart":    {2, true, 599, "; to call it off, put spec.storage.replicas back to 3"},
-		"it is lost without one": {2, true, 600, "; if " + name(2) + " is lost for good, give up what only it has, and delete it: kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/allow-missing-data=true"},
+		"source has its role":      {3, true, 600, ". To cancel, set spec.storage.replicas back to 3"},
+		"source responds":          {2, false, 0, ". To cancel, set spec.storage.replicas back to 3"},
+		"possibly just restarting": {2, true, 599, ". To cancel, set spec.storage.replicas back to 3"},
+		"lost without a role":      {2, true, 600, ". If " + name(2) + " is permanently lost, accept the loss of any data that only it holds, then delete it: kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/allow-missing-data=true"},
 	} {
 		r := resting()
 		for i := range 3 {

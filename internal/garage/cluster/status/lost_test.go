@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// A node without a role that is away for good keeps a version of the layout from being taken over, and who reads that is told the way on.
+// A lost node without a role blocks the layout sync, and the condition explains how to skip it.
 func TestLayoutThatWaitsForALostNode(t *testing.T) {
 	const on = "kubectl annotate garagecluster g -n ns garage.rajsingh.info/skip-dead-nodes=true"
 	for name, c := range map[string]struct {
@@ -24,9 +24,9 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 		ago    uint64
 		want   string
 	}{
-		"it may only restart":      {3, 599, ""},
-		"three copies":             {3, 600, on},
-		"fewer may miss something": {2, 600, on + " garage.rajsingh.info/allow-missing-data=2"},
+		"possibly just restarting": {3, 599, ""},
+		"replication factor 3":     {3, 600, on},
+		"replication factor 2":     {2, 600, on + " garage.rajsingh.info/allow-missing-data=2"},
 	} {
 		r := resting()
 		r.Cluster.Spec.Replication.Factor = c.factor
@@ -38,13 +38,13 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 		}
 		status, _ := r.all()
 		message := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionStorageTopologyReady).Message
-		if _, order, _ := strings.Cut(message, "without its word: "); order != c.want || !strings.HasPrefix(message, "version 2 of the layout is being taken over") {
+		if _, order, _ := strings.Cut(message, "skip it: "); order != c.want || !strings.HasPrefix(message, "Layout version 2 is still syncing.") {
 			t.Errorf("%s: %s", name, message)
 		}
 	}
 }
 
-// Members that were started after a node was lost never heard of it, and after ten minutes that says as much.
+// Members that started after a node was lost have never seen it. After ten minutes it counts as unreachable.
 func TestPeerThatNobodyHasHeardOf(t *testing.T) {
 	for runs, want := range map[time.Duration]metav1.ConditionStatus{599 * time.Second: metav1.ConditionFalse, 600 * time.Second: metav1.ConditionTrue} {
 		r := resting()
@@ -60,7 +60,7 @@ func TestPeerThatNobodyHasHeardOf(t *testing.T) {
 	}
 }
 
-// What kubectl get shows says that the spec is not carried out, however well the nodes are.
+// A reconcile failure shows in the phase even if all nodes are healthy.
 func TestPhaseOfAFailure(t *testing.T) {
 	r := resting()
 	before, _ := r.all()
@@ -71,12 +71,11 @@ func TestPhaseOfAFailure(t *testing.T) {
 	}
 }
 
-// A mark that does not say true is no order, and who has set it finds out.
 func TestMarks(t *testing.T) {
 	for mark, want := range map[string]string{
 		"":      "",
 		"false": "",
-		"yes":   `garage.rajsingh.info/drain is "yes", and means nothing: the value has to be true`,
+		"yes":   `garage.rajsingh.info/drain is "yes" and is ignored. Set it to true to drain the node.`,
 	} {
 		r := resting()
 		(*r.Nodes)[1].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: mark}
@@ -94,7 +93,7 @@ func TestMarks(t *testing.T) {
 	node.Annotations, node.Status = map[string]string{v1beta2.AnnotationDrain: "true"}, v1beta1.GarageNodeStatus{RoleVersion: 1}
 	silence(r, 1)
 	_, nodes := r.all()
-	if said := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); said == nil || !strings.Contains(said.Message, "before it has said who it is") {
-		t.Errorf("one that is nobody yet: %+v", said)
+	if said := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); said == nil || !strings.Contains(said.Message, "until its Pod runs and reports a node ID") {
+		t.Errorf("node without an ID: %+v", said)
 	}
 }

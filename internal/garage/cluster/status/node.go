@@ -24,7 +24,7 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
-// Node makes the status of one GarageNode. What was recorded of its identity stays as it is.
+// Node returns the status of one GarageNode. It leaves the recorded identity unchanged.
 func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus {
 	next := *node.GarageNode.Status.DeepCopy()
 	next.ObservedGeneration = node.GarageNode.Generation
@@ -41,7 +41,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 		next.DataPartition = space(next.DataPartition, process.Info.Data)
 		next.MetadataPartition = space(next.MetadataPartition, process.Info.Metadata)
 	}
-	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() { // what a new Pod runs may have to be put right first (package rollout)
+	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() { // a replacement Pod's version may still be rolled back
 		if ran, known := render.Ran(node.GarageNode.Status, next).Get(); known {
 			next.NewestVersion = ran.String()
 		}
@@ -61,28 +61,30 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	return next
 }
 
-// fillEnd is what the end of the node is decided on later.
+// fillRemovalState sets the fields that later decide whether the node may be deleted.
 func (r Report) fillEnd(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
 	since := RoleVersion(r.Cluster, node)
 	if r.givesRole(id) || ptr.Deref(next.InLayout, false) || since > 0 {
 		next.EverInLayout = new(true)
 	}
 	if before := node.GarageNode.Status.InLayout; ptr.Deref(next.InLayout, false) && !ptr.Deref(before, true) {
-		since = 0 // it has its role back, and what was written meanwhile comes with that version
+		since = 0 // the role was restored, so the node receives data as of this version
 	}
 	next.RoleVersion = r.roleVersion(since, ptr.Deref(next.InLayout, false), id)
 	owner := metav1.GetControllerOf(node.GarageNode)
 	left := owner != nil && owner.Kind == v1beta2.KindGarageCluster && owner.UID != r.Cluster.UID
 	if !left && (node.StatefulSet != nil || node.External()) {
-		next.TeardownSince = nil // it runs again, for another GarageCluster of the name
+		next.TeardownSince = nil // a new GarageCluster with the same name has adopted the node
 	}
 	next.ManagedPVCs = managed(node)
 	next.DrainProof = r.proof(node, id)
 }
 
-// RoleVersion is since which version the node has had a role, 0 for never. Of one from a GarageCluster that is gone, or whose GarageNode was made
-// anew without a drain, its claims alone tell: a drain takes the store's name off them. They do not tell the version: the first is as good as any,
-// since what counts is whether it has a role now.
+// RoleVersion returns the layout version since which the node has had a role, or 0 if it never had one.
+//
+// If the GarageCluster or the GarageNode was recreated without a drain, only the cluster UID annotation on the PVCs
+// shows that the node had a role; a drain removes that annotation. The version is then unknown and 1 is returned, which
+// is enough to detect a missing role.
 func RoleVersion(cluster *v1beta2.GarageCluster, node observe.Node) int64 {
 	for _, claim := range node.OwnClaims() {
 		store, older := claim.Annotations[v1beta2.AnnotationClusterUID], claim.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
@@ -93,20 +95,19 @@ func RoleVersion(cluster *v1beta2.GarageCluster, node observe.Node) int64 {
 	return node.GarageNode.Status.RoleVersion
 }
 
-// roleless says why a node has no role.
 func (r Report) roleless(node observe.Node, next v1beta1.GarageNodeStatus) string {
 	view, seen := r.view()
 	switch {
 	case r.Drain.Takes(node.Name()):
-		return "it has no role in the layout any more: it is being taken away, as StorageDrainReady of the GarageCluster says"
+		return "The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."
 	case seen && next.RoleVersion > 0 && next.RoleVersion <= number(view.Layout.Version):
-		return "it has no role in the layout any more"
+		return "The node no longer has a layout role."
 	}
-	return "it has no role in the layout yet"
+	return "The node has no layout role yet."
 }
 
-// roleVersion is since which version the node has a role, was being what is on record. The version that is about to give it its first
-// one is on record before it is made, and is not any more when that version is made of something else.
+// roleVersion returns the new status.roleVersion. The version that will assign a node's first role is recorded before
+// it is applied, and cleared if that version is used for a different change.
 func (r Report) roleVersion(was int64, inLayout bool, id adminapi.NodeID) int64 {
 	view, seen := r.view()
 	since := cmp.Or(was, math.MaxInt64)
@@ -126,7 +127,7 @@ func (r Report) roleVersion(was int64, inLayout bool, id adminapi.NodeID) int64 
 	return was
 }
 
-// givesRole says that the layout is about to be given a role for the identity: that is on record before it is.
+// assignsRole reports whether the planned layout change assigns the node a role.
 func (r Report) givesRole(id adminapi.NodeID) bool {
 	if r.Layout == nil || r.Layout.Action == nil {
 		return false
@@ -137,7 +138,7 @@ func (r Report) givesRole(id adminapi.NodeID) bool {
 	})
 }
 
-// managed are the node's own claims, which have the finalizer.
+// managedPVCs returns the node's own PVCs that carry the operator's finalizer.
 func managed(node observe.Node) []v1beta1.ManagedPVC {
 	var out []v1beta1.ManagedPVC
 	for _, claim := range node.OwnClaims() {
@@ -148,8 +149,8 @@ func managed(node observe.Node) []v1beta1.ManagedPVC {
 	return out
 }
 
-// prepared says how a node stands that is to be taken away, and why one that is to be deleted stays; what was said where the pass
-// did not come to it.
+// prepared builds the DrainPrepared condition, which shows a drain's progress or why a deletion is blocked. It keeps
+// the previous condition if this reconcile evaluated neither.
 func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
 	held := node.GarageNode.DeletionTimestamp != nil && r.Removal.Held[node.Name()] != ""
 	if drained := r.drainOf(node, next); drained != nil && (!held || drained[0].Status != metav1.ConditionTrue) {
@@ -165,23 +166,23 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, why)}
 }
 
-// markedInVain says why a mark on the node does not begin a drain; empty where there is none, or it may.
+// ignoredDrainAnnotation returns why the node's drain annotation cannot start a drain, or "".
 func markedInVain(node observe.Node, next v1beta1.GarageNodeStatus) string {
 	mark := node.GarageNode.Annotations[v1beta2.AnnotationDrain]
 	switch {
-	case node.GarageNode.DeletionTimestamp != nil: // what holds it says more
+	case node.GarageNode.DeletionTimestamp != nil: // the reason that blocks the deletion is more useful
 		return ""
 	case mark != "" && !node.Marked() && !strings.EqualFold(mark, "false"):
-		return fmt.Sprintf("%s is %.63q, and means nothing: the value has to be true", v1beta2.AnnotationDrain, mark)
+		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.", v1beta2.AnnotationDrain, mark)
 	case node.Marked() && next.NodeID == "" && !node.External() && !NeverInLayout(next):
-		return fmt.Sprintf("it cannot be drained before it has said who it is, which it does once its Pod runs; if its disk is lost for good, give up what only it has, and delete it: "+
+		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
 			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace, v1beta2.AnnotationAllowMissingData)
 	}
 	return ""
 }
 
-// fillRole is the role that the layout has for the node. While the node is held, what its role is stays as it was: it may be
-// somebody else's by now, and the tags on record are those by which its own is known.
+// fillRole copies the node's role from the layout. While its identity is in doubt the recorded role is kept: the role
+// may now belong to another node, and the recorded tags are how ownership is recognized.
 func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id adminapi.NodeID, held bool) {
 	i := slices.IndexFunc(at.Roles, func(role adminapi.NodeRole) bool { return role.ID == id })
 	next.InLayout = new(i >= 0)
@@ -198,7 +199,7 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 	}
 }
 
-// fillSeen is what another one sees of the node.
+// fillPeerView copies the address, hostname and version that a member reports for the node.
 func (r Report) fillSeen(next *v1beta1.GarageNodeStatus, seen adminapi.ClusterStatus, id adminapi.NodeID) {
 	for _, node := range seen.Nodes {
 		if node.ID != id {
@@ -216,8 +217,8 @@ func (r Report) fillSeen(next *v1beta1.GarageNodeStatus, seen adminapi.ClusterSt
 	}
 }
 
-// connected says that every other member which says something is connected to the node, or that the node is alone and
-// answers.
+// connected reports whether every other responding member is connected to the node. With no such member, it reports
+// whether the node itself responds.
 func (r Report) connected(name string, id adminapi.NodeID) bool {
 	_, answers := r.known()[name]
 	others := 0
@@ -243,26 +244,26 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 	case held != "":
 		return not(v1beta1.ReasonReconcileFailed, held)
 	case r.recorded(node.Name()) == "":
-		return not(v1beta1.ReasonNodeDisconnected, "it has not said who it is: "+why)
+		return not(v1beta1.ReasonNodeDisconnected, "The node has not reported its node ID: "+why)
 	case next.Connected == nil || !*next.Connected:
 		return not(v1beta1.ReasonNodeDisconnected, disconnected(node, why))
 	case next.InLayout == nil || !*next.InLayout:
 		return not(v1beta1.ReasonNotInLayout, r.roleless(node, next))
 	case !node.External() && !r.Identity.Current[node.Name()]:
-		return not(v1beta1.ReasonNodeDisconnected, "its present Pod has not said who it is: "+why)
+		return not(v1beta1.ReasonNodeDisconnected, "The current Pod has not reported its node ID: "+why)
 	}
-	return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonNodeReady, "it is connected and has its role in the layout")
+	return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonNodeReady, "The node is connected and has its layout role.")
 }
 
 func disconnected(node observe.Node, why string) string {
 	if node.External() || why == "" {
-		return "the other nodes are not connected to it"
+		return "At least one peer is not connected to this node."
 	}
-	return "it does not answer, or the others are not connected to it: " + why
+	return "The node is not responding or is disconnected from its peers: " + why
 }
 
-// space is a file system, kept as it was until what is used of it is half a percent outside of what was told: at the edge of a
-// percent a file that comes and goes would otherwise be a write each time.
+// space returns a file system's usage. It keeps the previous value until usage is half a point outside the reported
+// percent, so that usage near a boundary does not cause repeated status writes.
 func space(was *v1beta1.Partition, said fact.Fact[adminapi.Space]) *v1beta1.Partition {
 	now, known := said.Get()
 	if !known || now.Total == 0 || now.Available > now.Total {

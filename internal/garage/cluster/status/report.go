@@ -15,47 +15,48 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
-// Report is what one pass has found out.
+// Report holds the results of one reconcile, from which the statuses are built.
 type Report struct {
-	// Cluster is the GarageCluster as it was read.
+	// Cluster is the GarageCluster as read from the API server.
 	Cluster *v1beta2.GarageCluster
-	// Wanted are the GarageNodes that the controller is to make.
+	// Wanted names the GarageNodes that the operator should create.
 	Wanted []string
-	// Nodes are the nodes and their objects; nil when they could not be read.
+	// Nodes are the GarageNodes and their objects, or nil if they could not be read.
 	Nodes *observe.Nodes
-	// Processes are what the nodes say, and Asked is when they were asked.
+	// Processes are the nodes' Admin API responses, and ObservedAt is when they were queried.
 	Processes observe.Processes
 	Asked     time.Time
 	Identity  identity.Plan
 	Workload  workload.Plan
 	Removal   removal.Plan
 	Growth    expansion.Plan
-	// Layout is nil when the pass did not come to it.
+	// Layout is nil if the reconcile did not reach the layout step.
 	Layout *layout.Plan
-	// Rollout is nil when the pass did not come to it.
+	// Rollout is nil if the reconcile did not reach the rollout step.
 	Rollout *rollout.Plan
-	// Drain is nil when the pass did not come to it.
+	// Drain is nil if the reconcile did not reach the drain step.
 	Drain *Drain
-	// ScaleDown is why the nodes that are not asked for any more stay; empty when they may go.
+	// ScaleDown is the reason why a scale-down is blocked, or "".
 	ScaleDown string
-	// Operation is what is to be said of an order by annotation; nil to leave what was said.
+	// Operation is the result of an operation requested by annotation. Nil keeps the previous result.
 	Operation *v1beta2.LastOperation
-	// Endpoints are nil while nothing could be rendered.
+	// Endpoints is nil if the spec could not be rendered.
 	Endpoints *v1beta2.Endpoints
 	// ScaleSelector selects the Pods that the scale subresource counts.
 	ScaleSelector string
-	// Static is the Secret with the tokens of now; empty when it is not there yet. Forgotten are those that are gone.
+	// CurrentSnapshot names the current credential Secret, or is "" until it exists. DeletedSnapshots names earlier
+	// ones that no longer exist.
 	Static    string
 	Forgotten []string
-	// Failure is what stands in the way; empty when nothing does.
+	// Failure describes the error that stopped the reconcile, if any.
 	Failure kitstatus.Failure
-	// Stranded are claims that may have what is nowhere else, and that no node runs.
+	// Stranded names unused PVCs that may hold the only replica of some data.
 	Stranded []string
-	// Warning is what is wrong and stops nothing.
+	// Warning describes problems that do not block the reconcile.
 	Warning string
 }
 
-// known are the processes that have said something and are who is recorded, by name.
+// known returns, by node name, the processes that responded with their recorded node ID.
 func (r Report) known() map[string]observe.Process {
 	found := map[string]observe.Process{}
 	for name, said := range r.Processes {
@@ -66,8 +67,8 @@ func (r Report) known() map[string]observe.Process {
 	return found
 }
 
-// members are those of known that have a role in their own layout, or all while nobody has. Whoever is still joining sees nobody, and
-// that says nothing of the others.
+// members returns the known processes that have a role, or all of them if none has. A joining node sees no peers yet,
+// so its view must not count against the others.
 func (r Report) members() map[string]observe.Process {
 	known := r.known()
 	found := map[string]observe.Process{}
@@ -89,7 +90,7 @@ func (r Report) nodes() observe.Nodes {
 	return *r.Nodes
 }
 
-// recorded is who a node is by its status, or of an external one by its spec.
+// recorded returns the node ID from the status or, for an external node, from the spec.
 func (r Report) recorded(name string) adminapi.NodeID {
 	node, exists := r.nodes().Get(name)
 	if !exists {
@@ -98,7 +99,7 @@ func (r Report) recorded(name string) adminapi.NodeID {
 	return observe.Recorded(node.GarageNode)
 }
 
-// view is the process whose word is reported where one is enough: one that has a role, the first by name.
+// view returns the process to use where one member's view is enough: the first by name, preferring those with a role.
 func (r Report) view() (observe.Process, bool) {
 	known := r.known()
 	var first *observe.Process

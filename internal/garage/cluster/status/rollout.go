@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
-// rolled says whether every node runs what is rendered, which one is being replaced, and what is waited for.
+// rolloutReady builds the StorageRolloutReady condition.
 func (r Report) rolled(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
 	plan := r.Rollout
 	not := func(reason, message string) metav1.Condition {
@@ -27,21 +27,21 @@ func (r Report) rolled(next v1beta2.GarageClusterStatus, nodes map[string]v1beta
 	case plan == nil && before != nil:
 		return *before
 	case plan == nil:
-		return not(v1beta2.ReasonInitializing, "what the nodes run could not be looked at")
+		return not(v1beta2.ReasonInitializing, "The operator could not compare the Pods with the spec.")
 	case plan.Journal != nil:
 		return not(v1beta2.ReasonRollingOut, r.replacing())
 	case len(plan.Behind) > 0:
 		return not(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.gates()))
 	case r.Drain != nil && r.Drain.Journal != nil:
-		return not(v1beta2.ReasonWaiting, r.Drain.what()+": no Pod is replaced meanwhile")
+		return not(v1beta2.ReasonWaiting, r.Drain.what()+". Rollouts wait until the drain ends.")
 	case r.away(next, nodes):
-		return not(v1beta2.ReasonInitializing, "not every node is ready yet")
+		return not(v1beta2.ReasonInitializing, "Waiting for all nodes to become ready.")
 	}
-	return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionTrue, v1beta2.ReasonConverged, "every node runs what the spec asks for")
+	return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionTrue, v1beta2.ReasonConverged, "All nodes run the current spec.")
 }
 
-// away says that some node is not ready. Once there is a layout, one that was never in it does not count, nor one that never was anybody: it may have
-// no machine to run on, and the way back from there is to ask for fewer, which this condition allows.
+// hasUnreadyMember reports whether a node is not ready. Once a layout exists, it ignores nodes that never had a role or
+// a node ID. Such a node may be unschedulable, and scaling it away requires this condition to be True.
 func (r Report) away(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) bool {
 	if next.Replicas == nil || next.ReadyReplicas == nil || next.LayoutVersion == nil {
 		return next.Replicas == nil || next.ReadyReplicas == nil || *next.ReadyReplicas < *next.Replicas
@@ -53,49 +53,49 @@ func (r Report) away(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.
 	})
 }
 
-// replacing says which node it is, what it waits for, and what a person can do.
+// replacing describes the node being replaced, what it is waiting for, and what the user can do.
 func (r Report) replacing() string {
 	plan := r.Rollout
 	name := plan.Journal.GarageNodeName
 	after := slices.DeleteFunc(slices.Clone(plan.Behind), func(behind string) bool { return behind == name })
-	// Each waits for two looks at the whole store, whatever its server takes to stop and to start.
-	message := fmt.Sprintf("%s is being replaced (%d of %d, each done %s after it has caught up at the earliest)%s", name, len(r.nodes())-len(after), len(r.nodes()), health.Apart, r.images(name))
+	// Each node needs two healthy observations, however quickly it restarts.
+	message := fmt.Sprintf("%s is being replaced (%d of %d, each must catch up and stay healthy for %s)%s", name, len(r.nodes())-len(after), len(r.nodes()), health.Apart, r.images(name))
 	switch {
 	case plan.Action != nil:
 		return message
 	case len(plan.Gates) > 0:
-		return message + "; waiting for " + r.gates() + "; it goes on by itself when that holds"
+		return message + ". Waiting for " + r.gates() + ". The rollout then continues automatically."
 	case plan.Back != "":
-		return fmt.Sprintf("%s; waiting: %s; no other node is touched until it is back: %s", message, plan.Back, r.correct(name))
+		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.Back, r.correct(name))
 	}
 	return message
 }
 
-// correct is what to do about a node that is not back: at once if its Pod cannot start, and otherwise only if it stays so.
+// recoveryHint returns what to do about a node that has not come back.
 func (r Report) correct(name string) string {
-	next := fmt.Sprintf("see kubectl describe pod %s -n %s, and ", render.PodName(name), r.Cluster.Namespace)
+	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and ", render.PodName(name), r.Cluster.Namespace)
 	if r.Drain != nil && r.Drain.Journal != nil {
-		next += "correct its GarageNode: the spec stays as it is while a node is being taken away"
+		next += "fix its GarageNode, because the cluster spec is locked during a drain"
 	} else {
-		next += "correct the spec, or undo its last change"
+		next += "fix or revert the spec"
 	}
 	node, exists := r.nodes().Get(name)
 	if exists && r.Cluster.Status.LayoutVersion != nil && remade(node) {
-		next += fmt.Sprintf("; or have it made anew, since it holds nothing yet: kubectl delete garagenode %s -n %s", name, r.Cluster.Namespace)
+		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s", name, r.Cluster.Namespace)
 	}
 	if node.Pod != nil && pods.Stuck(node.Pod) {
-		return "it does not start by itself, so " + next
+		return "The Pod cannot start: " + next
 	}
-	return "if it stays so, " + next
+	return "If this persists, " + next
 }
 
-// remade says that the controller makes the node anew if it is deleted, and that this costs nothing: it never had a role.
+// canRecreate reports whether deleting the node is harmless: it never had a role, and the operator would recreate it.
 func remade(node observe.Node) bool {
 	_, ours := render.Ordinal(node.GarageNode)
 	return ours && NeverInLayout(node.GarageNode.Status)
 }
 
-// images says from which image to which the nodes go; empty when none that is known runs another one.
+// images describes the rollout's image change, or returns "" if no outdated Pod runs a different image.
 func (r Report) images(name string) string {
 	node, _ := r.nodes().Get(name)
 	if node.StatefulSet == nil {
@@ -111,8 +111,8 @@ func (r Report) images(name string) string {
 }
 
 func (r Report) behind() string {
-	message := fmt.Sprintf("still to be replaced: %d of %d nodes", len(r.Rollout.Behind), len(r.nodes()))
-	if next := r.Rollout.Next; slices.Contains(r.Rollout.Behind, next) { // and not the one that has just been replaced
+	message := fmt.Sprintf("Waiting to replace %d of %d nodes", len(r.Rollout.Behind), len(r.nodes()))
+	if next := r.Rollout.Next; slices.Contains(r.Rollout.Behind, next) { // Next may name the node that was just replaced
 		message += ", " + next + " first"
 	}
 	return message

@@ -36,7 +36,7 @@ func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprin
 
 func name(i int) string { return fmt.Sprintf("g-storage-%d", i) }
 
-// resting is a report of three nodes with which all is well, in version 2 of the layout.
+// healthyReport returns a report of three healthy nodes at layout version 2.
 func resting() Report {
 	r := Report{
 		Cluster:   &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "g", Generation: 3}},
@@ -72,7 +72,6 @@ func resting() Report {
 	return r
 }
 
-// says changes what one process says.
 func says(r Report, i int, do func(*observe.Process)) {
 	process, _ := r.Processes.Of(name(i)).Get()
 	process.Status.Nodes = append([]adminapi.NodeStatus{}, process.Status.Nodes...)
@@ -80,7 +79,7 @@ func says(r Report, i int, do func(*observe.Process)) {
 	r.Processes[name(i)] = fact.Known(process)
 }
 
-// join adds a node whose process has not met the others.
+// join adds a node that is not yet connected to the others.
 func join(r *Report) {
 	const i = 3
 	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name(i), Generation: 1}, Status: v1beta1.GarageNodeStatus{NodeID: string(id(i))}}
@@ -92,7 +91,7 @@ func join(r *Report) {
 	})
 }
 
-// runs has a node's Pod run one image, and its StatefulSet ask for another.
+// setImages sets the image of a node's Pod and that of its StatefulSet.
 func runs(r *Report, i int, has, asks string) {
 	spec := func(image string) corev1.PodSpec {
 		return corev1.PodSpec{Containers: []corev1.Container{{Name: "first", Image: "proxy:1"}, {Name: render.ContainerGarage, Image: image}}}
@@ -119,7 +118,7 @@ func told(list []metav1.Condition, kind string) string {
 	return fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message)
 }
 
-// deleteClaims has two of three nodes lose a claim, one of which is to be taken away.
+// deletePVCs marks a PVC as terminating on two of the three nodes, and requests a drain of one of them.
 func deleteClaims(r *Report) {
 	gone := metav1.Now()
 	for i := range *r.Nodes {
@@ -143,9 +142,9 @@ func TestConditions(t *testing.T) {
 		peer     = v1beta2.ConditionPeerUnreachable
 		rolled   = v1beta2.ConditionStorageRolloutReady
 		first    = "g-storage-0's Ready"
-		// diagnosis is no condition.
+		// diagnosis selects status.layoutDiagnosis instead of a condition.
 		diagnosis = "the diagnosis of the layout"
-		theirs    = "somebody else has staged a change, which is neither applied nor dropped, unless garage.rajsingh.info/revert-layout is set to true, which drops all of it: "
+		theirs    = "The layout has staged changes that the operator did not make. To discard them all, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true. Staged: "
 	)
 	listed := func(n int) string {
 		var entries []string
@@ -158,119 +157,119 @@ func TestConditions(t *testing.T) {
 		change func(*Report)
 		want   map[string]string
 	}{
-		"all is well": {
+		"healthy": {
 			change: func(*Report) {},
 			want: map[string]string{
-				ready:    "True ClusterReady: 3 nodes are connected and have their roles",
-				topology: "True Converged: version 2 of the layout has every node",
-				rolled:   "True Converged: every node runs what the spec asks for",
-				risk:     "False AllPartitionsQuorate: every partition can be written",
-				peer:     "False AllReachable: no node has been away for ten minutes",
-				first:    "True NodeReady: it is connected and has its role in the layout",
+				ready:    "True ClusterReady: All 3 nodes are connected and have their roles.",
+				topology: "True Converged: Layout version 2 includes every node.",
+				rolled:   "True Converged: All nodes run the current spec.",
+				risk:     "False AllPartitionsQuorate: All partitions have write quorum.",
+				peer:     "False AllReachable: No node has been unreachable for ten minutes.",
+				first:    "True NodeReady: The node is connected and has its layout role.",
 			},
 		},
-		"what runs was not looked at": {
+		"rollout not evaluated": {
 			change: func(r *Report) { r.Rollout = nil },
 			want: map[string]string{
-				ready:  "False StorageRolloutNotReady: what the nodes run could not be looked at",
-				rolled: "False Initializing: what the nodes run could not be looked at",
+				ready:  "False StorageRolloutNotReady: The operator could not compare the Pods with the spec.",
+				rolled: "False Initializing: The operator could not compare the Pods with the spec.",
 			},
 		},
-		"nor this time": {
+		"rollout condition carried over": {
 			change: func(r *Report) {
 				r.Rollout = nil
 				r.Cluster.Status.Conditions = []metav1.Condition{{Type: rolled, Status: metav1.ConditionTrue, Reason: v1beta2.ReasonConverged, Message: "as before"}}
 			},
 			want: map[string]string{rolled: "True Converged: as before"},
 		},
-		"nor since the spec was changed": {
+		"rollout condition from an older generation": {
 			change: func(r *Report) {
 				r.Rollout, r.Cluster.Generation = nil, 2
 				r.Cluster.Status.Conditions = []metav1.Condition{{Type: rolled, Status: metav1.ConditionTrue, Reason: v1beta2.ReasonConverged, Message: "as before", ObservedGeneration: 1}}
 			},
 			want: map[string]string{
-				ready:  "False StorageRolloutNotReady: what the nodes run has not been compared with the present spec yet",
+				ready:  "False StorageRolloutNotReady: The Pods have not been compared with the current spec yet.",
 				rolled: "True Converged: as before",
 			},
 		},
 		"no node has a role yet": {
 			change: func(r *Report) { r.Layout = nil; silence(*r, 0); silence(*r, 1); silence(*r, 2) },
-			want:   map[string]string{rolled: "False Initializing: not every node is ready yet"},
+			want:   map[string]string{rolled: "False Initializing: Waiting for all nodes to become ready."},
 		},
-		"a member is away": {
+		"member unreachable": {
 			change: func(r *Report) {
 				silence(*r, 0)
 				silence(*r, 1)
 				silence(*r, 2)
 				r.nodes()[0].GarageNode.Status.EverInLayout = new(true)
 			},
-			want: map[string]string{rolled: "False Initializing: not every node is ready yet"},
+			want: map[string]string{rolled: "False Initializing: Waiting for all nodes to become ready."},
 		},
-		"one that never came up is none": {
+		"nodes that never joined are ignored": {
 			change: func(r *Report) { silence(*r, 0); silence(*r, 1); silence(*r, 2) },
-			want:   map[string]string{rolled: "True Converged: every node runs what the spec asks for"},
+			want:   map[string]string{rolled: "True Converged: All nodes run the current spec."},
 		},
-		"what was said last of the partitions does not count while nobody answers": {
+		"stale health is ignored when no node responds": {
 			change: func(r *Report) {
 				r.Cluster.Status.Health = &v1beta2.ClusterHealth{Partitions: new(int32(256)), PartitionsQuorum: new(int32(256))}
 				silence(*r, 0)
 				silence(*r, 1)
 				silence(*r, 2)
 			},
-			want: map[string]string{risk: "Unknown PartitionsBelowQuorum: no node answers"},
+			want: map[string]string{risk: "Unknown PartitionsBelowQuorum: Quorum is unknown: no node is responding."},
 		},
-		"one that is missing may have been one": {
+		"wanted node is missing": {
 			change: func(r *Report) { r.Wanted = append(r.Wanted, "g-storage-3") },
-			want:   map[string]string{rolled: "False Initializing: not every node is ready yet"},
+			want:   map[string]string{rolled: "False Initializing: Waiting for all nodes to become ready."},
 		},
-		"a restart waits": {
+		"rollout blocked": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1"}, Next: "g-storage-0", Gates: []gates.Gate{
 					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateWhole, Why: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
-				ready:  "False StorageRolloutNotReady: still to be replaced: 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
-				rolled: "False Waiting: still to be replaced: 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
+				ready:  "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
+				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
 			},
 		},
-		"a step is taken": {
+		"replacing a Pod": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Action: &rollout.Action{}}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each done 3s after it has caught up at the earliest)"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)"},
 		},
-		"a step to another image": {
+		"image change": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1", "g-storage-2"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
 				runs(r, 0, "garage:2", "garage:3")
 				runs(r, 1, "garage:2", "garage:2")
 				(*r.Nodes)[2].Pod = nil
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (1 of 3, each done 3s after it has caught up at the earliest), from garage:2 to garage:3"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from garage:2 to garage:3"},
 		},
-		"a step to another image of those that are still to come": {
+		"image change visible on the remaining nodes": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
 				runs(r, 0, "garage:3", "garage:3")
 				runs(r, 1, "garage:2", "garage:2")
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each done 3s after it has caught up at the earliest), from garage:2 to garage:3"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s), from garage:2 to garage:3"},
 		},
-		"a step to another configuration, where one node has an image of its own": {
+		"config change with a per-node image": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
 				runs(r, 0, "garage:3", "garage:3")
 				runs(r, 1, "garage:3", "garage:3")
 				runs(r, 2, "garage:2", "garage:2")
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each done 3s after it has caught up at the earliest)"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s)"},
 		},
-		"nobody shares a layout, and no claim is there yet": {
+		"no shared layout and a missing PVC": {
 			change: func(r *Report) {
 				r.Layout.Version = 0
-				r.Growth.Stuck = []string{"g-storage-1: its claim x is not there"}
+				r.Growth.Stuck = []string{"g-storage-1: PVC x is not there"}
 			},
-			want: map[string]string{diagnosis: "there is no layout that all nodes share"},
+			want: map[string]string{diagnosis: "The nodes do not share a layout version yet."},
 		},
 		"a new Pod does not come up": {
 			change: func(r *Report) {
@@ -278,69 +277,69 @@ func TestConditions(t *testing.T) {
 				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
 				(*r.Nodes)[0].Pod = &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "garage", State: waiting}}}}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each done 3s after it has caught up at the earliest); waiting: its new Pod is not ready: container garage, ImagePullBackOff; no other node is touched until it is back: it does not start by itself, so see kubectl describe pod g-storage-0-0 -n ns, and correct the spec, or undo its last change"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff. The Pod cannot start: check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec"},
 		},
-		"nor that of a node that is to join": {
+		"joining node does not come up": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Back: "it is not ready"}
 				r.Cluster.Status.LayoutVersion = new(int64(1))
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each done 3s after it has caught up at the earliest); waiting: it is not ready; no other node is touched until it is back: if it stays so, see kubectl describe pod g-storage-0-0 -n ns, and correct the spec, or undo its last change; or have it made anew, since it holds nothing yet: kubectl delete garagenode g-storage-0 -n ns"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: it is not ready. If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec; or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns"},
 		},
-		"nor in a drain": {
+		"Pod does not come up during a drain": {
 			change: func(r *Report) {
 				r.Drain = &Drain{Plan: drain.Plan{Journal: &drain.Journal{Name: "g-storage-3"}}}
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Back: "it is not ready"}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each done 3s after it has caught up at the earliest); waiting: it is not ready; no other node is touched until it is back: if it stays so, see kubectl describe pod g-storage-0-0 -n ns, and correct its GarageNode: the spec stays as it is while a node is being taken away"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: it is not ready. If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix its GarageNode, because the cluster spec is locked during a drain"},
 		},
-		"a step waits": {
+		"replacement blocked by a gate": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Gates: []gates.Gate{{Name: rollout.GateClaims, Why: "claim c is being deleted"}}}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each done 3s after it has caught up at the earliest); waiting for ClaimsKept (claim c is being deleted); it goes on by itself when that holds"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). Waiting for ClaimsKept (claim c is being deleted). The rollout then continues automatically."},
 		},
-		"and nothing else": {
+		"replacement not blocked": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each done 3s after it has caught up at the earliest)"},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)"},
 		},
-		"a warning is told and stops nothing": {
+		"warning keeps Ready true": {
 			change: func(r *Report) { r.Warning = "Secret mine has changed" },
-			want:   map[string]string{ready: "True ClusterReady: 3 nodes are connected and have their roles; Secret mine has changed"},
+			want:   map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. Secret mine has changed"},
 		},
-		"so is a disk that nobody has drained and nobody runs": {
+		"stranded PVCs keep Ready true": {
 			change: func(r *Report) { r.Stranded = []string{"data-g-storage-3-0", "metadata-g-storage-3-0"} },
-			want: map[string]string{ready: "True ClusterReady: 3 nodes are connected and have their roles; no node runs data-g-storage-3-0, metadata-g-storage-3-0, " +
-				"kept of nodes that were not drained: what is on them may be nowhere else, and is back with as many spec.storage.replicas as there were, if the other nodes still have their disks of that time"},
+			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. Unused PVCs of undrained nodes may hold the only replica of some data: data-g-storage-3-0, metadata-g-storage-3-0. " +
+				"To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."},
 		},
-		"so is a claim that was deleted under a node": {
+		"terminating PVC keeps Ready true": {
 			change: deleteClaims,
-			want: map[string]string{ready: "True ClusterReady: 3 nodes are connected and have their roles; metadata-g-storage-1-0 was deleted, which cannot be taken back, and is gone with what is on it " +
-				"as soon as the Pod is: have the node drained before that (kubectl annotate garagenode g-storage-1 -n ns garage.rajsingh.info/drain=true; " +
-				"with one more in spec.storage.replicas if the others are too few), and delete it then"},
+			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. PVC metadata-g-storage-1-0 is terminating, and its data will be lost " +
+				"when the Pod is deleted. Drain the node first (kubectl annotate garagenode g-storage-1 -n ns garage.rajsingh.info/drain=true), " +
+				"then delete it. Increase spec.storage.replicas if too few nodes would remain."},
 		},
-		"a claim that cannot grow is told of and stops nothing": {
-			change: func(r *Report) { r.Growth.Stuck = []string{"g-storage-1: its claim x does not grow"} },
+		"stuck expansion keeps Ready true": {
+			change: func(r *Report) { r.Growth.Stuck = []string{"g-storage-1: PVC x does not grow"} },
 			want: map[string]string{
-				ready:     "True ClusterReady: 3 nodes are connected and have their roles; g-storage-1: its claim x does not grow",
-				topology:  "True Converged: version 2 of the layout has every node",
-				diagnosis: "disks are not as large as they are to be: g-storage-1: its claim x does not grow",
+				ready:     "True ClusterReady: All 3 nodes are connected and have their roles. g-storage-1: PVC x does not grow",
+				topology:  "True Converged: Layout version 2 includes every node.",
+				diagnosis: "Volumes are smaller than requested: g-storage-1: PVC x does not grow",
 			},
 		},
-		"claims grow": {
-			change: func(r *Report) { r.Growth.Growing = []string{"g-storage-1: its claim x grows"} },
+		"PVCs expanding": {
+			change: func(r *Report) { r.Growth.Growing = []string{"g-storage-1: PVC x grows"} },
 			want: map[string]string{
-				topology:  "False WaitingForLayoutSync: before the layout counts with more, disks grow: g-storage-1: its claim x grows",
-				diagnosis: "disks are not as large as they are to be: g-storage-1: its claim x grows",
+				topology:  "False WaitingForLayoutSync: Waiting for volume expansion before increasing layout capacity: g-storage-1: PVC x grows",
+				diagnosis: "Volumes are smaller than requested: g-storage-1: PVC x grows",
 			},
 		},
 		"a failure comes first": {
 			change: func(r *Report) { r.Failure.Text = "Secret mine does not exist"; silence(*r, 0) },
 			want:   map[string]string{ready: "False ReconcileFailed: Secret mine does not exist"},
 		},
-		"a node is silent": {
+		"node unreachable": {
 			change: func(r *Report) {
 				silence(*r, 0)
 				delete(r.Identity.Current, name(0))
@@ -349,32 +348,32 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready; not ready: g-storage-0; kubectl describe garagenode g-storage-0 -n ns says why",
-				first: "False NodeDisconnected: it does not answer, or the others are not connected to it: no answer",
+				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
+				first: "False NodeDisconnected: The node is not responding or is disconnected from its peers: no answer",
 			},
 		},
-		"a node joins, and sees nobody yet": {
+		"joining node has no peers yet": {
 			change: func(r *Report) { join(r) },
 			want: map[string]string{
-				ready: "False NotAllReplicasReady: 3 of 4 nodes are ready; not ready: g-storage-3; kubectl describe garagenode g-storage-3 -n ns says why",
-				risk:  "False AllPartitionsQuorate: every partition can be written",
-				first: "True NodeReady: it is connected and has its role in the layout",
+				ready: "False NotAllReplicasReady: 3 of 4 nodes are ready. Not ready: g-storage-3 (see kubectl describe garagenode g-storage-3 -n ns).",
+				risk:  "False AllPartitionsQuorate: All partitions have write quorum.",
+				first: "True NodeReady: The node is connected and has its layout role.",
 			},
 		},
-		"a node is silent, and the others have not noticed": {
+		"node unreachable before its peers notice": {
 			change: func(r *Report) { silence(*r, 0); delete(r.Identity.Current, name(0)) },
 			want: map[string]string{
-				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready; not ready: g-storage-0; kubectl describe garagenode g-storage-0 -n ns says why",
-				first: "False NodeDisconnected: its present Pod has not said who it is: no answer",
+				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
+				first: "False NodeDisconnected: The current Pod has not reported its node ID: no answer",
 			},
 		},
 		"a node has another disk": {
 			change: func(r *Report) { r.Identity.Held[name(0)] = "its disk is another one" },
 			want:   map[string]string{first: "False ReconcileFailed: its disk is another one"},
 		},
-		"a node has said nothing ever": {
+		"node never responded": {
 			change: func(r *Report) { silence(*r, 0); (*r.Nodes)[0].GarageNode.Status.NodeID = "" },
-			want:   map[string]string{first: "False NodeDisconnected: it has not said who it is: no answer"},
+			want:   map[string]string{first: "False NodeDisconnected: The node has not reported its node ID: no answer"},
 		},
 		"a node has no role": {
 			change: func(r *Report) {
@@ -382,7 +381,7 @@ func TestConditions(t *testing.T) {
 					says(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
 			},
-			want: map[string]string{first: "False NotInLayout: it has no role in the layout yet"},
+			want: map[string]string{first: "False NotInLayout: The node has no layout role yet."},
 		},
 		"a node has lost its role": {
 			change: func(r *Report) {
@@ -391,51 +390,51 @@ func TestConditions(t *testing.T) {
 				}
 				(*r.Nodes)[0].GarageNode.Status.RoleVersion = 1
 			},
-			want: map[string]string{first: "False NotInLayout: it has no role in the layout any more"},
+			want: map[string]string{first: "False NotInLayout: The node no longer has a layout role."},
 		},
-		"a node without a role goes": {
+		"draining node without a role": {
 			change: func(r *Report) {
 				for i := range 3 {
 					says(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
 				r.Drain = &Drain{Source: name(0), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)}}}
 			},
-			want: map[string]string{first: "False NotInLayout: it has no role in the layout any more: it is being taken away, as StorageDrainReady of the GarageCluster says"},
+			want: map[string]string{first: "False NotInLayout: The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."},
 		},
-		"nodes are still to come": {
+		"scale-up": {
 			change: func(r *Report) {
 				r.Wanted = append(r.Wanted, name(3), name(4))
 				r.Workload = workload.Plan{Add: []string{name(3)}, Later: []string{name(4)}}
 			},
 			want: map[string]string{
-				ready:    "False NotAllReplicasReady: 3 of 5 nodes are ready",
-				topology: "False AddingMembers: still to come: g-storage-3, g-storage-4",
+				ready:    "False NotAllReplicasReady: 3 of 5 nodes are ready.",
+				topology: "False AddingMembers: Adding nodes: g-storage-3, g-storage-4",
 			},
 		},
-		"a node is too much": {
+		"surplus node": {
 			change: func(r *Report) { r.Wanted = r.Wanted[:2]; r.Workload.Surplus = []string{name(2)} },
 			want: map[string]string{
-				ready:    "False StorageTopologyNotReady: g-storage-2 is not asked for any more, and goes",
-				topology: "False DrainingMember: g-storage-2 is not asked for any more, and goes",
+				ready:    "False StorageTopologyNotReady: g-storage-2 will be removed by the scale-down.",
+				topology: "False DrainingMember: g-storage-2 will be removed by the scale-down.",
 			},
 		},
-		"a change of the layout waits": {
+		"layout change blocked": {
 			change: func(r *Report) {
 				r.Layout.Wanted, r.Layout.Gates = true, []gates.Gate{{Name: layout.GateConnected, Why: "g-storage-1 is not connected to g-storage-2"}}
 			},
-			want: map[string]string{topology: "False WaitingForLayoutSync: a change waits: g-storage-1 is not connected to g-storage-2"},
+			want: map[string]string{topology: "False WaitingForLayoutSync: A layout change is blocked: g-storage-1 is not connected to g-storage-2"},
 		},
 		"Garage refuses the layout": {
 			change: func(r *Report) { r.Layout.Wanted, r.Layout.Refused = true, "too few zones" },
-			want:   map[string]string{topology: "False WaitingForLayoutSync: Garage refuses the next layout: too few zones"},
+			want:   map[string]string{topology: "False WaitingForLayoutSync: Garage rejected the layout change: too few zones"},
 		},
-		"somebody else has staged": {
+		"foreign staging": {
 			change: func(r *Report) {
 				r.Layout.Gates, r.Layout.Foreign = []gates.Gate{{Name: layout.GateStaging}}, []string{"node 01 without a role"}
 			},
-			want: map[string]string{topology: "False WaitingForLayoutSync: somebody else has staged a change, which is neither applied nor dropped, unless garage.rajsingh.info/revert-layout is set to true, which drops all of it: node 01 without a role"},
+			want: map[string]string{topology: "False WaitingForLayoutSync: The layout has staged changes that the operator did not make. To discard them all, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true. Staged: node 01 without a role"},
 		},
-		"somebody else has staged more than a message holds": {
+		"foreign staging exceeds the message limit": {
 			change: func(r *Report) {
 				r.Layout.Gates, r.Layout.Foreign = []gates.Gate{{Name: layout.GateStaging}}, strings.Split(listed(256), ", ")
 			},
@@ -444,35 +443,35 @@ func TestConditions(t *testing.T) {
 				diagnosis: theirs + listed(61) + " and 195 more",
 			},
 		},
-		"a version is taken over": {
+		"layout syncing": {
 			change: func(r *Report) {
 				says(*r, 2, func(p *observe.Process) {
 					p.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}}
 				})
 			},
-			want: map[string]string{topology: "False WaitingForLayoutSync: version 2 of the layout is being taken over"},
+			want: map[string]string{topology: "False WaitingForLayoutSync: Layout version 2 is still syncing."},
 		},
 		"one member does not see every storage node": {
 			change: func(r *Report) {
 				says(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.StorageNodesUp = adminapi.Degraded, 2 })
 			},
-			want: map[string]string{ready: "False LayoutNotReady: a member does not see every node of the layout"},
+			want: map[string]string{ready: "False LayoutNotReady: At least one member is not connected to every node in the layout."},
 		},
 		"partitions cannot be written": {
 			change: func(r *Report) {
 				says(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.PartitionsQuorum = adminapi.OutOfService, 200 })
 			},
-			want: map[string]string{risk: "True PartitionsBelowQuorum: 56 of 256 partitions cannot be written"},
+			want: map[string]string{risk: "True PartitionsBelowQuorum: 56 of 256 partitions have no write quorum. Bring the unavailable nodes back."},
 		},
-		"a member that has just started sees nobody": {
+		"restarted member has no peers": {
 			change: func(r *Report) {
 				says(*r, 1, func(p *observe.Process) {
 					p.Health.Status, p.Health.PartitionsQuorum, p.Health.ConnectedNodes = adminapi.OutOfService, 0, 1
 				})
 			},
-			want: map[string]string{risk: "False AllPartitionsQuorate: every partition can be written"},
+			want: map[string]string{risk: "False AllPartitionsQuorate: All partitions have write quorum."},
 		},
-		"nobody sees anybody": {
+		"all members isolated": {
 			change: func(r *Report) {
 				for i := range 3 {
 					says(*r, i, func(p *observe.Process) {
@@ -480,23 +479,23 @@ func TestConditions(t *testing.T) {
 					})
 				}
 			},
-			want: map[string]string{risk: "True PartitionsBelowQuorum: 256 of 256 partitions cannot be written"},
+			want: map[string]string{risk: "True PartitionsBelowQuorum: 256 of 256 partitions have no write quorum. Bring the unavailable nodes back."},
 		},
-		"a node has been away for ten minutes": {
+		"node unreachable for ten minutes": {
 			change: func(r *Report) {
 				says(*r, 1, func(p *observe.Process) {
 					p.Status.Nodes[0].Up, p.Status.Nodes[0].LastSeenSecondsAgo = false, fact.Known[uint64](600)
 				})
 			},
-			want: map[string]string{peer: "True SustainedUnreachable: g-storage-0: away for ten minutes or more"},
+			want: map[string]string{peer: "True SustainedUnreachable: Unreachable for ten minutes or more: g-storage-0. Check the Pods and their network."},
 		},
-		"a node has been away for less": {
+		"node unreachable for under ten minutes": {
 			change: func(r *Report) {
 				says(*r, 1, func(p *observe.Process) {
 					p.Status.Nodes[0].Up, p.Status.Nodes[0].LastSeenSecondsAgo = false, fact.Known[uint64](599)
 				})
 			},
-			want: map[string]string{peer: "False AllReachable: no node has been away for ten minutes"},
+			want: map[string]string{peer: "False AllReachable: No node has been unreachable for ten minutes."},
 		},
 	} {
 		t.Run(label, func(t *testing.T) {
@@ -519,7 +518,6 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// An order that a pass has nothing to say of stays as it was told.
 func TestOperation(t *testing.T) {
 	r := resting()
 	was := &v1beta2.LastOperation{Type: "trigger-repair"}
@@ -533,7 +531,6 @@ func TestOperation(t *testing.T) {
 	}
 }
 
-// What nobody has said anything about stays as it was reported.
 func TestSilenceChangesNoFigure(t *testing.T) {
 	r := resting()
 	was, nodes := r.all()
@@ -551,7 +548,6 @@ func TestSilenceChangesNoFigure(t *testing.T) {
 	}
 }
 
-// A disk that fills up is told of percent by percent, and one at the edge of a percent is not told of again and again.
 func TestSpaceIsToldByThePercent(t *testing.T) {
 	r := resting()
 	_, nodes := r.all()
@@ -588,59 +584,59 @@ func TestFigures(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff(r.Layout.Journal, layout.JournalFromStatus(cluster.LayoutChange)); diff != "" {
-		t.Errorf("the journal comes back as (-want +got):\n%s", diff)
+		t.Errorf("journal round trip (-want +got):\n%s", diff)
 	}
 	if layout.JournalFromStatus(v1beta2.LayoutChange{}) != nil {
-		t.Error("nothing reads as a journal")
+		t.Error("an empty status yields a journal")
 	}
 }
 
-// What lets a node go later is on record before the role is given, and outlives it.
+// everInLayout is set before the role is assigned and stays set after it is removed.
 func TestNodeThatHadARole(t *testing.T) {
 	ever := func(r Report) *bool { return r.Node((*r.Nodes)[0], now).EverInLayout }
 	r := resting()
 	if got := ever(r); got == nil || !*got {
-		t.Error("a node with a role is not known to have had one")
+		t.Error("everInLayout unset for a node with a role")
 	}
 	r = resting()
 	for i := range 3 {
 		says(r, i, func(p *observe.Process) { p.Layout.Roles = nil })
 	}
 	if ever(r) != nil {
-		t.Error("a node without a role is said to have had one")
+		t.Error("everInLayout set for a node that never had a role")
 	}
 	give := func(change adminapi.RoleChange) {
 		r.Layout = &layout.Plan{Action: &layout.Action{Kind: layout.Apply, Version: 6, Change: adminapi.LayoutChange{Roles: []adminapi.RoleChange{change}}}}
 	}
 	give(adminapi.Assign(id(1), adminapi.Role{}))
 	if ever(r) != nil {
-		t.Error("another one's role counts")
+		t.Error("everInLayout set by another node's assignment")
 	}
 	give(adminapi.Remove(id(0)))
 	if ever(r) != nil {
-		t.Error("a role that is taken away counts")
+		t.Error("everInLayout set by a removal")
 	}
 	give(adminapi.Assign(id(0), adminapi.Role{}))
 	if got := ever(r); got == nil || !*got {
-		t.Error("a role is given that is on no record")
+		t.Error("everInLayout unset before an assignment")
 	}
 	(*r.Nodes)[0].GarageNode.Status.EverInLayout, r.Layout = new(true), nil
 	if got := ever(r); got == nil || !*got {
-		t.Error("the record is gone with the role")
+		t.Error("everInLayout cleared with the role")
 	}
 }
 
-// What a node has run stays on record when it runs an earlier version, and what a Pod runs that is being replaced is not on it yet.
+// newestVersion never decreases, and ignores a Pod whose replacement is still in progress.
 func TestNewestVersion(t *testing.T) {
 	for name, c := range map[string]struct{ was, version, runs, rolls, want string }{
-		"the first":                   {runs: "cargo:2.4.1", want: "2.4.1"},
-		"a later one":                 {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", want: "2.4.1"},
-		"an earlier one":              {was: "2.4.1", version: "v2.4.1", runs: "v2.3.0", want: "2.4.1"},
-		"one from before this record": {version: "v2.4.1", runs: "v2.3.0", want: "2.4.1"},
-		"no number":                   {was: "2.4.1", version: "v2.4.1", runs: "git:f00", want: "2.4.1"},
-		"none ever":                   {runs: "git:f00"},
-		"that of a new Pod":           {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-0", want: "2.3.0"},
-		"while another one gets one":  {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-1", want: "2.4.1"},
+		"the first":                    {runs: "cargo:2.4.1", want: "2.4.1"},
+		"upgrade":                      {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", want: "2.4.1"},
+		"downgrade":                    {was: "2.4.1", version: "v2.4.1", runs: "v2.3.0", want: "2.4.1"},
+		"only status.version recorded": {version: "v2.4.1", runs: "v2.3.0", want: "2.4.1"},
+		"no number":                    {was: "2.4.1", version: "v2.4.1", runs: "git:f00", want: "2.4.1"},
+		"never had a version number":   {runs: "git:f00"},
+		"node being replaced":          {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-0", want: "2.3.0"},
+		"another node being replaced":  {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-1", want: "2.4.1"},
 	} {
 		r := resting()
 		r.Cluster.Status.StorageRollout.GarageNodeName = c.rolls
@@ -652,7 +648,7 @@ func TestNewestVersion(t *testing.T) {
 	}
 }
 
-// Since which version a node has a role is what tells a role that is lost from one that is still to come.
+// roleVersion distinguishes a lost role from one that is not yet assigned.
 func TestRoleVersion(t *testing.T) {
 	of := func(r Report, was int64) int64 {
 		(*r.Nodes)[0].GarageNode.Status.RoleVersion = was
@@ -679,18 +675,18 @@ func TestRoleVersion(t *testing.T) {
 		in     bool
 		want   int64
 	}{
-		"it has one":                               {in: true, want: 5},
-		"it has one since before":                  {was: 2, in: true, want: 2},
-		"it has the one that was to come":          {was: 5, in: true, want: 5},
-		"it had one":                               {was: 2, want: 2},
-		"it never had one":                         {},
-		"it is about to get one":                   {action: action(0, layout.Apply), want: 6},
-		"it is about to get one again":             {was: 2, action: action(0, layout.Apply), want: 2},
-		"another one is about to":                  {action: action(1, layout.Apply)},
-		"another one gets what it was to have":     {was: 6, action: action(1, layout.Apply)},
-		"another one gets one, and it had its own": {was: 2, action: action(1, layout.Apply), want: 2},
-		"what was staged for it is dropped":        {was: 6, action: action(0, layout.Withdraw), want: 6},
-		"nothing is done about it":                 {was: 6, want: 6},
+		"new role":                              {in: true, want: 5},
+		"existing role":                         {was: 2, in: true, want: 2},
+		"planned role applied":                  {was: 5, in: true, want: 5},
+		"role lost":                             {was: 2, want: 2},
+		"never had a role":                      {},
+		"assignment planned":                    {action: action(0, layout.Apply), want: 6},
+		"reassignment planned":                  {was: 2, action: action(0, layout.Apply), want: 2},
+		"assignment planned for another node":   {action: action(1, layout.Apply)},
+		"planned version used for another node": {was: 6, action: action(1, layout.Apply)},
+		"role lost while another node joins":    {was: 2, action: action(1, layout.Apply), want: 2},
+		"staged assignment reverted":            {was: 6, action: action(0, layout.Withdraw), want: 6},
+		"no action":                             {was: 6, want: 6},
 	} {
 		r := out()
 		if c.in {
@@ -704,7 +700,6 @@ func TestRoleVersion(t *testing.T) {
 	}
 }
 
-// What a node that is to be deleted is held by stays told where a pass does not come to it.
 func TestNodeThatIsHeld(t *testing.T) {
 	r := resting()
 	node := (*r.Nodes)[0]
@@ -720,11 +715,11 @@ func TestNodeThatIsHeld(t *testing.T) {
 	}
 	r.Removal.Held = map[string]string{}
 	if got := meta.FindStatusCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != nil {
-		t.Errorf("it is held no more, and told is %v", got)
+		t.Errorf("deletion is no longer blocked, but the condition is %v", got)
 	}
 }
 
-// The claims that are a node's own are recorded by UID once they are held, and the mark of a store's end goes when the node runs again.
+// PVCs with the finalizer are recorded by UID, and teardownSince is cleared when the node runs again.
 func TestNodeRecordsItsClaims(t *testing.T) {
 	size := resource.MustParse("1Gi")
 	node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}}}
@@ -749,20 +744,20 @@ func TestNodeRecordsItsClaims(t *testing.T) {
 	}
 	node.GarageNode.OwnerReferences = []metav1.OwnerReference{{Kind: "Composition", UID: "other", Controller: new(true)}}
 	if is := r.Node(node, now); is.TeardownSince != nil {
-		t.Error("a node that runs for a user's own controller stays marked")
+		t.Error("teardownSince kept on a node owned by a user's controller")
 	}
 	node.GarageNode.OwnerReferences = []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, UID: "was", Controller: new(true)}}
 	if is := r.Node(node, now); is.TeardownSince == nil {
-		t.Error("a node that is left of another GarageCluster is not marked any more")
+		t.Error("teardownSince cleared on a node owned by an earlier GarageCluster")
 	}
 	node.GarageNode.OwnerReferences, node.StatefulSet = nil, nil
 	node.GarageNode.Spec = v1beta1.GarageNodeSpec{External: &v1beta1.ExternalNode{}}
 	if is := r.Node(node, now); is.TeardownSince != nil {
-		t.Error("an external node stays marked")
+		t.Error("teardownSince kept on an external node")
 	}
 }
 
-// The tags on record are those by which a node's role is known as its own: another one's do not take their place.
+// The recorded tags identify the node's own role, so another owner's tags must not replace them.
 func TestNodeThatIsSomebodyElses(t *testing.T) {
 	r := resting()
 	node := (*r.Nodes)[0]

@@ -13,25 +13,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// nothingChanges is what a suspended GarageCluster says besides how its nodes are.
-const nothingChanges = "spec.maintenance.suspended is true: nothing is changed until it is not"
+const nothingChanges = "Reconciliation is paused until spec.maintenance.suspended is unset."
 
-// suspended says that a person wants nothing to be changed.
 func (r Report) suspended() bool { return ptr.Deref(r.Cluster.Spec.Maintenance.Suspended, false) }
 
-// readiness is Ready. Of a suspended GarageCluster it says how the nodes are, and not whether that is as the spec has it: what differs is
-// left so on a person's order, and is no failure.
+// readiness builds the Ready condition. For a suspended cluster it reflects node health only, because the user has
+// chosen to leave differences from the spec unreconciled.
 func (r Report) readiness(next v1beta2.GarageClusterStatus, topology, rolled metav1.Condition) metav1.Condition {
 	if !r.suspended() {
 		return r.ready(next, topology, rolled)
 	}
 	left := metav1.Condition{Status: metav1.ConditionTrue}
 	ready := r.ready(next, left, left)
-	ready.Message += "; " + nothingChanges
+	ready.Message = joinSentences(ready.Message, nothingChanges)
 	return ready
 }
 
-// suspension is the condition Suspended of the GarageCluster, which is there only while it is True.
+// suspension returns the GarageCluster's Suspended condition, which is present only while True.
 func (r Report) suspension() []metav1.Condition {
 	if !r.suspended() {
 		return nil
@@ -39,20 +37,19 @@ func (r Report) suspension() []metav1.Condition {
 	return []metav1.Condition{condition(v1beta2.ConditionSuspended, metav1.ConditionTrue, v1beta2.ReasonMaintenanceSuspended, nothingChanges)}
 }
 
-// suspensionOf is that of a node.
+// suspensionOf returns a GarageNode's Suspended condition, which is present only while True.
 func (r Report) suspensionOf(node observe.Node) []metav1.Condition {
 	switch {
 	case node.Suspended() != "":
 		return []metav1.Condition{condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonMaintenanceSuspended,
-			"spec.maintenance.suspended is true: its Pod, its disks and its role stay as they are until it is not")}
+			"The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset.")}
 	case r.suspended():
 		return []metav1.Condition{condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonClusterMaintenanceSuspended,
-			"spec.maintenance.suspended of GarageCluster "+r.Cluster.Name+" is true: nothing is changed until it is not")}
+			"Reconciliation is paused until spec.maintenance.suspended is unset on GarageCluster "+r.Cluster.Name+".")}
 	}
 	return nil
 }
 
-// left says which nodes stay as they are on a person's order; empty for none.
 func (r Report) left() string {
 	var names []string
 	for _, node := range r.nodes() {
@@ -63,10 +60,10 @@ func (r Report) left() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "; as it is stays what has spec.maintenance.suspended: " + msgfmt.Names(names)
+	return "Skipped because of spec.maintenance.suspended: " + msgfmt.Names(names)
 }
 
-// unlooked puts back, with the generation that they speak of, the conditions about what a suspended GarageCluster is not compared with.
+// keepUnevaluated restores the conditions that are not evaluated during suspension, with their observedGeneration.
 func (r Report) unlooked(found []metav1.Condition) []metav1.Condition {
 	if !r.suspended() {
 		return found

@@ -11,19 +11,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 )
 
-// A suspended GarageCluster says how its nodes are, and that they are left so on an order: none of it is a failure. What it is not compared
-// with stays as it was said, of the generation that it was said of.
+// A suspended cluster reports node health. Conditions that are not evaluated keep their value and generation.
 func TestSuspendedCluster(t *testing.T) {
-	const all = "; spec.maintenance.suspended is true: nothing is changed until it is not"
+	const all = " Reconciliation is paused until spec.maintenance.suspended is unset."
 	for name, c := range map[string]struct {
 		change func(*Report)
 		want   string
 	}{
-		"all is well":      {func(*Report) {}, "True ClusterReady: 3 nodes are connected and have their roles" + all},
-		"a node is silent": {func(r *Report) { silence(*r, 0); delete(r.Identity.Current, "g-storage-0") }, "False NotAllReplicasReady: 2 of 3 nodes are ready" + all + "; not ready: g-storage-0; kubectl describe garagenode g-storage-0 -n ns says why"},
-		"a member does not see all": {func(r *Report) {
+		"healthy":          {func(*Report) {}, "True ClusterReady: All 3 nodes are connected and have their roles." + all},
+		"node unreachable": {func(r *Report) { silence(*r, 0); delete(r.Identity.Current, "g-storage-0") }, "False NotAllReplicasReady: 2 of 3 nodes are ready." + all + " Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns)."},
+		"member is missing a peer": {func(r *Report) {
 			says(*r, 1, func(p *observe.Process) { p.Health.StorageNodesUp = 2 })
-		}, "False LayoutNotReady: a member does not see every node of the layout" + all},
+		}, "False LayoutNotReady: At least one member is not connected to every node in the layout." + all},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := resting()
@@ -31,12 +30,12 @@ func TestSuspendedCluster(t *testing.T) {
 			r.Cluster.Status = before
 			r.Cluster.Generation++
 			r.Cluster.Spec.Maintenance.Suspended = new(true)
-			r.Layout, r.Rollout = nil, nil // the pass does not come to them
+			r.Layout, r.Rollout = nil, nil // these steps are skipped
 			c.change(&r)
 			cluster, nodes := r.all()
 			for kind, want := range map[string]string{
 				v1beta2.ConditionReady:     c.want,
-				v1beta2.ConditionSuspended: "True MaintenanceSuspended: spec.maintenance.suspended is true: nothing is changed until it is not",
+				v1beta2.ConditionSuspended: "True MaintenanceSuspended: Reconciliation is paused until spec.maintenance.suspended is unset.",
 			} {
 				if got := told(cluster.Conditions, kind); got != want {
 					t.Errorf("%s is\n%s, want\n%s", kind, got, want)
@@ -47,15 +46,15 @@ func TestSuspendedCluster(t *testing.T) {
 					t.Errorf("%s is %+v, and was %+v", kind, is, was)
 				}
 			}
-			const want = "True ClusterMaintenanceSuspended: spec.maintenance.suspended of GarageCluster g is true: nothing is changed until it is not"
+			const want = "True ClusterMaintenanceSuspended: Reconciliation is paused until spec.maintenance.suspended is unset on GarageCluster g."
 			if got := told(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended); got != want {
-				t.Errorf("a node says %s, want %s", got, want)
+				t.Errorf("node condition is %s, want %s", got, want)
 			}
 		})
 	}
 }
 
-// A suspended node says so itself, and the GarageCluster where it says that all is as it is to be. When it is over nothing is left of it.
+// Both the node and the cluster report a node's suspension. The condition disappears when the node resumes.
 func TestSuspendedNode(t *testing.T) {
 	r := resting()
 	(*r.Nodes)[1].GarageNode.Spec.Maintenance.Suspended = new(true)
@@ -65,20 +64,20 @@ func TestSuspendedNode(t *testing.T) {
 		kind, want string
 	}{
 		{cluster.Conditions, v1beta2.ConditionSuspended, "none"},
-		{cluster.Conditions, v1beta2.ConditionReady, "True ClusterReady: 3 nodes are connected and have their roles"},
-		{cluster.Conditions, v1beta2.ConditionStorageTopologyReady, "True Converged: version 2 of the layout has every node; as it is stays what has spec.maintenance.suspended: g-storage-1"},
+		{cluster.Conditions, v1beta2.ConditionReady, "True ClusterReady: All 3 nodes are connected and have their roles."},
+		{cluster.Conditions, v1beta2.ConditionStorageTopologyReady, "True Converged: Layout version 2 includes every node. Skipped because of spec.maintenance.suspended: g-storage-1"},
 		{nodes["g-storage-0"].Conditions, v1beta1.ConditionSuspended, "none"},
-		{nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended, "True MaintenanceSuspended: spec.maintenance.suspended is true: its Pod, its disks and its role stay as they are until it is not"},
+		{nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended, "True MaintenanceSuspended: The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset."},
 	} {
 		if got := told(c.of, c.kind); got != c.want {
 			t.Errorf("%s is\n%s, want\n%s", c.kind, got, c.want)
 		}
 	}
-	if want := "version 2 of the layout is what the spec asks for; as it is stays what has spec.maintenance.suspended: g-storage-1"; cluster.LayoutDiagnosis != want {
+	if want := "Layout version 2 matches the spec. Skipped because of spec.maintenance.suspended: g-storage-1"; cluster.LayoutDiagnosis != want {
 		t.Errorf("the diagnosis is %q, want %q", cluster.LayoutDiagnosis, want)
 	}
 	(*r.Nodes)[1].GarageNode.Status, (*r.Nodes)[1].GarageNode.Spec.Maintenance.Suspended = nodes["g-storage-1"], nil
 	if _, nodes = r.all(); told(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended) != "none" {
-		t.Error("it is suspended for ever")
+		t.Error("Suspended condition remains after resuming")
 	}
 }

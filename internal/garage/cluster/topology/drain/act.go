@@ -18,35 +18,36 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// API is what a member is told over.
+// API is the part of the Garage Admin API that a drain uses to change a member.
 type API interface {
 	layout.API
 	LaunchRepairOperation(ctx context.Context, repair adminapi.Repair) (adminapi.NodeID, error)
 	SetWorkerVariable(ctx context.Context, name, value string) (adminapi.NodeID, error)
 }
 
-// An Actor takes actions.
+// An Actor executes the actions that Decide plans.
 type Actor struct {
-	// Applier writes.
+	// Applier writes Kubernetes objects.
 	Applier *apply.Applier
-	// Reread makes the World afresh, with the nodes that it is of: objects from the API server, new answers of every member. Its
-	// Journal is the one that was written.
+	// Reread builds a fresh Input from the API server and from every member, and returns it with the observed nodes.
+	// The Input must contain the persisted journal.
 	Reread func(ctx context.Context) (World, observe.Nodes)
-	// Now is the time.
+	// Now returns the current time.
 	Now func() time.Time
-	// Of is the Admin API of a node.
+	// ClientFor returns the Admin API client for a node.
 	Of func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error)
-	// Looker makes the Pod that looks at the disks of a node.
+	// ScanPod renders the disk-scan Pod for a node.
 	Looker func(node observe.Node, token string) (*corev1.Pod, error)
 }
 
-// Act takes the action if the facts, read once more, still call for it. The journal must have been written before. The plan is the
-// second one: of Complete and Abandon its journal is to be written, with nothing done in between.
+// Act re-reads the cluster, decides again, and executes the action only if the new plan calls for the same one. The
+// caller must persist the journal first. Act returns the new plan. After Complete and Abandon the caller must persist
+// that plan's journal before doing anything else.
 func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, error) {
 	world, nodes := a.Reread(ctx)
 	again := Decide(world, a.Now())
 	if again.Action == nil || !reflect.DeepEqual(*again.Action, action) {
-		return again, outcome.Moved(fmt.Sprintf("the facts moved before %s", action.Kind)), nil
+		return again, outcome.Moved(fmt.Sprintf("cluster state changed before drain action %s", action.Kind)), nil
 	}
 	out, err := outcome.Continue(), error(nil)
 	switch action.Kind {
@@ -67,7 +68,6 @@ func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, 
 	return again, out, err
 }
 
-// change has the layout's writer make the version, or drop what is staged.
 func (a *Actor) change(ctx context.Context, nodes observe.Nodes, action Action) (outcome.Outcome, error) {
 	api, err := a.Of(ctx, nodes, action.Node)
 	if err != nil {
@@ -80,7 +80,7 @@ func (a *Actor) change(ctx context.Context, nodes observe.Nodes, action Action) 
 	return layout.Write(ctx, api, layout.Action{Kind: kind, Writer: action.Node, Change: action.Change, Version: action.Version, Hash: action.Hash})
 }
 
-// tell has one node do something.
+// callNode executes a Launch or SetTranquility action and verifies that the intended node handled it.
 func (a *Actor) tell(ctx context.Context, nodes observe.Nodes, action Action) error {
 	api, err := a.Of(ctx, nodes, action.Node)
 	if err != nil {
@@ -93,16 +93,16 @@ func (a *Actor) tell(ctx context.Context, nodes observe.Nodes, action Action) er
 		answered, err = api.LaunchRepairOperation(ctx, action.Repair)
 	}
 	if err == nil && answered != action.Node {
-		return fmt.Errorf("%s was for node %.16s, and node %.16s has answered", action.Kind, action.Node, answered)
+		return fmt.Errorf("drain action %s was meant for node %.16s, but node %.16s responded", action.Kind, action.Node, answered)
 	}
 	return err
 }
 
-// list has a Pod look at the disks. One that was made before is left to it.
+// startScan creates the disk-scan Pod. It is idempotent for a given token.
 func (a *Actor) list(ctx context.Context, nodes observe.Nodes, name, token string) error {
 	node, exists := nodes.Get(name)
 	if !exists || node.Pod == nil {
-		return fmt.Errorf("%s has no Pod whose disks could be looked at", name)
+		return fmt.Errorf("cannot scan the disks of %s: it has no Pod", name)
 	}
 	pod, err := a.Looker(node, token)
 	if err != nil {
@@ -112,8 +112,8 @@ func (a *Actor) list(ctx context.Context, nodes observe.Nodes, name, token strin
 	return err
 }
 
-// Dismiss deletes the GarageNode of a node that is proved, or never had a role, and that the controller has made, if the facts,
-// read once more, still say so.
+// DeleteNode re-reads the cluster and deletes the named GarageNode if allowed accepts the fresh plan. It is meant for
+// operator-created nodes that are drained or never had a role. It reports whether it attempted the deletion.
 func (a *Actor) Dismiss(ctx context.Context, name string, may func(Plan, observe.Node) bool) (done bool, err error) {
 	world, nodes := a.Reread(ctx)
 	node, exists := nodes.Get(name)
@@ -123,7 +123,7 @@ func (a *Actor) Dismiss(ctx context.Context, name string, may func(Plan, observe
 	return true, a.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
 }
 
-// Sweep deletes the Pods that have looked at disks and that the journal does not name any more.
+// DeleteStaleScanPods deletes the disk-scan Pods that the journal no longer references.
 func (a *Actor) Sweep(ctx context.Context, nodes observe.Nodes, journal *Journal) error {
 	for _, node := range nodes {
 		for i := range node.Listings {

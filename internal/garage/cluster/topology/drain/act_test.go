@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// A teller is a member that notes what it is told, and answers as somebody.
+// fakeAPI records the calls it receives and responds with a given node ID.
 type teller struct {
 	API
 	as     adminapi.NodeID
@@ -46,7 +46,7 @@ func (m *teller) RevertClusterLayout(context.Context) (adminapi.Layout, error) {
 	return m.at, nil
 }
 
-// act takes the action of the plan that the drive is at, in a World that has changed meanwhile.
+// act executes the planned action after applying meanwhile to the input.
 func (d *drive) act(m *teller, meanwhile func(*World)) (Plan, bool, error) {
 	d.Helper()
 	w := d.w
@@ -62,7 +62,7 @@ func (d *drive) act(m *teller, meanwhile func(*World)) (Plan, bool, error) {
 
 func nothingElse(*World) {}
 
-// An action is taken if it is still called for, and by the member that it is for.
+// An action runs only if a fresh decision still calls for it, and must reach the intended node.
 func TestActDecidesAgain(t *testing.T) {
 	d := to(t, PhaseCopyingBlocks)
 	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
@@ -72,39 +72,37 @@ func TestActDecidesAgain(t *testing.T) {
 		calls       int
 		done, fails bool
 	}{
-		"as before":          {nothingElse, id(0), 1, true, false},
-		"another answers":    {nothingElse, id(1), 1, true, true},
-		"it has begun":       {func(w *World) { says(w, 0, repaired(3)) }, id(0), 0, false, false},
-		"a member is away":   {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, id(0), 0, false, false},
-		"nothing was read":   {func(w *World) { *w = World{} }, id(0), 0, false, false},
-		"another life of it": {func(w *World) { w.Members[0].Life = "pod-0/1" }, id(0), 1, true, false},
+		"unchanged":              {nothingElse, id(0), 1, true, false},
+		"wrong node responds":    {nothingElse, id(1), 1, true, true},
+		"repair already started": {func(w *World) { says(w, 0, repaired(3)) }, id(0), 0, false, false},
+		"member unreachable":     {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, id(0), 0, false, false},
+		"empty input":            {func(w *World) { *w = World{} }, id(0), 0, false, false},
+		"node restarted":         {func(w *World) { w.Members[0].Life = "pod-0/1" }, id(0), 1, true, false},
 	} {
 		m := &teller{as: c.as}
 		_, done, err := d.act(m, c.meanwhile)
 		if len(m.called) != c.calls || done != c.done || (err != nil) != c.fails {
-			t.Errorf("%s: told %v, done %t, %v", name, m.called, done, err)
+			t.Errorf("%s: calls %v, done %t, %v", name, m.called, done, err)
 		}
 	}
 }
 
-// A destination is told for how long to rest.
 func TestActPaces(t *testing.T) {
 	d := follows(t)
 	d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
 	m := &teller{as: id(0)}
 	if _, done, err := d.act(m, nothingElse); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
-		t.Errorf("told %v, done %t, %v", m.called, done, err)
+		t.Errorf("calls %v, done %t, %v", m.called, done, err)
 	}
 	if _, _, err := d.act(&teller{as: id(1)}, nothingElse); err == nil {
-		t.Error("another one has answered, and that is no error")
+		t.Error("want an error when the wrong node responds")
 	}
 	m = &teller{as: id(0)}
 	if _, done, err := d.act(m, func(w *World) { says(w, 0, rests(7)) }); done || err != nil || len(m.called) > 0 {
-		t.Errorf("somebody has chosen 7, of which the journal does not know: told %v, done %t, %v", m.called, done, err)
+		t.Errorf("overwrote a tranquility that is not journalled: calls %v, done %t, %v", m.called, done, err)
 	}
 }
 
-// A removal that Garage refuses is withdrawn, and the reason is for the journal.
 func TestActRefused(t *testing.T) {
 	d := to(t, PhaseRemovingRole)
 	d.goes(0, PhaseRemovingRole, Remove)
@@ -112,28 +110,26 @@ func TestActRefused(t *testing.T) {
 	m := &teller{at: says.Layout}
 	plan, _, err := d.act(m, nothingElse)
 	if err != nil || plan.Journal.Refused != "too few zones" || !slices.Equal(m.called, []string{"Update", "Preview", "Revert"}) {
-		t.Errorf("refused %q, told %v, %v", plan.Journal.Refused, m.called, err)
+		t.Errorf("refused %q, calls %v, %v", plan.Journal.Refused, m.called, err)
 	}
 }
 
-// That all was seen is of the second look.
 func TestActCompletes(t *testing.T) {
 	d := to(t, PhaseFinalCheck)
 	d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Corrupted: []string{"x"}})
 	d.goes(time.Second, PhaseFinalCheck, Complete)
 	if files := d.plan.Figures.Corrupted; !slices.Equal(files, []string{"x"}) {
-		t.Errorf("put aside are %v", files)
+		t.Errorf("corrupted files = %v", files)
 	}
 	if plan, done, err := d.act(&teller{}, nothingElse); err != nil || !done || !plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
 		t.Errorf("done %t at %s, %v", done, plan.Journal.CompletedAt, err)
 	}
 	if plan, done, _ := d.act(&teller{}, func(w *World) { w.Lacks = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
-		t.Error("it is called proved by a second look that does not say so")
+		t.Error("drain completed although the cluster was unhealthy on re-read")
 	}
 }
 
-// A drain whose source is gone ends with nothing in the journal.
 func TestActAbandons(t *testing.T) {
 	d := to(t, PhaseFlushingSource)
 	d.w.Gone, d.w.Members = true, d.w.Members[:source]
@@ -142,11 +138,11 @@ func TestActAbandons(t *testing.T) {
 		t.Errorf("done %t, %+v, %v", done, plan, err)
 	}
 	if _, done, _ := d.act(&teller{}, func(w *World) { w.Gone = false }); done {
-		t.Error("it has ended, and the source is there")
+		t.Error("drain abandoned although the source exists")
 	}
 }
 
-// While a look goes on nobody looks again; and a proved node that is gone ends the drain.
+// A running scan is not started twice, and deleting the source ends the drain only after completion.
 func TestLookingAndTheEnd(t *testing.T) {
 	d := to(t, PhaseVerifyingSourceEmpty)
 	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
@@ -158,7 +154,7 @@ func TestLookingAndTheEnd(t *testing.T) {
 	d = to(t, end)
 	d.w.Members = d.w.Members[:source]
 	if plan := Decide(d.w, d.now); plan.Journal != nil || plan.Step != "" {
-		t.Errorf("it goes on: %+v", plan)
+		t.Errorf("drain did not end: %+v", plan)
 	}
 	d = to(t, PhaseFinalCheck)
 	d.w.Members = d.w.Members[:source]

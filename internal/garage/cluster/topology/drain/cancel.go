@@ -9,27 +9,29 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// wayBack is what has to be so before the layout is touched on the way back.
+// cancelChecks must pass before a cancellation changes the layout.
 var wayBack = []gates.Check[*proof]{
 	{Name: GateAnswers, Holds: silent},
 	{Name: GateSettled, Holds: moving},
 }
 
-// ready is what has to be so besides before a way back begins that is no drain's: from then on the layout's own writer changes nothing.
+// restoreChecks must also pass before the operator starts restoring a role that no drain removed. Once the journal
+// exists, it blocks all ordinary layout changes.
 var ready = []gates.Check[*proof]{
 	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return foreign(p, p.undo(true)) }},
 	{Name: GateErrors, Holds: unclean},
 }
 
-// cancel closes a drain that nobody asks for any more. Before the removal was applied our own staging is dropped, and no other.
-// Afterwards what was seen is dropped, and the role is given back in a version of its own. A drain that has begun to go back
-// goes back to the end, whatever is asked for meanwhile.
+// cancel undoes a drain that is no longer requested. If the removal is only staged, it reverts that staged change and
+// no other. If the removal was applied, it discards the evidence and restores the role in a new layout version. From
+// then on the cancellation runs to completion, even if the drain is requested again.
 //
-// Where there is nothing to take back the drain ends, whoever is silent: a member that is lost for good would hold it for ever. If the
-// removal comes to light later, the way back is that of a role which is gone without a drain (regain).
+// With nothing to undo, the drain ends even if members are unreachable: a permanently lost member would otherwise block
+// it forever. If the removal turns out to have been applied, restoreLostRole handles it.
 //
-// Before the role is given back the destinations have copied what they are to have (CopyingBlocks). A source that has given its rows away
-// deletes its blocks some time later; with a role it may be the only one that it asks, and its rows come back after that.
+// The destinations must finish CopyingBlocks before the role is restored. A source that has offloaded its rows deletes
+// its blocks after a delay. With its role back it may be the only owner of a block, so it would offer the block to no
+// other node and delete it before the rows return.
 func (p *proof) cancel() Plan {
 	if p.nothingToUndo() {
 		return p.end()
@@ -40,7 +42,7 @@ func (p *proof) cancel() Plan {
 		p.turnBack(gone)
 	}
 	change := p.undo(gone)
-	if why, holds := foreign(p, change); holds && (gone || p.oursIsStaged()) { // what we staged has company
+	if why, holds := foreign(p, change); holds && (gone || p.oursIsStaged()) { // a revert or apply would include foreign changes
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateStaging, Why: why})
 	}
 	if gone {
@@ -58,18 +60,15 @@ func (p *proof) cancel() Plan {
 	return p.finish(plan)
 }
 
-// nothingToUndo says that the newest layout which a member shows has the source's role, or that the source is gone, and that nothing of
-// ours is staged.
+// nothingToUndo reports whether the removal is not staged and the source either has its role or no longer exists.
 func (p *proof) nothingToUndo() bool {
 	return p.at.Version > 0 && (p.hasRole() || p.Gone) && !p.oursIsStaged()
 }
 
-// roleComesBack says that the source has no role any more, and is there to have it again.
 func (p *proof) roleComesBack() bool {
 	return p.at.Version > 0 && !adminapi.HasRole(p.at.Roles, p.j.ID) && !p.Gone
 }
 
-// wayOut is the step of a drain that comes to no proof.
 func (p *proof) wayOut() Phase {
 	if p.Gone {
 		return PhaseSourceGone
@@ -77,7 +76,8 @@ func (p *proof) wayOut() Phase {
 	return PhaseCancelling
 }
 
-// end closes the journal once every node has the rests that it had. That a source is gone without a proof is told of.
+// closeJournal ends the drain once every node's resync tranquility is restored. If the source disappeared without a
+// proof, it plans Abandon so that the operator emits an event.
 func (p *proof) end() Plan {
 	seen := p.slow()
 	switch {
@@ -89,7 +89,6 @@ func (p *proof) end() Plan {
 	return p.finish(Plan{Step: p.wayOut(), Action: seen.action, Gates: seen.gates})
 }
 
-// copyFirst is what goes before the role.
 func (p *proof) copyFirst(plan *Plan) {
 	if p.j.Refused != "" {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
@@ -100,8 +99,9 @@ func (p *proof) copyFirst(plan *Plan) {
 	}
 }
 
-// regain is the way back of a node whose role is gone without a drain: by somebody's hand, or by a request of a drain that was called
-// off, which came late. It begins when every member can be asked, so that a node which is lost for good holds nothing by this.
+// restoreLostRole restores a role that was removed without a drain, either manually or by a delayed request from a
+// cancelled drain. It starts only when every member responds, so that a permanently lost node cannot leave a journal
+// open.
 func regain(w World, now time.Time) Plan {
 	p := first(w, *w.Lost, now)
 	p.j.Cancelled = true
@@ -109,14 +109,15 @@ func regain(w World, now time.Time) Plan {
 	switch {
 	case len(plan.Gates) > 0:
 	case adminapi.HasRole(p.at.Roles, p.j.ID):
-		return Plan{} // it has it again
+		return Plan{} // the role is already back
 	default:
 		plan.Journal, plan.Wake = p.j, soon
 	}
 	return plan
 }
 
-// undo is the change that may be staged on the way back: the removal before it was applied, and the role after.
+// ownChange returns the only change that may be staged during a cancellation: the removal before it is applied, and the
+// role assignment afterwards.
 func (p *proof) undo(gone bool) adminapi.LayoutChange {
 	if gone {
 		return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(p.j.ID, p.j.Role)}}
@@ -124,8 +125,8 @@ func (p *proof) undo(gone bool) adminapi.LayoutChange {
 	return removal(p.j.ID)
 }
 
-// turnBack drops what was seen, except for what the destinations have copied in the layout that is there: in another one other blocks
-// are theirs, and Garage may take what it has refused.
+// markCancelled discards the evidence. It keeps the destinations' repairs only if the layout is unchanged, because
+// another layout assigns them other blocks. A new layout also clears a rejection, since Garage may now accept the role.
 func (p *proof) turnBack(gone bool) {
 	copies, seen, roles := p.j.Copies, p.j.Seen, p.j.Roles
 	if !p.j.Cancelled {
@@ -144,7 +145,6 @@ func (p *proof) turnBack(gone bool) {
 	p.j.Refused = ""
 }
 
-// oursIsStaged says that some member shows our removal among what is staged.
 func (p *proof) oursIsStaged() bool {
 	ours := adminapi.Remove(p.j.ID)
 	return slices.ContainsFunc(p.Members, func(m Member) bool {

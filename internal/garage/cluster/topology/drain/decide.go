@@ -10,71 +10,71 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// A Kind is what is done.
+// Kind identifies the type of an Action.
 type Kind string
 
 const (
-	// Remove stages the removal of the source's role, unless it is staged already, and makes the next version of it.
+	// Remove stages the removal of the source's role, if necessary, and applies it as a new layout version.
 	Remove Kind = "Remove"
-	// Launch launches a repair.
+	// Launch starts a Garage repair on one node.
 	Launch Kind = "Launch"
-	// Pace sets for how long the workers that check blocks rest in between.
-	Pace Kind = "Pace"
-	// List has the data directories of the source listed.
-	List Kind = "List"
-	// Complete writes down that all was seen.
+	// SetTranquility sets a node's resync-tranquility, which throttles its resync workers.
+	Pace Kind = "SetTranquility"
+	// Scan starts a Pod that counts the block files in the source's data directories.
+	List Kind = "Scan"
+	// Complete records that every phase has passed.
 	Complete Kind = "Complete"
-	// Abandon ends the drain of a source that is gone without a proof.
+	// Abandon ends a drain whose source disappeared before the drain completed.
 	Abandon Kind = "Abandon"
-	// Withdraw drops the removal that we have staged ourselves.
+	// Withdraw reverts the removal that the operator staged.
 	Withdraw Kind = "Withdraw"
-	// GiveBack makes a version in which the source has its role again.
-	GiveBack Kind = "GiveBack"
+	// RestoreRole applies a layout version that gives the source its role back.
+	GiveBack Kind = "RestoreRole"
 )
 
-// An Action is one thing done. The journal must have been written before.
+// An Action is a single operation on the cluster. The journal must be persisted before it runs.
 type Action struct {
 	Kind Kind
-	// Node is the one that is told.
+	// Node is the node that receives the request.
 	Node adminapi.NodeID
-	// Change, Version and Hash are of Remove and GiveBack: the change and the version that it makes. Of Withdraw, Version is
-	// the present one, and Hash of what is staged.
+	// Change, Version and Hash describe the layout change and the version it creates, for Remove and RestoreRole. For
+	// Withdraw, Version is the current version and Hash identifies the staged change.
 	Change  adminapi.LayoutChange
 	Version uint64
 	Hash    string
-	// Repair is what Launch launches.
+	// Repair is the type of repair that Launch starts.
 	Repair adminapi.Repair
-	// Tranquility is what Pace sets, and Was what the node has by the reading that it was decided on: with another value it is another
-	// action, since what a person has chosen meanwhile is to be in the journal first.
+	// Tranquility is the value that SetTranquility sets, and Previous is the value observed when deciding. If a user
+	// changes the setting in between, the actions differ and the user's value is journalled first.
 	Tranquility, Was uint64
-	// Token is that of List.
+	// Token identifies the disk scan that Scan starts.
 	Token string
 }
 
-// Plan is what to do now, or what it waits for.
+// Plan is the result of Decide: the next action and the gates that block the drain.
 type Plan struct {
-	// Step is where the drain stands; empty outside of one.
+	// Step is the current phase. It is empty if no drain is requested or running.
 	Step Phase
-	// Action is what may be done now. It may be what the gates wait for.
+	// Action is the next action, or nil. It can accompany blocking gates, if it is what unblocks them.
 	Action *Action
-	// Gates are what holds the step, each with its reason.
+	// Gates are the gates that block the current phase.
 	Gates []gates.Gate
-	// Wake is when to look again.
+	// RequeueAfter is the delay before the next reconcile.
 	Wake time.Duration
-	// Figures are what was measured.
+	// Progress measures the remaining work.
 	Figures Figures
-	// Earliest is before when the drain cannot end, whatever happens.
+	// Earliest is the earliest time at which the drain can complete.
 	Earliest time.Time
-	// Proved says that it is on record that the source may go, and that what can be seen now still says so.
+	// Proved reports whether completion is recorded in the journal and every phase still passes.
 	Proved bool
-	// Journal is what the status has to say before the action is taken; nil outside of a drain.
+	// Journal must be written to the status before Action runs. It is nil if no drain is running.
 	Journal *Journal
 }
 
-// Phase is the name of a step.
+// Phase names a stage of a drain, as shown in status.storageDrain.step. Steps defines their order.
 type Phase string
 
-// The steps, in their order.
+// The phases of a drain. docs/design/garage-drain.md explains each one.
 const (
 	PhasePreflight             Phase = "Preflight"
 	PhaseRemovingRole          Phase = "RemovingRole"
@@ -86,19 +86,19 @@ const (
 	PhaseVerifyingSourceEmpty  Phase = "VerifyingSourceEmpty"
 	PhaseVerifyingDestinations Phase = "VerifyingDestinations"
 	PhaseFinalCheck            Phase = "FinalCheck"
-	// Cancelling is the way back.
+	// PhaseCancelling means that the drain is being undone.
 	PhaseCancelling Phase = "Cancelling"
-	// SourceGone is the end of a drain whose source is gone without a proof.
+	// PhaseSourceGone means that the source's GarageNode disappeared before the drain completed.
 	PhaseSourceGone Phase = "SourceGone"
 )
 
-// A Step is one thing that must be seen.
+// A Step pairs a phase with the check that must pass to leave it.
 type Step struct {
 	Name Phase
 	see  func(*proof) sight
 }
 
-// sight is what a step has to say: nothing when it has seen what it must.
+// stepResult is the outcome of a step. The zero value means that the step passed.
 type sight struct {
 	gates  []gates.Gate
 	action *Action
@@ -106,32 +106,32 @@ type sight struct {
 
 func (s sight) passed() bool { return len(s.gates) == 0 && s.action == nil }
 
-// Steps are RemovingRole to FinalCheck. Each is looked at in every pass, in this order, up to the first that has not seen what it must; and
-// each drops what was seen before if the facts deny it.
+// Steps returns the steps from RemovingRole to FinalCheck. Every reconcile evaluates them from the start and stops at
+// the first that does not pass. Each step discards the evidence that the current observation contradicts.
 func Steps() []Step {
 	return []Step{
 		{PhaseRemovingRole, shown}, {PhaseSettlingLayout, oneVersion}, {PhaseMovingMetadata, emptied}, {PhaseCopyingBlocks, copied}, {PhaseWaitingForBlockGC, delayed}, {PhaseFlushingSource, flushed}, {PhaseVerifyingSourceEmpty, listed}, {PhaseVerifyingDestinations, checked}, {PhaseFinalCheck, onceMore},
 	}
 }
 
-// How soon to look again.
+// Requeue intervals.
 const (
 	soon   = 2 * time.Second
 	poll   = 10 * time.Second
 	seldom = time.Minute
 )
 
-// Decide says what is next in a drain.
+// Decide returns the next action of a drain and the gates that block it.
 func Decide(w World, now time.Time) Plan { return DecideBy(Steps(), w, now) }
 
-// DecideBy is Decide with other steps than all. It is for models, which leave one out to see what it is good for.
+// DecideWithSteps is Decide with a custom list of steps. Simulations omit a step to show which data loss it prevents.
 func DecideBy(steps []Step, w World, now time.Time) Plan {
 	if w.Journal == nil {
 		return begin(w, now)
 	}
 	p := newProof(w, now)
 	if p.source == nil && !p.j.CompletedAt.IsZero() {
-		return Plan{} // it was proved, and is gone
+		return Plan{} // the drain completed and the source was deleted
 	}
 	if p.Gone || p.j.Cancelled || !p.wanted() {
 		return p.cancel()
@@ -144,7 +144,7 @@ func DecideBy(steps []Step, w World, now time.Time) Plan {
 	return p.prove(steps)
 }
 
-// prove goes through the steps up to the first that has not seen what it must.
+// prove evaluates the steps in order and stops at the first that does not pass.
 func (p *proof) prove(steps []Step) Plan {
 	plan := Plan{Step: steps[len(steps)-1].Name}
 	for _, step := range steps {
@@ -154,7 +154,7 @@ func (p *proof) prove(steps []Step) Plan {
 		}
 		plan.Step, plan.Gates, plan.Action = step.Name, seen.gates, seen.action
 		if step.Name != PhaseFinalCheck && p.j.CompletedAt.IsZero() {
-			p.j.Last = nil // the last listing is of the pass in which all the others hold
+			p.j.Last = nil // the final scan counts only while all earlier steps keep passing
 		}
 		return p.finish(plan)
 	}
@@ -169,15 +169,15 @@ func (p *proof) prove(steps []Step) Plan {
 	return p.finish(plan)
 }
 
-// proof is the World as seen for the source that is in the journal.
+// proof is the working state of one decision about the journal's source.
 type proof struct {
 	World
 	now time.Time
-	// j is what the journal is to be.
+	// j is a copy of the journal that the steps update.
 	j *Journal
-	// source is nil when there is no such node.
+	// source is nil if no member has the journal's node ID.
 	source *Member
-	// at is the newest layout that a member shows, and teller the first member by name that shows it and has a role in it.
+	// latest is the newest layout that any member reports. writer is the member that receives layout changes.
 	at     adminapi.Layout
 	teller adminapi.NodeID
 }
@@ -203,7 +203,8 @@ func cloned(repairs []Repair) []Repair {
 	return repairs
 }
 
-// newest is the newest layout that any member shows, and whom to tell what is to be done about it: never the node that goes.
+// newestLayout returns the newest layout that any member reports, and the first member, other than the excluded one,
+// that reports this layout and has a role in it.
 func newest(members []Member, without adminapi.NodeID) (at adminapi.Layout, teller adminapi.NodeID) {
 	for _, m := range members {
 		if says, known := m.Says.Get(); known && says.Layout.Version > at.Version {
@@ -219,20 +220,19 @@ func newest(members []Member, without adminapi.NodeID) (at adminapi.Layout, tell
 	return at, ""
 }
 
-// members are the nodes that have to answer: those with a role that can be asked, and the source.
+// members returns the nodes that must respond: the managed nodes with a role, and the source.
 func (p *proof) members() []*Member {
 	return p.some(func(m *Member) bool { return adminapi.HasRole(p.at.Roles, m.ID) || m.ID == p.j.ID })
 }
 
-// views are those of the members that say how they see the layout: all but a source that runs elsewhere.
+// managedMembers returns the members whose own view of the layout is available, which excludes an external source.
 func (p *proof) views() []*Member {
 	return slices.DeleteFunc(p.members(), func(m *Member) bool { return m.External })
 }
 
-// elsewhere says that the source's disks cannot be looked at.
 func (p *proof) elsewhere() bool { return p.source != nil && p.source.External }
 
-// destinations are those that store data without the source.
+// destinations returns the managed storage nodes other than the source.
 func (p *proof) destinations() []*Member {
 	return p.some(func(m *Member) bool {
 		return m.ID != p.j.ID && slices.ContainsFunc(p.at.Roles, func(r adminapi.NodeRole) bool {
@@ -252,10 +252,8 @@ func (p *proof) some(which func(*Member) bool) []*Member {
 	return found
 }
 
-// wanted says that the source is still to go.
 func (p *proof) wanted() bool { return p.Deleted || p.Order != nil && p.Order.ID == p.j.ID }
 
-// removal is the change that takes the source's role away.
 func removal(id adminapi.NodeID) adminapi.LayoutChange {
 	return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id)}}
 }
@@ -264,7 +262,7 @@ func staged(at adminapi.Layout) adminapi.LayoutChange {
 	return adminapi.LayoutChange{Roles: at.Staged, Redundancy: at.StagedRedundancy}
 }
 
-// hashOf names who has which role.
+// hashOf returns a digest of the layout's roles and zone redundancy.
 func hashOf(at adminapi.Layout) string {
 	whole := adminapi.LayoutChange{Redundancy: &at.Redundancy}
 	for _, role := range at.Roles {
@@ -273,19 +271,19 @@ func hashOf(at adminapi.Layout) string {
 	return layout.Hash(whole)
 }
 
-// forget drops everything that was seen of the layout that is no more.
+// resetEvidence discards all evidence, which is valid for one layout only.
 func (p *proof) forget() {
 	p.j.Seen, p.j.Roles, p.j.SettledAt = 0, "", time.Time{}
 	p.forgetRows()
 }
 
-// forgetRows drops everything that was seen since the source had no rows.
+// resetSinceEmpty discards the evidence gathered since the source's tables became empty.
 func (p *proof) forgetRows() {
 	p.j.EmptyAt, p.j.Copies, p.j.Checks, p.j.Recount = time.Time{}, nil, nil, nil
 	p.forgetSource()
 }
 
-// forgetSource drops what was seen of the source's blocks.
+// resetSource discards the evidence about the source's blocks.
 func (p *proof) forgetSource() {
 	p.j.Source = nil
 	p.forgetListings()
@@ -293,7 +291,7 @@ func (p *proof) forgetSource() {
 
 func (p *proof) forgetListings() { p.j.Listed, p.j.Last, p.j.CompletedAt = nil, nil, time.Time{} }
 
-// finish adds to the plan what every plan has.
+// finish adds the journal, the progress and the requeue interval to a plan.
 func (p *proof) finish(plan Plan) Plan {
 	plan.Journal = p.j
 	plan.Earliest, plan.Figures = p.earliest(), p.figures()
@@ -302,7 +300,7 @@ func (p *proof) finish(plan Plan) Plan {
 		plan.Wake = soon
 	case plan.Proved:
 		plan.Wake = seldom
-	case plan.Step == PhaseWaitingForBlockGC: // a clock, which nobody has to be asked for
+	case plan.Step == PhaseWaitingForBlockGC: // only a timer is pending, so poll less often
 		plan.Wake = min(3*poll, max(poll, p.delayEnd().Sub(p.now)))
 	default:
 		plan.Wake = poll
@@ -310,7 +308,7 @@ func (p *proof) finish(plan Plan) Plan {
 	return plan
 }
 
-// earliest is before when the drain cannot end: the delays that run, and those that have to follow.
+// earliest returns a lower bound for the completion time, based on the running and pending delays.
 func (p *proof) earliest() time.Time {
 	end := p.j.StartedAt.Add(max(resync.Deletion, p.rpc()) + resync.Margin)
 	if p.j.Cancelled {

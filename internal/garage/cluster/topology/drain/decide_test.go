@@ -23,10 +23,10 @@ var (
 	role  = adminapi.Role{Zone: "a", Capacity: adminapi.Bytes(1 << 30)}
 )
 
-// source is the number of the node that goes.
+// source is the index of the node being drained.
 const source = 3
 
-// member is one that has nothing to hide, in version 1 with four storage nodes.
+// member returns a healthy member of a four-node layout at version 1.
 func member(i int) Member {
 	says := Says{
 		Info:    adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB (using Heed)"},
@@ -60,7 +60,6 @@ func world() World {
 	return w
 }
 
-// says changes what a member says.
 func says(w *World, i int, change func(*Says)) {
 	told, _ := w.Members[i].Says.Get()
 	told.Workers = slices.Clone(told.Workers)
@@ -75,7 +74,7 @@ func everybody(w *World, change func(*Says)) {
 	}
 }
 
-// applied has the removal be in every view.
+// applied removes the source's role in layout version 2.
 func applied(s *Says) {
 	s.Layout.Version, s.History.CurrentVersion = 2, 2
 	s.Layout.Roles = s.Layout.Roles[:3]
@@ -85,7 +84,7 @@ func empty(s *Says) {
 	s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "block_ref": {}})
 }
 
-// repaired has a member list a repair that has ended, with this number.
+// repaired adds a finished repair worker with the given ID.
 func repaired(number uint64) func(*Says) {
 	return func(s *Says) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: number, Name: "Block repair worker", State: adminapi.WorkerDone})
@@ -97,7 +96,7 @@ func flush(s *Says) {
 	s.Workers[0].QueueLength = fact.Known(uint64(0))
 }
 
-// A drive is a drain that goes on in time.
+// A driver steps a drain through simulated time.
 type drive struct {
 	*testing.T
 	w    World
@@ -107,7 +106,7 @@ type drive struct {
 
 func (d *drive) decide() { d.plan = Decide(d.w, d.now); d.w.Journal = d.plan.Journal }
 
-// goes decides after a time, and wants to be at a step with that action, and then at the gates of these names.
+// expect advances the clock, decides, and checks the phase, the action and the blocking gates.
 func (d *drive) goes(after time.Duration, step Phase, kind Kind, names ...string) {
 	d.Helper()
 	d.now = d.now.Add(after)
@@ -125,7 +124,7 @@ func (d *drive) goes(after time.Duration, step Phase, kind Kind, names ...string
 	}
 }
 
-// to drives a drain without trouble up to where that step begins.
+// advanceTo runs a fault-free drain to the start of the given phase.
 func to(t *testing.T, step Phase) *drive {
 	t.Helper()
 	d := &drive{T: t, w: world(), now: start}
@@ -141,7 +140,7 @@ func to(t *testing.T, step Phase) *drive {
 			for i := range 3 {
 				d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 				if d.plan.Action.Node != id(i) {
-					t.Fatalf("%s is repaired", d.plan.Action.Node)
+					t.Fatalf("repair launched on the wrong node %s", d.plan.Action.Node)
 				}
 				says(&d.w, i, repaired(3))
 			}
@@ -189,14 +188,14 @@ const end Phase = "end"
 func TestWholeDrain(t *testing.T) {
 	d := to(t, end)
 	if !d.plan.Proved {
-		t.Error("it is not proved")
+		t.Error("drain is not proved")
 	}
 	if want := start.Add(2*time.Second + resync.Deletion + resync.Margin); d.plan.Earliest.Before(want) {
 		t.Errorf("earliest end %s, want %s or later", d.plan.Earliest, want)
 	}
 	again := Decide(d.w, d.now.Add(time.Hour))
 	if diff := cmp.Diff(d.w.Journal, again.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
-		t.Errorf("at rest the journal changes:\n%s", diff)
+		t.Errorf("journal changed in steady state:\n%s", diff)
 	}
 }
 
@@ -208,44 +207,44 @@ func TestRefusals(t *testing.T) {
 		"nothing is known": {func(w *World) { *w = World{Order: w.Order, Journal: w.Journal} }, []string{
 			GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, GateWhole,
 		}},
-		"a member is silent":        {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []string{GateAnswers}},
-		"the source runs elsewhere": {func(w *World) { w.Members[source].External = true }, []string{GatePeers}},
-		"degraded":                  {func(w *World) { w.Mode = "degraded" }, []string{GateMode}},
-		"a node of somebody else": {func(w *World) {
+		"member unreachable": {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []string{GateAnswers}},
+		"external source":    {func(w *World) { w.Members[source].External = true }, []string{GatePeers}},
+		"degraded":           {func(w *World) { w.Mode = "degraded" }, []string{GateMode}},
+		"unmanaged node in the layout": {func(w *World) {
 			everybody(w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
 		}, []string{GatePeers}},
-		"a rollout":        {func(w *World) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
-		"an old version":   {func(w *World) { everybody(w, version("2.2.0")) }, []string{GateVersions}},
-		"no version":       {func(w *World) { says(w, 2, version("git:abc")) }, []string{GateVersions}},
-		"mixed versions":   {func(w *World) { says(w, 2, version("2.4.1")) }, []string{GateVersions}},
-		"inexact counts":   {func(w *World) { says(w, source, func(s *Says) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
-		"the last but one": {func(w *World) { w.Factor = 4 }, []string{GateSurvivors}},
-		"stores nothing": {func(w *World) {
+		"a rollout":                    {func(w *World) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
+		"an old version":               {func(w *World) { everybody(w, version("2.2.0")) }, []string{GateVersions}},
+		"no version":                   {func(w *World) { says(w, 2, version("git:abc")) }, []string{GateVersions}},
+		"mixed versions":               {func(w *World) { says(w, 2, version("2.4.1")) }, []string{GateVersions}},
+		"inexact counts":               {func(w *World) { says(w, source, func(s *Says) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
+		"below the replication factor": {func(w *World) { w.Factor = 4 }, []string{GateSurvivors}},
+		"gateway source": {func(w *World) {
 			everybody(w, func(s *Says) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
 		}, []string{GateSurvivors}},
 		"no record of directories": {func(w *World) { w.Directories = fact.Known[[]string](nil) }, []string{GateDirectories}},
 		"foreign staging": {func(w *World) {
 			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
 		}, []string{GateStaging}},
-		"ours, and foreign staging": {func(w *World) {
+		"own and foreign staging": {func(w *World) {
 			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))} })
 		}, []string{GateStaging}},
-		"another version on the way": {func(w *World) {
+		"layout still syncing": {func(w *World) {
 			says(w, 0, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
 		}, []string{GateSettled}},
 		"a member is behind": {func(w *World) { says(w, 1, func(s *Says) { s.Layout.Version = 0 }) }, []string{GateSettled}},
 		"a block with an error": {func(w *World) {
 			says(w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} })
 		}, []string{GateErrors}},
-		"a count of errors": {func(w *World) {
+		"resync errors": {func(w *World) {
 			says(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
 		}, []string{GateErrors}},
-		"no count of errors": {func(w *World) {
+		"resync errors unknown": {func(w *World) {
 			says(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
 		}, []string{GateErrors}},
 		"a worker that fails": {func(w *World) { says(w, 1, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, []string{GateErrors}},
 		"no worker":           {func(w *World) { says(w, 1, func(s *Says) { s.Workers = nil }) }, []string{GateErrors}},
-		"not whole":           {func(w *World) { w.Lacks = fact.Known("g-1 does not see g-2") }, []string{GateWhole}},
+		"cluster unhealthy":   {func(w *World) { w.Lacks = fact.Known("g-1 does not see g-2") }, []string{GateWhole}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
@@ -284,16 +283,15 @@ func TestAssumeConsistent(t *testing.T) {
 	d.w.AssumeConsistent = true
 	d.goes(0, PhaseRemovingRole, "")
 	if d.plan.Journal == nil {
-		t.Error("it does not begin")
+		t.Error("drain did not start")
 	}
 }
 
-// TestRoleIsGone: a source whose role was taken away by somebody else, or whose journal is lost, is proved, and gets the role of its
-// spec if nobody wants it to go any more.
+// A source whose role is already gone can be drained. Cancelling assigns it the role from its spec.
 func TestRoleIsGone(t *testing.T) {
 	d := &drive{T: t, w: world(), now: start}
 	everybody(&d.w, applied)
-	d.goes(0, PhasePreflight, "", GateSurvivors) // with no role that it could get back
+	d.goes(0, PhasePreflight, "", GateSurvivors) // no role to restore on cancellation
 	d.w.Order.Role = adminapi.Role{Zone: "b", Capacity: adminapi.Bytes(1 << 20)}
 	d.w.Factor = 4
 	d.goes(0, PhasePreflight, "", GateSurvivors)
@@ -312,8 +310,7 @@ func TestRoleIsGone(t *testing.T) {
 	}
 }
 
-// TestLostRole: a node that has no role any more, although nobody wants it to go, goes the way back as soon as everybody can be asked,
-// before any drain that is asked for.
+// A role lost without a drain is restored once all members respond, ahead of any requested drain.
 func TestLostRole(t *testing.T) {
 	d := &drive{T: t, w: world(), now: start}
 	everybody(&d.w, applied)
@@ -325,13 +322,13 @@ func TestLostRole(t *testing.T) {
 	d.goes(time.Second, PhaseCancelling, "", GateSettled)
 	says(&d.w, 1, applied)
 	if d.w.Journal != nil {
-		t.Fatalf("it has begun: %+v", d.w.Journal)
+		t.Fatalf("journal opened too early: %+v", d.w.Journal)
 	}
 	d.goes(time.Second, PhaseCancelling, "")
 	if want := (&Journal{Name: "g-3", ID: id(source), Role: role, Version: 2, Hash: layout.Hash(removal(id(source))), StartedAt: d.now, Cancelled: true}); !cmp.Equal(want, d.plan.Journal) {
 		t.Fatal(cmp.Diff(want, d.plan.Journal))
 	}
-	d.w.Lost = nil // it is being taken care of
+	d.w.Lost = nil // the journal now tracks the node
 	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
 	for i := range 3 {
 		says(&d.w, i, repaired(3))
@@ -343,7 +340,7 @@ func TestLostRole(t *testing.T) {
 	}
 
 	everybody(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2] })
-	d.goes(time.Second, PhaseCancelling, Launch, GateCopied) // another layout, in which other blocks are theirs
+	d.goes(time.Second, PhaseCancelling, Launch, GateCopied) // a new layout assigns different blocks
 	if len(d.plan.Journal.Copies) != 2 || d.plan.Journal.Copies[0].Baseline != 3 || d.plan.Journal.Seen != 3 {
 		t.Errorf("%+v", d.plan.Journal)
 	}
@@ -358,19 +355,18 @@ func TestLostRole(t *testing.T) {
 		says(&d.w, 1, change)
 		d.goes(0, PhaseCancelling, "", gate)
 		if d.plan.Journal != nil {
-			t.Errorf("%s: it has begun", gate)
+			t.Errorf("%s: journal opened despite the gate", gate)
 		}
 	}
 
 	d = &drive{T: t, w: world(), now: start}
 	d.w.Order, d.w.Lost = nil, &Order{Name: "g-3", ID: id(source), Role: role}
-	d.goes(0, "", "") // it has its role
+	d.goes(0, "", "") // the node still has its role
 	if d.plan.Journal != nil {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 }
 
-// TestListingOfBefore: what was seen of the disks under another life of the process does not count, however soon that ended.
 func TestListingOfBefore(t *testing.T) {
 	d := to(t, PhaseVerifyingSourceEmpty)
 	d.goes(0, PhaseVerifyingSourceEmpty, List, GateListed)
@@ -381,7 +377,7 @@ func TestListingOfBefore(t *testing.T) {
 	d.goes(time.Millisecond, PhaseVerifyingSourceEmpty, List, GateListed)
 }
 
-// TestUnknownPauses: an answer that does not come holds every step, and changes nothing of what was seen.
+// An unreachable member blocks every phase and leaves the journal unchanged.
 func TestUnknownPauses(t *testing.T) {
 	for step, gate := range map[Phase]string{
 		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown, PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown, PhaseFinalCheck: GateShown, end: GateShown,
@@ -395,13 +391,12 @@ func TestUnknownPauses(t *testing.T) {
 				t.Errorf("at %s, member %d:\n%s", step, i, diff)
 			}
 			if d.plan.Proved {
-				t.Errorf("at %s it is proved", step)
+				t.Errorf("proved in phase %s", step)
 			}
 		}
 	}
 }
 
-// TestStepsHold: what each step must not pass.
 func TestStepsHold(t *testing.T) {
 	for name, c := range map[string]struct {
 		at, step Phase
@@ -411,16 +406,16 @@ func TestStepsHold(t *testing.T) {
 	}{
 		"still in the Service":     {PhaseRemovingRole, PhaseRemovingRole, func(d *drive) { d.w.Members[source].Serves = true }, "", GateServes},
 		"refused":                  {PhaseRemovingRole, PhaseRemovingRole, func(d *drive) { d.w.Journal.Refused = "too few zones" }, "", GateRefused},
-		"a member has not heard":   {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[1] = member(1) }, "", GateShown},
-		"the source has not heard": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[source] = member(source) }, "", GateShown},
-		"another mode since":       {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Mode = "degraded" }, "", GateMode},
-		"a stranger has joined": {end, PhaseRemovingRole, func(d *drive) {
+		"member on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[1] = member(1) }, "", GateShown},
+		"source on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[source] = member(source) }, "", GateShown},
+		"consistency mode changed": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Mode = "degraded" }, "", GateMode},
+		"unmanaged node joined": {end, PhaseRemovingRole, func(d *drive) {
 			everybody(&d.w, func(s *Says) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
 			})
 		}, "", GatePeers},
-		"a layout of before the drain": {end, PhaseRemovingRole, func(d *drive) {
+		"layout predates the drain": {end, PhaseRemovingRole, func(d *drive) {
 			for i := range d.w.Members {
 				d.w.Members[i] = member(i)
 			}
@@ -428,36 +423,36 @@ func TestStepsHold(t *testing.T) {
 		}, "", GateShown},
 		"something is staged":        {PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", GateShown},
 		"an older version is in use": {PhaseMovingMetadata, PhaseSettlingLayout, func(d *drive) { says(&d.w, 1, draining) }, "", GateOneVersion},
-		"a queue of rows":            {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
-		"rows out of the tree":       {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
+		"insert queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
+		"Merkle queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
 		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) {
 			says(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent") })
 		}, "", GateEmpty},
 		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) {
 			says(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
 		}, "", GateEmpty},
-		"a destination checks":       {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].Idle = nil; says(&d.w, 1, busy) }, "", GateCopied},
-		"a repair met errors":        {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].DoneAt = time.Time{}; says(&d.w, 1, failed) }, "", GateCopied},
-		"and it is done again":       {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, failed); d.now = d.now.Add(again) }, Launch, GateCopied},
-		"a repair is forgotten":      {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
-		"a destination has an error": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
-		"a longer time-out": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *drive) {
+		"destination still resyncing": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].Idle = nil; says(&d.w, 1, busy) }, "", GateCopied},
+		"repair failed":               {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].DoneAt = time.Time{}; says(&d.w, 1, failed) }, "", GateCopied},
+		"failed repair is retried":    {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, failed); d.now = d.now.Add(again) }, Launch, GateCopied},
+		"repair worker disappeared":   {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
+		"a destination has an error":  {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
+		"longer RPC timeout": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *drive) {
 			d.w.Members[2].RPCTimeout = 400 * time.Second
 			d.now = d.w.Journal.SettledAt.Add(800*time.Second + resync.Margin - 2*time.Second)
 		}, "", GateDelays},
-		"a check of the source is to come": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *drive) {
+		"source queue not empty": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *drive) {
 			says(&d.w, source, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
 		}, "", GateQueue},
-		"the listing is another one": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *drive) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
-		"a listing that failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *drive) {
+		"scan token mismatch": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *drive) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
+		"scan failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *drive) {
 			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
 		}, "", GateListedAgain},
 		"a member without a disk": {end, PhaseFinalCheck, func(d *drive) {
 			says(&d.w, 1, func(s *Says) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
 		}, "", GatePartitions},
-		"not whole in the end": {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
-		"nobody has looked":    {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
+		"cluster unhealthy at the end": {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
+		"health unknown":               {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := to(t, c.at)
@@ -466,7 +461,7 @@ func TestStepsHold(t *testing.T) {
 			c.change(d)
 			d.goes(time.Second, c.step, c.kind, c.gate)
 			if d.plan.Proved {
-				t.Error("it is proved")
+				t.Error("proved despite a blocking gate")
 			}
 		})
 	}
@@ -488,7 +483,7 @@ func table(t adminapi.TableStatistics) func(*Says) {
 	}
 }
 
-// voids are what denies something that was seen, and what of it is kept.
+// invalidations are observations that contradict evidence, with the evidence that must survive each.
 var voids = map[string]struct {
 	change func(*drive)
 	step   Phase
@@ -511,13 +506,13 @@ var voids = map[string]struct {
 	"a row": {func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata, "", func(j Journal) bool {
 		return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
 	}},
-	"another life of the source": {func(d *drive) { d.w.Members[source].Life = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
+	"source restarted": {func(d *drive) { d.w.Members[source].Life = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
 		return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.Listed == nil && j.Last == nil && j.Source.Baseline == 3
 	}},
-	"another life of a destination": {func(d *drive) { d.w.Members[1].Life = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+	"destination restarted": {func(d *drive) { d.w.Members[1].Life = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return len(j.Checks) == 3 && j.Source != nil && j.Listed != nil && j.Last == nil
 	}},
-	"a block on the disk in the end": {func(d *drive) {
+	"final scan finds a block": {func(d *drive) {
 		d.w.Journal.Last = nil
 		d.w.Journal.CompletedAt = time.Time{}
 		d.goes(0, PhaseFinalCheck, List, GateListedAgain)
@@ -525,7 +520,6 @@ var voids = map[string]struct {
 	}, PhaseFinalCheck, "", func(j Journal) bool { return j.Source == nil && j.Listed == nil && len(j.Checks) == 3 }},
 }
 
-// TestVoids: what the facts deny is dropped, and no more than that.
 func TestVoids(t *testing.T) {
 	for name, c := range voids {
 		t.Run(name, func(t *testing.T) {
@@ -546,7 +540,7 @@ func TestVoids(t *testing.T) {
 	}
 }
 
-// TestSecondRepairWaits: a destination that began anew has ten minutes between its two repairs as well.
+// The ten minutes between repairs also apply to a destination that restarted.
 func TestSecondRepairWaits(t *testing.T) {
 	d := to(t, PhaseVerifyingDestinations)
 	d.w.Members[1].Life = "pod-1/1"
@@ -556,7 +550,7 @@ func TestSecondRepairWaits(t *testing.T) {
 	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
 	d.goes(lull, PhaseVerifyingDestinations, Launch, GateChecked)
 	if d.plan.Action.Node != id(0) {
-		t.Fatalf("node %s is repaired", d.plan.Action.Node)
+		t.Fatalf("repair launched on the wrong node %s", d.plan.Action.Node)
 	}
 	for _, i := range []int{0, 2} {
 		says(&d.w, i, repaired(4))
@@ -566,7 +560,7 @@ func TestSecondRepairWaits(t *testing.T) {
 	d.goes(time.Minute, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
-// TestLeftFiles: references are counted anew once, the clock begins anew, and after that a person has to look.
+// Leftover files cause one recount and a new delay. If they remain, the drain blocks until the user removes them.
 func TestLeftFiles(t *testing.T) {
 	d := to(t, PhaseVerifyingSourceEmpty)
 	d.goes(0, PhaseVerifyingSourceEmpty, List, GateListed)
@@ -591,7 +585,6 @@ func TestLeftFiles(t *testing.T) {
 	d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
-// TestRefusedWayBack: a role that Garage does not give back is not asked for again before there is another layout.
 func TestRefusedWayBack(t *testing.T) {
 	d := to(t, PhaseFlushingSource)
 	d.w.Order = nil
@@ -602,7 +595,7 @@ func TestRefusedWayBack(t *testing.T) {
 	everybody(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
 	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
 	if d.plan.Journal.Refused != "" {
-		t.Error("what was refused of another layout stays")
+		t.Error("rejection survived a layout change")
 	}
 }
 
@@ -616,40 +609,40 @@ func TestCancel(t *testing.T) {
 		open   bool
 	}{
 		"nothing was staged": {at: PhaseRemovingRole},
-		"it was staged":      {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, ours) }, Withdraw, nil, true},
-		"with something else": {PhaseRemovingRole, func(d *drive) {
+		"removal staged":     {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, ours) }, Withdraw, nil, true},
+		"removal staged with a foreign change": {PhaseRemovingRole, func(d *drive) {
 			says(&d.w, 0, func(s *Says) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
 		}, "", []string{GateStaging}, true},
-		"only something else is": {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", nil, false},
-		"a member is silent":     {PhaseRemovingRole, func(d *drive) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
-		"it was staged, and a member is silent": {PhaseRemovingRole, func(d *drive) {
+		"only a foreign change staged": {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", nil, false},
+		"member unreachable":           {PhaseRemovingRole, func(d *drive) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
+		"removal staged and member unreachable": {PhaseRemovingRole, func(d *drive) {
 			says(&d.w, 0, ours)
 			d.w.Members[1].Says = fact.Unknown[Says]("no answer")
 		}, "", []string{GateAnswers}, true},
-		"it was applied, and a member is silent": {PhaseFlushingSource, func(d *drive) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
-		"everybody is silent": {PhaseRemovingRole, func(d *drive) {
+		"removal applied and member unreachable": {PhaseFlushingSource, func(d *drive) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
+		"all members unreachable": {PhaseRemovingRole, func(d *drive) {
 			for i := range d.w.Members {
 				d.w.Members[i].Says = fact.Unknown[Says]("no answer")
 			}
 		}, "", []string{GateAnswers}, true},
-		"it was applied": {PhaseFlushingSource, func(*drive) {}, GiveBack, nil, true},
-		"it was proved":  {end, func(*drive) {}, GiveBack, nil, true},
-		"the version still settles": {PhaseMovingMetadata, func(d *drive) {
+		"removal applied": {PhaseFlushingSource, func(*drive) {}, GiveBack, nil, true},
+		"drain completed": {end, func(*drive) {}, GiveBack, nil, true},
+		"layout still syncing": {PhaseMovingMetadata, func(d *drive) {
 			everybody(&d.w, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
 		}, "", []string{GateSettled}, true},
 		"the destinations have not copied": {PhaseCopyingBlocks, func(*drive) {}, Launch, []string{GateCopied}, true},
-		"the way back is staged": {PhaseFlushingSource, func(d *drive) {
+		"role assignment staged": {PhaseFlushingSource, func(d *drive) {
 			says(&d.w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
 		}, GiveBack, nil, true},
-		"something else is staged": {PhaseFlushingSource, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
-		"it was given back": {PhaseFlushingSource, func(d *drive) {
+		"foreign change staged after the removal": {PhaseFlushingSource, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
+		"role restored": {PhaseFlushingSource, func(d *drive) {
 			d.w.Order = nil
 			d.goes(0, PhaseCancelling, GiveBack)
 			everybody(&d.w, func(s *Says) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 			})
-			d.w.Order = world().Order // ordered again: it goes back to the end first
+			d.w.Order = world().Order // a new request does not interrupt the cancellation
 		}, "", nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -678,7 +671,7 @@ func TestNoCancelAfterDelete(t *testing.T) {
 	d.w.Order, d.w.Deleted = nil, true
 	d.goes(time.Second, PhaseFinalCheck, "")
 	if !d.plan.Proved {
-		t.Error("it is not proved any more")
+		t.Error("drain is no longer proved")
 	}
 }
 
@@ -688,7 +681,6 @@ func TestAnotherNodeIsOrdered(t *testing.T) {
 	d.goes(time.Second, PhaseCancelling, GiveBack)
 }
 
-// TestFigures: what a person is shown.
 func TestFigures(t *testing.T) {
 	d := to(t, PhaseVerifyingDestinations)
 	d.goes(0, PhaseVerifyingDestinations, Launch, GateChecked)
@@ -709,7 +701,7 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// A source that has rows and gives none away is told to look for them, and not while it is at that.
+// An idle source with rows gets a tables repair. A source that is already offloading does not.
 func TestForgottenRows(t *testing.T) {
 	d := to(t, PhaseMovingMetadata)
 	table := func(state adminapi.WorkerState, errors uint64) func(*Says) {
@@ -728,13 +720,13 @@ func TestForgottenRows(t *testing.T) {
 		says(&d.w, source, change)
 		d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	}
-	// Nobody can have it look at a table of these.
+	// A tables repair does not cover this table.
 	says(&d.w, source, func(s *Says) {
 		table(adminapi.WorkerIdle, 0)(s)
 		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "bucket_object_counter": {Items: 1}})
 	})
 	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
-	if want := "g-3 still has rows of table bucket_object_counter; Garage looks for such rows every ten minutes"; d.plan.Gates[0].Why != want {
+	if want := "g-3 still has rows in table bucket_object_counter; Garage offloads these rows every ten minutes"; d.plan.Gates[0].Why != want {
 		t.Errorf("%q, want %q", d.plan.Gates[0].Why, want)
 	}
 }

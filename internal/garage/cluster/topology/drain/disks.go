@@ -10,15 +10,15 @@ import (
 	"regexp"
 )
 
-// Found is what lies in the data directories of a node, as the Pod that has looked says it.
+// DiskContents is the disk-scan Pod's summary of a node's data directories.
 type Found struct {
-	// Blocks counts the files that are blocks.
+	// Blocks is the number of block files.
 	Blocks int `json:"blocks"`
-	// Corrupted names those that Garage has put aside, at most mostCorrupted.
+	// Corrupted lists up to 16 files that Garage has marked as corrupted.
 	Corrupted []string `json:"corrupted,omitempty"`
 }
 
-// mostCorrupted bounds what is named: a Pod can say 4096 bytes.
+// maxCorrupted keeps the summary within the 4096-byte limit of a termination message.
 const mostCorrupted = 16
 
 var (
@@ -26,16 +26,17 @@ var (
 	corrupted = regexp.MustCompile(`^[0-9a-f]{64}(\.zst)?\.corrupted$`)
 )
 
-// Look counts the blocks in directories. What cannot be read is an error, and no count.
+// ScanDirectories counts the block files under the directories. If anything is unreadable it returns an error instead
+// of a partial count.
 func Look(ctx context.Context, directories []string) (Found, error) {
 	var found Found
 	for _, directory := range directories {
 		err := filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.IsDir() && path == filepath.Join(directory, "lost+found") {
-				return fs.SkipDir // a file system's own, which only root can read
+				return fs.SkipDir // belongs to the file system and is readable only by root
 			}
 			if err == nil && !entry.IsDir() && path == directory {
-				err = fmt.Errorf("%s is no directory", directory)
+				err = fmt.Errorf("%s is not a directory", directory)
 			}
 			if err == nil && !entry.IsDir() {
 				found.count(entry.Name())
@@ -43,7 +44,7 @@ func Look(ctx context.Context, directories []string) (Found, error) {
 			return cmp.Or(err, ctx.Err())
 		})
 		if err != nil {
-			return Found{}, fmt.Errorf("looking for blocks: %w", err)
+			return Found{}, fmt.Errorf("scanning for block files: %w", err)
 		}
 	}
 	return found, nil
@@ -58,19 +59,19 @@ func (f *Found) count(name string) {
 	}
 }
 
-// Told is what a Pod that has looked says, read back.
+// ParseScanResult decodes the termination message of a disk-scan Pod. An invalid message yields a failed result.
 func Told(token, message string) Listing {
 	var found Found
 	if err := json.Unmarshal([]byte(message), &found); err != nil {
-		return Listing{Token: token, Failed: fmt.Sprintf("what it says is not understood: %v", err)}
+		return Listing{Token: token, Failed: fmt.Sprintf("cannot parse the disk-scan Pod's output: %v", err)}
 	}
 	return Listing{Token: token, Blocks: found.Blocks, Corrupted: found.Corrupted}
 }
 
-// Say is what it says.
+// Encode returns the summary as JSON, for use as a termination message.
 func (f Found) Say() string {
 	said, err := json.Marshal(f)
-	if err != nil { // of a number and strings
+	if err != nil { // cannot happen for a number and strings
 		panic(err)
 	}
 	return string(said)

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What lies on a disk is found wherever it lies, is told and is read back; what cannot be read is no count.
+// A scan finds blocks at any depth, survives encoding, and fails on an unreadable directory.
 func TestLook(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	hash := strings.Repeat("0a", 32)
@@ -34,10 +34,10 @@ func TestLook(t *testing.T) {
 	}
 	for _, directory := range []string{first + "/none", first + "/garage-marker"} {
 		if _, err := Look(t.Context(), []string{second, directory}); err == nil {
-			t.Errorf("%s was looked at", directory)
+			t.Errorf("scan of %s succeeded, want an error", directory)
 		}
 	}
 	if told := Told("t", "panic"); told.Failed == "" {
-		t.Errorf("what is not understood is %+v", told)
+		t.Errorf("invalid output parsed as %+v", told)
 	}
 }

@@ -1,57 +1,56 @@
-// Package drain proves that a storage node may go: that every acknowledged write can be read without it (holdfast design, The
-// drain proof: what must be seen, in which order, before a source may go; "Additive node-local pools", Reversible live-node
-// drain transaction).
+// Package drain removes a storage node from the Garage layout and verifies that every acknowledged write is readable
+// without it. That node is the source, and the remaining storage nodes are the destinations.
+// docs/design/garage-drain.md explains each phase and the data loss that it prevents.
 //
-// # What it promises
+// # Guarantees
 //
-// A drain takes the role of one node away, the source, and says "proved" only when the steps Preflight to FinalCheck have been seen in
-// that order, and as long as what can be seen still says so. Each step has a file of its name. What holds one is a gate with
-// its reason; a read that failed is Unknown, which holds too, keeps every clock, and passes nothing. No time alone passes
-// anything: the delays of WaitingForBlockGC and VerifyingDestinations only say before when a look is worth nothing.
+// A drain is proved only after every phase has passed in order, and only while they all still pass. Each phase has its
+// own file. A failed read blocks the drain and leaves its timers running. Elapsed time alone never completes a drain:
+// the delays only determine when a later check becomes meaningful.
 //
-// What was seen is dropped when the facts deny it:
+// The journal records evidence, which is discarded when an observation contradicts it:
 //
-//   - another version of the layout, other roles, or an older version that is in use again: everything from RemovingRole on;
-//   - a row on the source: everything from MovingMetadata on;
-//   - another life of the source's process, or a block in its queue: FlushingSource, VerifyingSourceEmpty and FinalCheck;
-//   - another life of a destination's process: CopyingBlocks and VerifyingDestinations of it, with the ten minutes between them. The design has CopyingBlocks or VerifyingDestinations;
-//     with VerifyingDestinations alone, one resync worker that sleeps over its work would make up a proof (test/sim/garagemodel);
-//   - a step that does not hold any more before the end: the last listing, which is of the pass in which all the others hold.
+//   - A new layout version, changed roles, or an older version back in use discards everything.
+//   - A row on the source discards everything from MovingMetadata on.
+//   - A source restart, or a block in its resync queue, repeats FlushingSource and both disk scans.
+//   - A destination restart repeats both of its repairs, ten minutes apart. With only one, a resync worker that missed
+//     a wake-up would produce a false proof (see test/sim/garagemodel).
+//   - Any earlier phase that stops passing before completion discards the final disk scan.
 //
-// A change of the consistency mode, and a node of somebody else in the layout, hold a drain for as long as they are there.
+// An unsupported consistency mode or an unverified peer blocks the drain at any point.
 //
-// A node whose workers are still at what its repair gave them a minute after that goes without rests until the drain ends, either way; what
-// it had is in the journal before. It keeps going without them where the journal ends in another way, with its GarageCluster or by somebody's
-// hand, or where a request for that comes late: nothing is lost by it but quiet.
+// If a node's resync workers are still busy a minute after its repair, the drain journals its resync-tranquility, sets
+// it to 0, and restores it at the end. The value stays 0 if the journal is lost or the request arrives late. That
+// increases background I/O but does not endanger data.
 //
-// Until the source's deletion is taken there is a way back: before the removal is applied our own staging is withdrawn, and
-// afterwards the role is given back in a version of its own, once the destinations have copied what they are to have. Where nothing was
-// changed yet the drain ends without asking anybody. One whose GarageNode is gone without a proof ends too: nothing is left to prove, and
-// its role, if it has one, is a lost node's.
+// # Cancellation
 //
-// A source that runs elsewhere is asked through another member. How it sees the layout, and what lies on its disks, nobody can look at: it
-// takes a person's word for the first, and VerifyingSourceEmpty and the listing of FinalCheck are left out, which the condition says.
+// A drain can be cancelled until the API server accepts the source's deletion. A staged removal is reverted. An applied
+// removal is undone in a new layout version, after the destinations have copied their blocks. If the GarageNode
+// disappears without a proof, the drain ends and any remaining role is treated as that of a lost node.
 //
-// # Why that holds
+// # Crash safety
 //
-// After a crash the journal says what the facts cannot: which staging is ours, since when the source is empty, which worker is
-// of our repair. It is written with the resourceVersion that was decided on, before the action that it speaks of: of two
-// leaders one fails there. An action that was cut off is in the journal and not in the facts, and so is taken again: a
-// removal is applied once since its version has a number; a repair launched twice is one more repair, and only a worker
-// that came after the journal counts; a listing has a token.
+// The journal holds what cannot be observed: which staged change is the operator's, when the source became empty, and
+// which worker runs which repair. It is written before each action, with the resourceVersion that the decision used, so
+// one of two competing leaders fails. Interrupted actions are safe to repeat: a removal names its layout version, a
+// duplicate repair is harmless, only workers started after the journal entry count, and each scan has a token. The
+// phase stored in the status is never read back.
 //
-// A decision rests on one reading of everything; whoever acts reads again and decides again, and takes the action only if
-// it is the same. That all was seen is an action, not a line of the journal: it is written on what was read after the
-// journal was.
+// Act re-reads and decides again before every action. Completion is itself an action, so it rests on a reading taken
+// after the journal was written.
 //
-// A source whose role is gone without a journal, by somebody else's hand or since the status was lost, is proved from there on; the way
-// back gives it the role of its spec. A node that nobody wants to go, and whose role is gone all the same, goes the way back at once:
-// somebody took its role by hand, or a request of a drain that was called off came late. That such a node had a role is on record
-// with the node before it has it, so that this survives the loss of the journal too.
+// If the source's role is already gone and there is no journal, the proof starts from that layout, and cancelling
+// assigns the role from the spec. If a node loses its role although no drain is requested, the role is restored in the
+// same way. The GarageNode's status records a role before it is assigned, so this survives the loss of the journal.
 //
-// What others do is seen or is harmless. A repair launched by somebody else after ours looks at the same blocks. A version of
-// the layout that somebody else makes begins the proof anew.
+// A repair that a user starts after the operator's covers the same blocks and is harmless.
 //
-// What it does not show: that the bytes of a block are right, and that a host without fsync which loses its power keeps what it
-// was given in the last minute.
+// # Limits
+//
+// An external source is queried through another member. Its view of the layout is unavailable, so the user must set
+// AssumeConsistent, and both disk scans are skipped.
+//
+// A drain does not verify block contents. Without fsync, a host that loses power can lose blocks that it received in
+// the last minute.
 package drain

@@ -8,43 +8,43 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide works from.
 type World struct {
-	// Order is the node that is to be taken away now; nil when nobody asks for one any more.
+	// Request is the node to drain, or nil if no drain is requested.
 	Order *Order
-	// Others are to be taken away too: while the drain of Order cannot begin, the first of them goes whose can.
+	// Others are further drain requests. If Request cannot start, the first of these that can is started instead.
 	Others []Other
-	// Lost is a node that had a role, has none although no drain has taken it, and is to have one; nil for none.
+	// Lost is a node that lost its role without a drain and should get it back, or nil.
 	Lost *Order
-	// Members are the nodes of the GarageCluster by name, the source among them.
+	// Members are the GarageCluster's nodes, including the source, sorted by name.
 	Members []Member
-	// Mode is the consistency mode in every config that is rendered.
+	// Mode is the consistency mode in the rendered Garage configuration.
 	Mode string
-	// AssumeConsistent is a person's word for the processes that cannot be asked.
+	// AssumeConsistent is the user's assurance that nodes the operator cannot query run in consistent mode.
 	AssumeConsistent bool
 	// Factor is the replication factor.
 	Factor int
-	// BlockSize is the most that a block has, in bytes; 0 for Garage's own.
+	// BlockSize is the maximum block size in bytes. Zero means Garage's default.
 	BlockSize uint64
-	// Lacks says what the store lacks to be whole in either of two readings (package whole); empty when it is.
+	// Unhealthy is the reason why the cluster is not healthy (see package health), or "" if it is.
 	Lacks fact.Fact[string]
-	// Busy names a rollout, a migration or another drain that is under way; empty when there is none.
+	// Busy describes another operation that excludes a drain, such as a rollout. It is "" if there is none.
 	Busy fact.Fact[string]
-	// Directories are all data directories that the source has ever had. Unknown also when one cannot be listed.
+	// Directories are all data directories that the source has ever used. It is unknown if one cannot be scanned.
 	Directories fact.Fact[[]string]
-	// Listing is what the last listing of them found.
+	// Scan is the result of the latest disk scan.
 	Listing fact.Fact[Listing]
-	// Looking is the token of a listing that goes on; empty for none.
+	// RunningScan is the token of the disk scan in progress, or "".
 	Looking string
-	// Deleted says that the API server has taken the deletion of the source: there is no way back.
+	// Deleted reports whether the API server has accepted the source's deletion. The drain can then not be cancelled.
 	Deleted bool
-	// Gone says that the source of the Journal is no GarageNode any more.
+	// Gone reports whether the GarageNode named in the journal no longer exists.
 	Gone bool
-	// Journal is what the status says; nil outside of a drain.
+	// Journal is the journal stored in the status, or nil if no drain is running.
 	Journal *Journal
 }
 
-// Concerns says that the node is the source, or may become it.
+// MayBeSource reports whether the node is the source of the running drain, or a candidate for the next one.
 func (w World) Concerns(id adminapi.NodeID) bool {
 	if w.Journal != nil {
 		return w.Journal.ID == id
@@ -53,42 +53,42 @@ func (w World) Concerns(id adminapi.NodeID) bool {
 		slices.ContainsFunc(w.Others, func(o Other) bool { return o.ID == id })
 }
 
-// Order is about a node whose role is to be taken away, or to come back.
+// Request identifies a node whose role should be removed or restored.
 type Order struct {
 	Name string
 	ID   adminapi.NodeID
-	// Role is the one that it is to have by its spec.
+	// Role is the role that the node's spec defines.
 	Role adminapi.Role
 }
 
-// Other is one more node that is to be taken away.
+// QueuedRequest is a drain request that waits behind Input.Request.
 type Other struct {
 	Order
-	// Directories and Busy are as those of the World, which are of its Order.
+	// Directories and Busy mean the same as in Input, for this node.
 	Directories fact.Fact[[]string]
 	Busy        fact.Fact[string]
 }
 
-// A Member is a node of the GarageCluster, with the process that it stands for.
+// A Member is a GarageNode and the observed state of its Garage process.
 type Member struct {
-	// Name is the GarageNode's.
+	// Name is the name of the GarageNode.
 	Name string
-	// ID is the recorded identity; empty while there is none.
+	// ID is the recorded node ID, or "" if none is recorded yet.
 	ID adminapi.NodeID
-	// External says that the process runs elsewhere, and that how it sees the store cannot be had. What a source has is asked through
-	// another member, whose Status it says.
+	// External reports whether the process runs outside the operator's control. An external source is queried through
+	// another member, and its State.Status is that member's view.
 	External bool
-	// Life names one life of the process: its Pod's UID and how often it was started again.
+	// Incarnation identifies one run of the process by Pod UID and restart count.
 	Life string
-	// Serves says that the Pod is in the S3 Service.
+	// Serves reports whether the Pod is an endpoint of the S3 Service.
 	Serves bool
-	// RPCTimeout is the rpc_timeout_msec of its config; 0 where it is not ours.
+	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
 	RPCTimeout time.Duration
-	// Says is what it says of itself, asked at its own address unless it is External. Unknown also when what answered is not ID.
+	// State is what the node reports about itself. It is unknown if the query failed or a different node ID responded.
 	Says fact.Fact[Says]
 }
 
-// Says is what one member says, read in one pass.
+// MemberState holds one member's Admin API responses from a single observation.
 type Says struct {
 	Info        adminapi.NodeInfo
 	Status      adminapi.ClusterStatus
@@ -97,78 +97,81 @@ type Says struct {
 	Statistics  adminapi.NodeStatistics
 	Workers     []adminapi.Worker
 	BlockErrors []adminapi.BlockError
-	// Tranquility is its resync-tranquility, as it is set: a worker that rests still tells the one before.
+	// Tranquility is the configured resync-tranquility. Workers is no substitute: a paused worker shows the old value.
 	Tranquility fact.Fact[uint64]
 }
 
-// Listing is what a look at the directories themselves has found.
+// ScanResult is the outcome of a scan of the source's data directories.
 type Listing struct {
-	// Token is that of the order to list.
+	// Token matches the ScanRecord that requested the scan.
 	Token string
-	// Failed says why it has found nothing; empty when it has.
+	// Failed is the reason why the scan failed, or "" on success.
 	Failed string
-	// Blocks counts the files that are blocks. Corrupted are those that Garage has put aside.
+	// Blocks is the number of block files. Corrupted lists the files that Garage has marked as corrupted.
 	Blocks    int
 	Corrupted []string
 }
 
-// Journal is what the facts cannot tell. A zero time is one that has not come.
+// Journal is the drain state that cannot be observed and is therefore persisted in status.storageDrain. A zero time
+// means that the event has not happened.
 type Journal struct {
-	// Name, ID and Role are the source and the role that it had. ID and Version name the transaction.
+	// Name, ID and Role describe the source and its role before the drain. ID and Version identify the transaction.
 	Name string
 	ID   adminapi.NodeID
 	Role adminapi.Role
-	// Version is the one that the removal makes, Hash is of the removal, Refused is why Garage would not make it.
+	// Version is the layout version that the removal creates. Hash identifies the staged removal, and Refused is
+	// Garage's reason for rejecting a layout change.
 	Version       uint64
 	Hash, Refused string
 	StartedAt     time.Time
-	// Cancelled says that the role is to be given back.
+	// Cancelled reports whether the role is being restored.
 	Cancelled bool
-	// Seen is the layout without the source that every member has shown (RemovingRole), and Roles the hash of its roles.
+	// Seen is the layout version without the source that every member has reported. Roles is the hash of its roles.
 	Seen  uint64
 	Roles string
-	// SettledAt is when one version was active in every view (SettlingLayout), EmptyAt since when the source has no rows (MovingMetadata).
+	// SettledAt is when every member first reported a single active layout version. EmptyAt is when the source's tables
+	// became empty.
 	SettledAt, EmptyAt time.Time
-	// Copies and Checks are the repairs of the destinations, the first (CopyingBlocks) and the second (VerifyingDestinations).
+	// Copies and Checks are the destinations' repairs in CopyingBlocks and VerifyingDestinations.
 	Copies, Checks []Repair
-	// Paced are the nodes that check blocks without rests.
+	// Unthrottled lists the nodes whose resync-tranquility must be restored.
 	Paced []Paced
-	// Source is the repair of the source (FlushingSource), and Recount the one that counts its references anew (VerifyingSourceEmpty).
+	// Source is the source's block repair in FlushingSource. Recount is its blockRc repair in VerifyingSourceEmpty.
 	Source, Recount *Repair
-	// Listed and Last are the listings of VerifyingSourceEmpty and FinalCheck.
+	// FirstScan and FinalScan are the disk scans of VerifyingSourceEmpty and FinalCheck.
 	Listed, Last *Listed
-	// CompletedAt is when all of it was seen.
+	// CompletedAt is when every phase had passed.
 	CompletedAt time.Time
 }
 
-// A Repair is one that was launched on a node, or is about to be.
+// A Repair records a Garage repair that was launched on a node, or is about to be.
 type Repair struct {
 	Node adminapi.NodeID
-	// Life is that of the process. What another one says of a worker of that number is about another worker.
+	// Incarnation identifies the run of the process. Worker IDs are only meaningful within one run.
 	Life string
-	// At is when it was decided on.
+	// At is when the operator decided to launch the repair.
 	At time.Time
-	// Baseline is the highest number of a worker before it, Worker its own, 0 while it has not shown.
+	// Baseline is the highest worker ID before the launch. Worker is the repair's worker ID, or 0 until it appears.
 	Baseline, Worker uint64
-	// DoneAt is when it was seen to have ended without an error.
+	// DoneAt is when the repair was first seen finished without errors.
 	DoneAt time.Time
-	// Idle are the resync workers that were seen idle after that.
+	// Idle lists the resync workers seen idle since DoneAt.
 	Idle []uint64
 }
 
-// Paced is a node whose resync-tranquility was set to 0, or is about to be.
+// UnthrottledNode is a node whose resync-tranquility the drain has set to 0, or is about to.
 type Paced struct {
 	Node adminapi.NodeID
-	// Was is what it was, and is to be again.
+	// Previous is the value to restore.
 	Was uint64
 }
 
-// Listed is an order to list the source's directories.
+// ScanRecord records a requested scan of the source's data directories.
 type Listed struct {
 	Token string
 	At    time.Time
-	// Life is that of the source's process.
+	// Incarnation identifies the run of the source's process. A restart invalidates the scan.
 	Life string
-	// Empty says that it has come back, and that there was no block.
+	// Empty reports whether the scan finished and found no block files.
 	Empty bool
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// ToStatus is the journal of a drain with what was measured. What is not known now stays as it was.
+// ToStatus converts a plan's journal and progress to status.storageDrain. Measurements that are currently unknown keep
+// their previous values.
 func ToStatus(plan *Plan, was v1beta2.StorageDrain) v1beta2.StorageDrain {
 	j := plan.Journal
 	if j == nil {
@@ -45,7 +46,7 @@ func ToStatus(plan *Plan, was v1beta2.StorageDrain) v1beta2.StorageDrain {
 
 func toInt64(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
 
-// timeToStatus is a time as the API keeps it, in whole seconds; nil for none.
+// timeToStatus truncates to seconds, as the API server does. It returns nil for the zero time.
 func timeToStatus(t time.Time) *metav1.Time {
 	if t.IsZero() {
 		return nil
@@ -53,7 +54,7 @@ func timeToStatus(t time.Time) *metav1.Time {
 	return new(metav1.NewTime(t.Truncate(time.Second)))
 }
 
-// roundUpToPowerOfTen is the power of ten that a figure is not above, so that it changes seldom.
+// roundUpToPowerOfTen coarsens a count so that the status rarely changes. An unknown count keeps its previous value.
 func roundUpToPowerOfTen(figure fact.Fact[uint64], was *int64) *int64 {
 	n, known := figure.Get()
 	if !known {
@@ -101,7 +102,8 @@ func scanToStatus(l *Listed) v1beta2.DrainListing {
 	return out
 }
 
-// JournalFromStatus is the other way round: what the status says, as the drain's concern reads it; nil outside of a drain.
+// JournalFromStatus reads the journal from status.storageDrain. It returns nil if no drain is running. It ignores the
+// stored phase, because Decide derives the phase from the evidence.
 func JournalFromStatus(said v1beta2.StorageDrain) *Journal {
 	if said.GarageNodeName == "" {
 		return nil
@@ -155,12 +157,12 @@ func scanFromStatus(said v1beta2.DrainListing) *Listed {
 	return &Listed{Token: said.Token, Life: said.Life, At: timeFromStatus(said.OrderedAt), Empty: ptr.Deref(said.Empty, false)}
 }
 
-// NodeProof is what is on record of a drained node. It is written when all can be seen, and stays as long as the journal of the drain stands
-// behind it and nothing is seen to the contrary.
+// NodeProof returns the status.drainProof of a GarageNode. A proof is issued only while every phase passes, and is kept
+// for as long as the journal records the same completion.
 func NodeProof(plan *Plan, node *v1beta1.GarageNode, id adminapi.NodeID) v1beta1.DrainProof {
 	was := node.Status.DrainProof
 	if plan == nil {
-		return was // the pass did not come to it
+		return was // this reconcile did not evaluate the drain
 	}
 	j := plan.Journal
 	switch {
@@ -177,8 +179,8 @@ func NodeProof(plan *Plan, node *v1beta1.GarageNode, id adminapi.NodeID) v1beta1
 	}
 }
 
-// ProvedNodeID is the identity of a node that is proved to hold nothing that is needed; empty for no proof. Both have to say so, the node and
-// the journal of the drain: what a leader has written that decided on an old journal is no proof.
+// ProvedNodeID returns the node's ID if it is proved safe to delete, and "" otherwise. The node's proof must match the
+// cluster's journal, which rules out a proof that a former leader wrote from a stale journal.
 func ProvedNodeID(cluster *v1beta2.GarageCluster, node v1beta1.GarageNodeStatus) adminapi.NodeID {
 	if cluster == nil {
 		return ""

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// journal is one with everything in it.
+// fullJournal returns a journal with every field set.
 func fullJournal() *Journal {
 	then := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
 	repair := func(i, minutes int) Repair {
@@ -34,13 +34,12 @@ func fullJournal() *Journal {
 	}
 }
 
-// What a drain has written is what it reads.
 func TestJournalOfADrainComesBack(t *testing.T) {
 	cancelled := fullJournal()
 	open := fullJournal()
 	open.Cancelled, open.CompletedAt, open.SettledAt = false, time.Time{}, time.Time{}
 	open.Copies, open.Checks, open.Paced, open.Source, open.Recount, open.Listed, open.Last = nil, nil, nil, nil, nil, nil, nil
-	for label, want := range map[string]*Journal{"none": nil, "all of it": cancelled, "the beginning": open} {
+	for label, want := range map[string]*Journal{"none": nil, "all fields": cancelled, "just started": open} {
 		said := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
 		if diff := cmp.Diff(want, JournalFromStatus(said), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
 			t.Errorf("%s (-written +read):\n%s", label, diff)
@@ -48,19 +47,17 @@ func TestJournalOfADrainComesBack(t *testing.T) {
 	}
 }
 
-// Figures change with their class alone, and what is not known now stays.
 func TestClassOfAFigure(t *testing.T) {
 	for n, want := range map[uint64]int64{0: 0, 1: 1, 2: 10, 10: 10, 11: 100, 12345: 100000, math.MaxUint64: 1000000000000000000} {
 		if got := roundUpToPowerOfTen(fact.Known(n), nil); *got != want {
-			t.Errorf("%d is in class %d, want %d", n, *got, want)
+			t.Errorf("%d rounds to %d, want %d", n, *got, want)
 		}
 	}
 	if got := roundUpToPowerOfTen(fact.Unknown[uint64]("silent"), new(int64(10))); *got != 10 {
-		t.Errorf("what is not known is %d", *got)
+		t.Errorf("unknown count = %d, want the previous value", *got)
 	}
 }
 
-// A proof is one when the node and the journal say the same.
 func TestProof(t *testing.T) {
 	then, later := metav1.NewTime(start), metav1.NewTime(start.Add(time.Hour))
 	said := func(id string, at *metav1.Time) *v1beta2.GarageCluster {
@@ -72,13 +69,13 @@ func TestProof(t *testing.T) {
 		node    v1beta1.GarageNodeStatus
 		want    adminapi.NodeID
 	}{
-		"both":                 {said("a", &then), node, "a"},
-		"no GarageCluster":     {nil, node, ""},
-		"no journal":           {said("", nil), node, ""},
-		"of another node":      {said("b", &then), node, ""},
-		"that is not complete": {said("a", nil), node, ""},
-		"of another time":      {said("a", &later), node, ""},
-		"no proof":             {said("a", &then), v1beta1.GarageNodeStatus{}, ""},
+		"matching":                  {said("a", &then), node, "a"},
+		"no GarageCluster":          {nil, node, ""},
+		"no journal":                {said("", nil), node, ""},
+		"different node":            {said("b", &then), node, ""},
+		"drain incomplete":          {said("a", nil), node, ""},
+		"different completion time": {said("a", &later), node, ""},
+		"no proof":                  {said("a", &then), v1beta1.GarageNodeStatus{}, ""},
 	} {
 		if got := ProvedNodeID(c.cluster, c.node); got != c.want {
 			t.Errorf("%s: %q", label, got)

@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// A drain whose source is gone without a proof ends, whoever is silent, when what is staged of it is dropped and everybody has the rests
-// that it had.
+// If the source disappears, the drain ends once its staged removal is reverted and tranquility is restored.
 func TestSourceIsGone(t *testing.T) {
 	for name, c := range map[string]struct {
 		at     Phase
@@ -20,22 +19,22 @@ func TestSourceIsGone(t *testing.T) {
 		want   []Kind
 		gate   string
 	}{
-		"before it had an effect":    {PhaseRemovingRole, func(*World) {}, []Kind{Abandon}, ""},
-		"after its role had gone":    {PhaseFlushingSource, func(*World) {}, []Kind{Abandon}, ""},
+		"before the removal":         {PhaseRemovingRole, func(*World) {}, []Kind{Abandon}, ""},
+		"after the removal":          {PhaseFlushingSource, func(*World) {}, []Kind{Abandon}, ""},
 		"with a member that is lost": {PhaseFlushingSource, func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []Kind{Abandon}, ""},
-		"on its way back":            {PhaseFlushingSource, func(w *World) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
+		"while cancelling":           {PhaseFlushingSource, func(w *World) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
 		"with its removal staged": {PhaseRemovingRole, func(w *World) {
 			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 		}, []Kind{Withdraw, Abandon}, ""},
-		"with a node that was hurried": {PhaseFlushingSource, func(w *World) {
+		"with an unthrottled node": {PhaseFlushingSource, func(w *World) {
 			w.Journal.Paced = []Paced{{id(0), 2}, {id(source), 2}}
 			says(w, 0, rests(0))
 		}, []Kind{Pace, Abandon}, ""},
-		"with one of which that is not known": {PhaseFlushingSource, func(w *World) {
+		"with unknown tranquility": {PhaseFlushingSource, func(w *World) {
 			w.Journal.Paced = []Paced{{id(0), 2}}
 			says(w, 0, silentWorkers)
 		}, []Kind{""}, GateRests},
-		"when nobody answers": {PhaseRemovingRole, func(w *World) {
+		"with all members unreachable": {PhaseRemovingRole, func(w *World) {
 			for i := range w.Members {
 				w.Members[i].Says = fact.Unknown[Says]("no answer")
 			}
@@ -61,36 +60,34 @@ func TestSourceIsGone(t *testing.T) {
 	}
 }
 
-// silence has a member say nothing any more.
 func silence(i int) func(*World) {
 	return func(w *World) { w.Members[i].Says = fact.Unknown[Says]("no answer") }
 }
 
-// What a person can do by hand is in the gate's own words.
 func TestWhatAPersonCanDo(t *testing.T) {
 	const apply = "; /garage layout apply --version 3; /garage layout skip-dead-nodes --version 3"
-	const claims = "; delete the claims of g-1 before it can start again, or what was deleted since comes back with it"
-	revert := "; it is neither applied nor dropped, unless garage.rajsingh.info/revert-layout=true is set on the GarageCluster, which drops all of it"
+	const claims = "; then delete the PVCs of g-1 before it can restart, or deleted objects will reappear"
+	revert := ". To discard all staged changes, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true"
 	for name, c := range map[string]struct {
 		at     Phase
 		change func(*World)
 		want   string
 	}{
 		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *World) { w.Factor = 2; silence(1)(w) },
-			"g-1: no answer; if g-1 is lost for good, take its role away in one of the Pods: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
+			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
 		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *World) { w.Journal.Role.Tags = []string{"t", "a b"}; silence(1)(w) },
-			"g-1: no answer; if g-1 is lost for good, take its role away in one of the Pods: /garage layout assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims},
-		"the same on the way back": {PhaseFlushingSource, func(w *World) { w.Order, w.Factor = nil, 2; silence(1)(w) },
-			"g-1: no answer; if g-1 is lost for good, take its role away in one of the Pods: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"the source is silent":           {PhaseFlushingSource, silence(source), "g-3: no answer"},
-		"nothing has been applied":       {PhaseRemovingRole, silence(1), "g-1: no answer"},
-		"somebody has staged a change":   {PhaseFlushingSource, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has something staged" + revert},
-		"somebody has done so before it": {PhaseRemovingRole, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has something staged by somebody else" + revert},
-		"the removal is staged, and is not wanted": {PhaseRemovingRole, func(w *World) {
+			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims},
+		"a member is lost while cancelling": {PhaseFlushingSource, func(w *World) { w.Order, w.Factor = nil, 2; silence(1)(w) },
+			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
+		"source unreachable":                 {PhaseFlushingSource, silence(source), "g-3: no answer"},
+		"nothing has been applied":           {PhaseRemovingRole, silence(1), "g-1: no answer"},
+		"foreign staging after the removal":  {PhaseFlushingSource, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert},
+		"foreign staging before the removal": {PhaseRemovingRole, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has staged layout changes that the operator did not make" + revert},
+		"cancelled with the removal staged": {PhaseRemovingRole, func(w *World) {
 			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 			w.Order = nil
 			silence(1)(w)
-		}, "g-1: no answer; if g-1 is lost for good, drop what is staged in one of the Pods: /garage layout revert --yes"},
+		}, "g-1: no answer. If g-1 is permanently lost, discard the staged changes from any Garage Pod: /garage layout revert --yes"},
 	} {
 		d := to(t, c.at)
 		c.change(&d.w)
@@ -101,7 +98,7 @@ func TestWhatAPersonCanDo(t *testing.T) {
 	}
 }
 
-// A member whose role a person has taken away is not waited for any more, and what was seen is seen again without it.
+// Once the user removes a lost member's role, the proof starts over without that member.
 func TestALostMemberIsLeftOut(t *testing.T) {
 	without := func(s *Says) {
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
@@ -116,7 +113,7 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 
-	d = to(t, PhaseFlushingSource) // the source has its role again instead
+	d = to(t, PhaseFlushingSource) // this time the source replaces the lost member
 	everybody(&d.w, func(s *Says) {
 		without(s)
 		s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})

@@ -11,22 +11,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateCopied is the gate of CopyingBlocks.
+// GateCopied blocks the CopyingBlocks phase until every destination has finished its first block repair.
 const GateCopied = "DestinationsCopied"
 
 const (
-	// lull is how long after a repair a resync worker that is idle counts: one that has just been given work may not know.
+	// idleGrace is how long after a repair an idle resync worker is ignored: it may not have noticed its new work yet.
 	lull = 5 * time.Second
-	// again is how long after a repair that met an error the next one is launched.
+	// retryDelay is the minimum time between the start of a failed repair or scan and the next attempt.
 	again = time.Minute
 )
 
-// copied is CopyingBlocks: every destination has fetched what it is to have, while the source still has everything.
+// copyBlocks makes every destination fetch its missing blocks while the source still has them.
 func copied(p *proof) sight {
 	return p.repairAll(GateCopied, &p.j.Copies, func(*Member) string { return "" })
 }
 
-// repairAll is a repair on every destination. first says why one may not begin yet; empty when it may.
+// repairAll runs a block repair on every destination. deferReason returns why a member's repair must not start yet, or
+// "" if it may.
 func (p *proof) repairAll(gate string, records *[]Repair, first func(*Member) string) sight {
 	var (
 		seen sight
@@ -69,9 +70,9 @@ func (p *proof) repairAll(gate string, records *[]Repair, first func(*Member) st
 	return seen
 }
 
-// follow brings the record of a repair up to what the member says, and says what it waits for, and whether the repair is to be
-// launched. The record is written before that. A worker that shows afterwards, with a number above the baseline, is of a repair
-// that was launched later: it does not matter by whom, or how often.
+// trackRepair updates a repair record from the member's workers. It returns what the repair is waiting for and whether
+// to launch it. The record is persisted before the launch, so any repair worker with an ID above the baseline started
+// later. It does not matter who launched it, or how many times.
 func (p *proof) follow(r *Repair, m *Member, repair adminapi.Repair, rest bool) (why string, launch bool) {
 	says, known := m.Says.Get()
 	if !known {
@@ -79,33 +80,32 @@ func (p *proof) follow(r *Repair, m *Member, repair adminapi.Repair, rest bool) 
 	}
 	if r.At.IsZero() || r.Life != m.Life {
 		p.renew(r, m, says)
-		return m.Name + " is to be repaired", true
+		return m.Name + " needs a repair", true
 	}
 	worker := adopt(r, says.Workers, repair)
 	switch {
 	case worker == nil && r.Worker == 0:
-		return m.Name + " is to be repaired", true
+		return m.Name + " needs a repair", true
 	case worker == nil:
 		p.renew(r, m, says)
-		return m.Name + " no longer knows of its repair", true
+		return m.Name + " no longer lists its repair worker", true
 	case worker.State != adminapi.WorkerDone:
-		return m.Name + " repairs", false
+		return m.Name + " is running a repair", false
 	case worker.Errors > 0 || worker.LastError != nil:
 		if p.now.Sub(r.At) < again {
-			return m.Name + " met errors in its repair", false
+			return m.Name + " reported errors during its repair", false
 		}
 		p.renew(r, m, says)
-		return m.Name + " met errors in its repair, and is to be repaired again", true
+		return m.Name + " reported errors during its repair, which will be retried", true
 	}
 	return p.ended(r, m.Name, says, rest), false
 }
 
-// renew has the record be of a repair that is to be launched now.
 func (p *proof) renew(r *Repair, m *Member, says Says) {
 	*r = Repair{Node: m.ID, Life: m.Life, At: p.now, Baseline: highest(says.Workers)}
 }
 
-// ended is a repair that has ended well: then no block may have an error, and who is to rest has to.
+// afterRepair returns what still blocks after a successful repair: block errors or, with needIdle, busy workers.
 func (p *proof) ended(r *Repair, name string, says Says, rest bool) string {
 	if r.DoneAt.IsZero() {
 		r.DoneAt = p.now
@@ -119,7 +119,7 @@ func (p *proof) ended(r *Repair, name string, says Says, rest bool) string {
 	return ""
 }
 
-// adopt finds the worker of a repair that was launched after the baseline; nil while there is none.
+// adopt returns the repair worker that started after the baseline and records its ID. It returns nil if there is none.
 func adopt(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *adminapi.Worker {
 	name, _ := repair.Worker()
 	var found *adminapi.Worker
@@ -146,7 +146,8 @@ func highest(workers []adminapi.Worker) (id uint64) {
 	return id
 }
 
-// resting holds until each resync worker has been seen idle after the repair: then it has done all that the repair gave it.
+// awaitIdle blocks until each resync worker has been seen idle since the repair, which shows that it has processed the
+// blocks that the repair queued.
 func (p *proof) resting(r *Repair, name string, says Says) string {
 	var busy []string
 	for _, w := range adminapi.ResyncWorkers(says.Workers) {
@@ -158,13 +159,13 @@ func (p *proof) resting(r *Repair, name string, says Says) string {
 		}
 	}
 	if len(busy) > 0 {
-		return fmt.Sprintf("%s still checks blocks", name)
+		return fmt.Sprintf("%s is still resyncing blocks", name)
 	}
 	return ""
 }
 
-// Awaits says that a repair of the node has ended, and that a worker which is at work is still to be seen idle: another look a moment
-// later may show that.
+// AwaitsIdleWorker reports whether the node has finished a repair and has a busy resync worker that has not been seen
+// idle since. Polling the node again shortly may catch that worker idle.
 func (j *Journal) Awaits(node adminapi.NodeID, workers []adminapi.Worker) bool {
 	if j == nil {
 		return false
@@ -176,19 +177,18 @@ func (j *Journal) Awaits(node adminapi.NodeID, workers []adminapi.Worker) bool {
 	})
 }
 
-// unchecked is said of a node with such blocks.
-const unchecked = " has blocks that it could not check"
+const unchecked = " has blocks that failed to resync"
 
-// reasons are why a step holds, and once for all nodes what a person can do about blocks that failed.
+// joinReasons joins the reasons and, if any concerns block errors, appends the recovery instructions once.
 func reasons(why []string) string {
 	if slices.ContainsFunc(why, func(one string) bool { return strings.Contains(one, unchecked) }) {
-		return msgfmt.Reasons(why) + "; such blocks are tried again within about an hour, or at once by /garage block retry-now --all in that Pod; " +
-			"one that no node has any more stays: /garage block list-errors names it, block info says which objects use it, and block purge gives those up"
+		return msgfmt.Reasons(why) + ". Garage retries within about an hour; to retry now, run /garage block retry-now --all in that Pod. " +
+			"If no node has the block, find it with /garage block list-errors, list the affected objects with block info, and delete them with block purge"
 	}
 	return msgfmt.Reasons(why)
 }
 
-// errorsOf says what was not clean in what a member says of its blocks.
+// blockErrors returns the reasons why a member's block resync cannot be considered error-free.
 func errorsOf(name string, says Says) []string {
 	var why []string
 	blocks, known := says.Statistics.Blocks.Get()
@@ -200,10 +200,10 @@ func errorsOf(name string, says Says) []string {
 	}
 	workers := adminapi.ResyncWorkers(says.Workers)
 	if len(workers) == 0 {
-		why = append(why, name+" names no worker that checks blocks")
+		why = append(why, name+" reported no resync workers")
 	}
 	if slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }) {
-		why = append(why, name+" fails at checking a block")
+		why = append(why, name+" has a failing resync worker")
 	}
 	return why
 }

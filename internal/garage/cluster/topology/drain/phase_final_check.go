@@ -8,14 +8,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates of FinalCheck.
+// Gates of the FinalCheck phase.
 const (
 	GateListedAgain = "DirectoriesStillEmpty"
 	GatePartitions  = "DisksPresent"
 )
 
-// onceMore is FinalCheck: in the very pass in which all that came before has passed again, the directories have been listed anew, every
-// member has its disks, and the store is whole.
+// finalCheck passes when a second disk scan is empty, every member reports its disks, and the cluster is healthy. All
+// earlier steps have just passed on the same observation.
 func onceMore(p *proof) sight {
 	var (
 		found Listing
@@ -26,7 +26,7 @@ func onceMore(p *proof) sight {
 	}
 	if seen.passed() && found.Blocks > 0 {
 		p.forgetSource()
-		seen.gates = append(seen.gates, gates.Gate{Name: GateListedAgain, Why: "blocks have come to the disks of " + p.j.Name})
+		seen.gates = append(seen.gates, gates.Gate{Name: GateListedAgain, Why: "new block files appeared on " + p.j.Name})
 	}
 	if why := p.diskless(); why != "" {
 		seen.gates = append(seen.gates, gates.Gate{Name: GatePartitions, Why: why})
@@ -37,7 +37,6 @@ func onceMore(p *proof) sight {
 	return seen
 }
 
-// diskless names the members that do not have both of their file systems.
 func (p *proof) diskless() string {
 	var why []string
 	for _, m := range p.members() {
@@ -48,7 +47,7 @@ func (p *proof) diskless() string {
 			return n.ID == m.ID && data && metadata
 		})
 		if !has {
-			why = append(why, m.Name+" does not say that it has its disks")
+			why = append(why, m.Name+" does not report both its data and metadata volumes")
 		}
 	}
 	return msgfmt.Reasons(why)

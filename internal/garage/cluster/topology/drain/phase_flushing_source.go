@@ -5,11 +5,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// GateQueue is the gate of FlushingSource.
+// GateQueue blocks the FlushingSource phase until the source is repaired and its resync queue is empty.
 const GateQueue = "SourceQueueEmpty"
 
-// flushed is FlushingSource: after a repair that looked at every block of the source, its queue has nothing left, due or not. Another life
-// of its process begins it anew.
+// flushSource repairs the source's blocks and passes when its resync queue is empty, including entries that are not yet
+// due. A restart of the source repeats the phase.
 func flushed(p *proof) sight {
 	hold := func(why string) sight { return sight{gates: []gates.Gate{{Name: GateQueue, Why: why}}} }
 	says, answers := p.saysSource()
@@ -29,10 +29,10 @@ func flushed(p *proof) sight {
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlocks}
 		return seen
 	}
-	blocks, _ := says.Statistics.Blocks.Get() // follow holds otherwise
+	blocks, _ := says.Statistics.Blocks.Get() // if unknown, trackRepair has returned a reason
 	if why == "" && blocks.ResyncQueue > 0 {
 		p.forgetListings()
-		why = p.j.Name + " has blocks to look at"
+		why = p.j.Name + " still has blocks in its resync queue"
 	}
 	if why == "" {
 		return sight{}

@@ -11,11 +11,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateEmpty is the gate of MovingMetadata.
+// GateEmpty blocks the MovingMetadata phase while the source has table rows.
 const GateEmpty = "TablesEmpty"
 
-// emptied is MovingMetadata: the source has no row in any table, nor in the queues of one. Since when, a clock tells. A reading with a row
-// stops it and drops all that was seen after; one that fails does not.
+// verifyTablesEmpty passes when the source's tables and their queues are empty, and records since when. Seeing a row
+// resets that time and all later evidence. A failed read resets nothing.
 func emptied(p *proof) sight {
 	left, unknown := p.rows()
 	switch {
@@ -30,31 +30,31 @@ func emptied(p *proof) sight {
 	return sight{}
 }
 
-// offload is how long after the layout has settled the source has to begin to give its rows away.
+// offloadGrace is how long the source gets to start offloading rows after the layout settles.
 const offload = 30 * time.Second
 
-// given is how the rows of these tables go. The source gives them away when it hears of another layout, and every ten minutes. It moves on to the
-// settled layout by itself, of which its idle workers do not hear; and a row may come when a worker has ended. A repair has it look now, but
-// not at every table.
+// awaitOffload blocks on the non-empty tables and prompts an idle source to offload them. Garage offloads when it
+// receives a new layout, and every ten minutes. Idle workers are not woken when the layout settles or when a row
+// arrives late. A tables repair wakes them, but does not cover every table.
 func (p *proof) given(left []string) sight {
 	var why []string
 	for _, name := range left {
-		why = append(why, fmt.Sprintf("%s still has rows of table %s", p.j.Name, name))
+		why = append(why, fmt.Sprintf("%s still has rows in table %s", p.j.Name, name))
 	}
 	seen := sight{gates: []gates.Gate{{Name: GateEmpty, Why: msgfmt.Reasons(why)}}}
-	says, _ := p.saysSource() // known: its rows are
+	says, _ := p.saysSource() // known, since it reported rows
 	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offload || adminapi.SendsRows(says.Workers) {
 		return seen
 	}
 	if slices.ContainsFunc(left, adminapi.Repaired) {
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairTables}
 	} else {
-		seen.gates[0].Why += "; Garage looks for such rows every ten minutes"
+		seen.gates[0].Why += "; Garage offloads these rows every ten minutes"
 	}
 	return seen
 }
 
-// rows says which tables of the source are not empty, or why that is not known.
+// nonEmptyTables returns the source's non-empty tables, or the reason why they are unknown.
 func (p *proof) rows() (left []string, unknown string) {
 	says, answers := p.saysSource()
 	if !answers {
@@ -70,12 +70,11 @@ func (p *proof) rows() (left []string, unknown string) {
 		}
 	}
 	if len(tables) == 0 {
-		return nil, p.j.Name + " names no table"
+		return nil, p.j.Name + " reported no tables"
 	}
 	return left, ""
 }
 
-// saysSource is what the source says.
 func (p *proof) saysSource() (Says, bool) {
 	if p.source == nil {
 		return Says{}, false
@@ -85,7 +84,7 @@ func (p *proof) saysSource() (Says, bool) {
 
 func (p *proof) sourceUnknown() string {
 	if p.source == nil {
-		return "there is no node " + p.j.Name
+		return "cannot find node " + p.j.Name
 	}
 	return p.j.Name + ": " + p.source.Says.Why()
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates of Preflight, in their order.
+// Gates of the Preflight phase, in evaluation order.
 const (
 	GateAnswers     = "MembersAnswer"
 	GateMode        = "ConsistentMode"
@@ -27,10 +27,10 @@ const (
 	GateStaging     = "StagingOwn"
 	GateSettled     = "LayoutSettled"
 	GateErrors      = "NoBlockErrors"
-	GateWhole       = "StoreWhole"
+	GateWhole       = "ClusterHealthy"
 )
 
-// refusals are why a drain does not begin, and is not applied.
+// preflightChecks must pass before a drain starts, and again before the removal is applied.
 var refusals = []gates.Check[*proof]{
 	{Name: GateAnswers, Holds: silent},
 	{Name: GateMode, Holds: inconsistent},
@@ -50,7 +50,8 @@ var refusals = []gates.Check[*proof]{
 	{Name: GateWhole, Holds: notWhole},
 }
 
-// begin is a drain that is asked for and has not begun.
+// begin decides when there is no journal. It restores a lost role first, and otherwise starts the first requested drain
+// that passes preflight.
 func begin(w World, now time.Time) Plan {
 	if w.Lost != nil {
 		return regain(w, now)
@@ -80,7 +81,6 @@ func beginWith(w World, of Order, now time.Time) Plan {
 	return plan
 }
 
-// first is the beginning of a journal.
 func first(w World, of Order, now time.Time) *proof {
 	w.Journal = &Journal{Name: of.Name, ID: of.ID, Role: of.Role, Hash: layout.Hash(removal(of.ID)), StartedAt: now}
 	p := newProof(w, now)
@@ -88,8 +88,8 @@ func first(w World, of Order, now time.Time) *proof {
 	return p
 }
 
-// base has the journal speak of the layout that is there now. A source whose role is gone already, by somebody else's hand or in a
-// drain whose journal is lost, is proved from there on.
+// rebase points the journal at the current layout. If the source's role is already gone, through a manual change or a
+// drain whose journal was lost, the proof starts from that layout.
 func (p *proof) base() {
 	p.j.Version = p.at.Version
 	for _, role := range p.at.Roles {
@@ -99,14 +99,13 @@ func (p *proof) base() {
 	}
 }
 
-// silent holds until every member has answered.
 func silent(p *proof) (string, bool) {
 	var (
 		why     []string
 		forGood string
 	)
 	if p.source == nil && !p.Gone {
-		why = append(why, fmt.Sprintf("the process of %s cannot be asked", p.j.Name))
+		why = append(why, fmt.Sprintf("cannot query the Garage process of %s", p.j.Name))
 	}
 	for _, m := range p.members() {
 		if _, known := m.Says.Get(); !known {
@@ -119,24 +118,25 @@ func silent(p *proof) (string, bool) {
 	return msgfmt.Reasons(why) + forGood, len(why) > 0
 }
 
-// forGood says what a person can do about a member that is silent and will not come back; empty where a drain has changed nothing, and
-// can be called off without it.
+// lostMemberHint returns recovery instructions for an unreachable member. It returns "" if the drain has changed
+// nothing and can be cancelled without that member.
 func (p *proof) forGood(m *Member) string {
-	lost := fmt.Sprintf("; if %s is lost for good, ", m.Name)
+	lost := fmt.Sprintf(". If %s is permanently lost, ", m.Name)
 	switch {
 	case p.at.Version == 0 || m.ID == p.j.ID:
 		return ""
 	case !adminapi.HasRole(p.at.Roles, p.j.ID):
 		return lost + p.withoutIt(m)
 	case !p.wanted() && p.oursIsStaged():
-		return lost + "drop what is staged in one of the Pods: /garage layout revert --yes"
+		return lost + "discard the staged changes from any Garage Pod: /garage layout revert --yes"
 	}
 	return ""
 }
 
-// withoutIt is how its role goes by hand: then it is none that is waited for. Where too few nodes would be left, Garage makes no version
-// without it but one in which the source has its role again. The version before waits for the word of a dead node, and with fewer than three
-// copies for what only that one had. Our own order for that refuses a node whose claims are there.
+// manualRemovalHint returns the commands that remove a lost member's role, so that the drain stops waiting for it. If
+// too few nodes would remain, Garage accepts only a layout in which the source replaces that member. The previous
+// layout version keeps waiting for the dead node and, below replication factor 3, for its data. The hint uses the
+// Garage CLI because the skip-dead-nodes annotation is rejected while the node's PVCs exist.
 func (p *proof) withoutIt(m *Member) string {
 	order := fmt.Sprintf("remove %.16s", m.ID)
 	if bytes, _ := p.j.Role.Capacity.Storage(); layout.StoringWithout(p.at.Roles, m.ID) < p.Factor && !p.Gone {
@@ -146,19 +146,19 @@ func (p *proof) withoutIt(m *Member) string {
 		}
 	}
 	next := p.at.Version + 1
-	said := fmt.Sprintf("take its role away in one of the Pods: /garage layout %s; /garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
+	said := fmt.Sprintf("remove its role from any Garage Pod: /garage layout %s; /garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
 		order, next, next)
 	if p.Factor < 3 {
 		said += " --allow-missing-data"
 	}
-	return said + fmt.Sprintf("; delete the claims of %s before it can start again, or what was deleted since comes back with it", m.Name)
+	return said + fmt.Sprintf("; then delete the PVCs of %s before it can restart, or deleted objects will reappear", m.Name)
 }
 
 func inconsistent(p *proof) (string, bool) {
-	return fmt.Sprintf("the consistency mode is %q: trackers mean something in mode \"consistent\" only", p.Mode), p.Mode != "consistent"
+	return fmt.Sprintf("the consistency mode is %q, but a drain can only be verified in mode \"consistent\"", p.Mode), p.Mode != "consistent"
 }
 
-// unverified holds while the layout has a process that cannot be asked, unless a person answers for it.
+// checkPeers blocks while the layout includes a node that the operator cannot query, unless AssumeConsistent is set.
 func unverified(p *proof) (string, bool) {
 	var names []string
 	for _, role := range p.at.Roles {
@@ -169,14 +169,14 @@ func unverified(p *proof) (string, bool) {
 	if p.elsewhere() && !adminapi.HasRole(p.at.Roles, p.j.ID) {
 		names = append(names, p.j.Name)
 	}
-	return msgfmt.Names(names) + " cannot be asked how it sees the store, and spec.layoutManagement.drain.unverifiedPeersPolicy is not AssumeConsistent",
+	return msgfmt.Names(names) + " cannot be queried directly; confirm that it runs in consistent mode, then set spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent",
 		len(names) > 0 && !p.AssumeConsistent
 }
 
-// leastVersion is the first that has counts of tables.
+// minVersion is the first Garage release that reports table row counts.
 var leastVersion = adminapi.Version{Major: 2, Minor: 3}
 
-// versions holds unless all members run one minor version that can count.
+// checkVersions blocks unless all members run the same minor version, at least minVersion.
 func versions(p *proof) (string, bool) {
 	var why []string
 	first, minor := "", adminapi.Version{}
@@ -186,35 +186,35 @@ func versions(p *proof) (string, bool) {
 		of := adminapi.Version{Major: version.Major, Minor: version.Minor}
 		switch {
 		case !answers:
-			continue // which another gate says
+			continue // reported by GateAnswers
 		case !known:
 			why = append(why, m.Name+": "+says.Info.Version.Why())
 			continue
 		case version.Compare(leastVersion) < 0:
-			why = append(why, fmt.Sprintf("%s runs %s, which does not say how many rows it has", m.Name, version))
+			why = append(why, fmt.Sprintf("%s runs Garage %s, but a drain needs the row counts of 2.3 or later", m.Name, version))
 		}
 		if first == "" {
 			first, minor = m.Name, of
 		}
 		if of != minor {
-			why = append(why, fmt.Sprintf("%s runs %s and %s another minor version", m.Name, version, first))
+			why = append(why, fmt.Sprintf("%s runs Garage %s, but %s runs a different minor version", m.Name, version, first))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// engine holds unless the source's counts are exact.
 func engine(p *proof) (string, bool) {
 	if p.source == nil {
-		return "", false // which another gate says
+		return "", false // reported by GateAnswers
 	}
 	says, answers := p.source.Says.Get()
 	name := strings.ToLower(says.Info.DBEngine)
 	exact := strings.HasPrefix(name, "lmdb") || strings.HasPrefix(name, "sqlite")
-	return fmt.Sprintf("%s runs the engine %q, whose counts are not exact", p.j.Name, says.Info.DBEngine), answers && !exact
+	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite", p.j.Name, says.Info.DBEngine), answers && !exact
 }
 
-// survivors holds while there would be fewer copies than wanted. Whether the zones suffice, Garage's preview says.
+// checkSurvivors blocks if fewer storage nodes than the replication factor would remain. Garage's layout preview checks
+// the number of zones.
 func survivors(p *proof) (string, bool) {
 	storage, source := 0, false
 	for _, role := range p.at.Roles {
@@ -229,34 +229,32 @@ func survivors(p *proof) (string, bool) {
 	}
 	switch {
 	case !source && adminapi.HasRole(p.at.Roles, p.j.ID):
-		return p.j.Name + " stores nothing in the layout", true
+		return p.j.Name + " has no storage capacity in the layout", true
 	case p.at.Version > 0 && p.j.Role.Zone == "":
-		return p.j.Name + " has no role in the layout, and which it is to have is not known", true
+		return p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown", true
 	}
 	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor), storage < max(p.Factor, 1)
 }
 
-// foreign holds while a member shows something staged that is not the change.
+// checkForeignStaging blocks while any member has staged something other than change.
 func foreign(p *proof, change adminapi.LayoutChange) (string, bool) {
 	var why []string
 	for i := range p.Members {
 		says, known := p.Members[i].Says.Get()
 		what := staged(says.Layout)
 		if known && !nothing(what) && layout.Hash(what) != layout.Hash(change) {
-			why = append(why, p.Members[i].Name+" has something staged by somebody else")
+			why = append(why, p.Members[i].Name+" has staged layout changes that the operator did not make")
 		}
 	}
 	return msgfmt.Reasons(why) + toRevert, len(why) > 0
 }
 
-// toRevert is how a person drops what somebody else has staged.
-const toRevert = "; it is neither applied nor dropped, unless " + v1beta2.AnnotationRevertLayout + "=true is set on the GarageCluster, which drops all of it"
+const toRevert = ". To discard all staged changes, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout + "=true"
 
 func nothing(change adminapi.LayoutChange) bool {
 	return len(change.Roles) == 0 && change.Redundancy == nil
 }
 
-// moving holds while a change of the layout is under way.
 func moving(p *proof) (string, bool) {
 	var why []string
 	for _, m := range p.views() {
@@ -264,15 +262,14 @@ func moving(p *proof) (string, bool) {
 		switch {
 		case !known:
 		case says.Layout.Version != p.at.Version || !layout.SameRoles(says.Layout, p.at):
-			why = append(why, fmt.Sprintf("%s shows another layout than version %d", m.Name, p.at.Version))
+			why = append(why, fmt.Sprintf("%s reports a layout that differs from version %d", m.Name, p.at.Version))
 		case !layout.Settled(says.History):
-			why = append(why, fmt.Sprintf("%s sees version %d still being taken over", m.Name, p.at.Version))
+			why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", m.Name, p.at.Version))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// unclean holds while any member has a block that it could not check.
 func unclean(p *proof) (string, bool) {
 	var why []string
 	for _, m := range p.members() {
@@ -285,7 +282,7 @@ func unclean(p *proof) (string, bool) {
 
 func notWhole(p *proof) (string, bool) { return holdsUnlessEmpty(p.Lacks.Get, p.Lacks.Why) }
 
-// holdsUnlessEmpty holds with what is known to be in the way, and with why it is not known.
+// blocksUnlessEmpty blocks if a fact is unknown or contains a reason to block.
 func holdsUnlessEmpty(get func() (string, bool), why func() string) (string, bool) {
 	if is, known := get(); known {
 		return is, is != ""

@@ -9,21 +9,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Names of the gates of RemovingRole.
+// Gates of the RemovingRole phase.
 const (
 	GateServes  = "SourceOutOfService"
 	GateRefused = "RemovalAccepted"
 	GateShown   = "RemovalShown"
 )
 
-// hasRole says that the source has a role in the newest layout. An older one than was seen is that of a member that has not
-// heard, and says nothing.
+// hasRole reports whether the source has a role in the newest layout. It ignores layouts no newer than the journalled
+// one, which come from members that lag behind.
 func (p *proof) hasRole() bool {
 	return p.at.Version > p.j.Seen && adminapi.HasRole(p.at.Roles, p.j.ID)
 }
 
-// remove takes the role away, and says whether that has happened already. Whatever held the beginning holds this too: until
-// then nothing has changed. Where the source has got a role again in another version, all begins anew.
+// remove plans the removal of the source's role, or reports that it is already applied. The preflight checks apply
+// until then. If the source regained a role in a later version, the drain starts over.
 func (p *proof) remove() (plan Plan, applied bool) {
 	if p.at.Version > 0 && !p.hasRole() && p.at.Version >= p.j.Version {
 		return Plan{}, true
@@ -47,10 +47,10 @@ func (p *proof) remove() (plan Plan, applied bool) {
 	return p.finish(plan), false
 }
 
-// stillSo are those of the refusals that somebody can bring about while a drain is under way.
+// ongoingChecks are the preflight checks that a user can invalidate during a drain.
 var stillSo = []gates.Check[*proof]{{Name: GateMode, Holds: inconsistent}, {Name: GatePeers, Holds: unverified}}
 
-// shown is RemovingRole: every member shows the same version without the source, and nothing staged.
+// verifyRoleRemoved passes when every member reports the same layout, without the source and with nothing staged.
 func shown(p *proof) sight {
 	if why, holds := p.unshown(); holds {
 		return sight{gates: []gates.Gate{{Name: GateShown, Why: why}}}
@@ -75,17 +75,17 @@ func (p *proof) unshown() (string, bool) {
 		hint string
 	)
 	if adminapi.HasRole(p.at.Roles, p.j.ID) {
-		why = append(why, fmt.Sprintf("%s has a role in version %d of the layout", p.j.Name, p.at.Version))
+		why = append(why, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.at.Version))
 	}
 	for _, m := range p.views() {
-		says, _ := m.Says.Get() // silent holds otherwise
+		says, _ := m.Says.Get() // known, or checkReachable would have blocked
 		switch {
 		case says.Layout.Version != p.at.Version:
-			why = append(why, fmt.Sprintf("%s shows version %d of the layout, and there is version %d", m.Name, says.Layout.Version, p.at.Version))
+			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name, says.Layout.Version, p.at.Version))
 		case !layout.SameRoles(says.Layout, p.at):
-			why = append(why, fmt.Sprintf("%s shows version %d with other roles", m.Name, p.at.Version))
+			why = append(why, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.at.Version))
 		case !nothing(staged(says.Layout)):
-			why, hint = append(why, m.Name+" has something staged"), toRevert
+			why, hint = append(why, m.Name+" has staged layout changes"), toRevert
 		}
 	}
 	return msgfmt.Reasons(why) + hint, len(why) > 0

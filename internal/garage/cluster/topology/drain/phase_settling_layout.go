@@ -7,11 +7,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateOneVersion is the gate of SettlingLayout.
+// GateOneVersion blocks the SettlingLayout phase while an older layout version is in use.
 const GateOneVersion = "OneLayoutVersion"
 
-// oneVersion is SettlingLayout: one version is active in every member's view. That every node has synced is not enough here: the source
-// is still one of those that a partition may be read from.
+// verifyLayoutSettled passes when every member reports a single active layout version. It is not enough that all nodes
+// have synced, because reads can still go to the source until the old version is retired.
 func oneVersion(p *proof) sight {
 	var why []string
 	for _, m := range p.views() {
@@ -20,8 +20,8 @@ func oneVersion(p *proof) sight {
 		case !known:
 			why = append(why, m.Name+": "+m.Says.Why())
 		case !says.History.Settled():
-			why = append(why, fmt.Sprintf("%s sees a layout older than version %d still in use", m.Name, p.at.Version))
-			if !p.j.SettledAt.IsZero() { // versions do not come back: this is another history
+			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name, p.at.Version))
+			if !p.j.SettledAt.IsZero() { // retired versions never return, so the layout history was replaced
 				p.forget()
 			}
 		}

@@ -8,19 +8,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// Names of the gates of VerifyingSourceEmpty.
+// Gates of the VerifyingSourceEmpty phase.
 const (
 	GateListed = "DirectoriesEmpty"
-	// GateFiles holds until a person has looked: blocks lie there that no reference and no queue knows.
+	// GateFiles blocks while the source has block files that no row or queue references. The user must resolve it.
 	GateFiles = "FilesWithoutReferences"
 )
 
-// look is how often the directories are listed while it is for a person to act.
+// rescanInterval is the time between disk scans while GateFiles blocks.
 const look = 10 * time.Minute
 
-// listed is VerifyingSourceEmpty: no block lies in any directory that the source has ever had. Where some are left, the references are counted
-// anew once, and the clock begins anew. The disks of a source that runs elsewhere cannot be looked at: that none is left there is Garage's
-// word alone (FlushingSource).
+// verifySourceEmpty passes when no data directory that the source has ever used contains a block file. If files remain,
+// it recounts the block references once and restarts the deletion delay. An external source cannot be scanned, so its
+// drain relies on FlushingSource alone.
 func listed(p *proof) sight {
 	if p.elsewhere() {
 		return sight{}
@@ -30,17 +30,17 @@ func listed(p *proof) sight {
 	case !seen.passed() || found.Blocks == 0:
 		return seen
 	case p.j.Recount != nil && !p.j.Recount.DoneAt.IsZero():
-		why := fmt.Sprintf("blocks lie on the disks of %s that nothing refers to: look at them, and move them away", p.j.Name)
+		why := fmt.Sprintf("%s has unreferenced block files; inspect them and move them out of its data directories", p.j.Name)
 		if p.now.Sub(p.j.Listed.At) >= look {
-			p.j.Listed = nil // listed anew in the next pass: somebody may have looked
+			p.j.Listed = nil // rescan on the next reconcile, in case the user has moved the files
 		}
 		return sight{gates: []gates.Gate{{Name: GateFiles, Why: why}}}
 	}
 	return p.recount()
 }
 
-// list has the directories listed, and finds what came of it. Garage is asked who it is at the same time: a listing under
-// another life of the process does not count.
+// scan requests a disk scan and returns its result once available. A scan counts only if the source responds and has
+// not restarted since the request.
 func (p *proof) list(gate string, order **Listed) (Listing, sight) {
 	hold := func(why string) sight { return sight{gates: []gates.Gate{{Name: gate, Why: why}}} }
 	if _, answers := p.saysSource(); !answers {
@@ -61,23 +61,23 @@ func (p *proof) list(gate string, order **Listed) (Listing, sight) {
 			return listing, sight{}
 		}
 		if p.now.Sub((*order).At) < again {
-			return Listing{}, hold("the directories could not be listed: " + listing.Failed)
+			return Listing{}, hold("the disk scan failed: " + listing.Failed)
 		}
 		*order = p.order()
 	}
-	seen := hold("the directories of " + p.j.Name + " are to be listed")
+	seen := hold("the disk scan of " + p.j.Name + " has not finished")
 	if p.Looking != (*order).Token {
 		seen.action = &Action{Kind: List, Node: p.j.ID, Token: (*order).Token}
 	}
 	return Listing{}, seen
 }
 
-// order is a new one. Its token is no earlier one's, by which an earlier look would be taken for it.
+// newScanRecord uses a unique token, so that the result of an earlier scan cannot be mistaken for this one.
 func (p *proof) order() *Listed {
 	return &Listed{Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Life: p.source.Life}
 }
 
-// recount has the source count its references anew.
+// recount runs a blockRc repair on the source, which recalculates its block reference counts.
 func (p *proof) recount() sight {
 	record := Repair{}
 	if p.j.Recount != nil {
@@ -90,7 +90,7 @@ func (p *proof) recount() sight {
 	case launch:
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlockRC}
 	case why == "":
-		seen.gates[0].Why = "blocks lie on the disks of " + p.j.Name + ", whose references were counted anew"
+		seen.gates[0].Why = p.j.Name + " still has block files; their reference counts were recalculated"
 		p.j.EmptyAt = p.now
 		p.forgetSource()
 	}

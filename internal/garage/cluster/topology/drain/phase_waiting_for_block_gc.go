@@ -7,19 +7,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// GateDelays is the gate of WaitingForBlockGC.
+// GateDelays blocks the WaitingForBlockGC phase until Garage's delayed block checks on the source are due.
 const GateDelays = "DelaysPassed"
 
-// delayed is WaitingForBlockGC: everything that Garage does some time later on the source has come due.
 func delayed(p *proof) sight {
 	if end := p.delayEnd(); p.now.Before(end) {
-		return sight{gates: []gates.Gate{{Name: GateDelays, Why: "the source looks at its last blocks until " + end.UTC().Format(time.TimeOnly)}}}
+		return sight{gates: []gates.Gate{{Name: GateDelays, Why: "Garage delays block deletion on the draining node until " + end.UTC().Format(time.TimeOnly) + " UTC"}}}
 	}
 	return sight{}
 }
 
-// delayEnd is when the source has looked at all blocks: the rows of the last one have gone, and what was written to it last
-// is checked.
+// delayEnd returns when all delayed work on the source is due: the deletion of blocks whose rows were offloaded, and
+// the check of the last block written to it.
 func (p *proof) delayEnd() time.Time {
 	end := p.j.EmptyAt.Add(resync.Deletion)
 	if written := p.j.SettledAt.Add(p.rpc()); written.After(end) {
@@ -28,7 +27,7 @@ func (p *proof) delayEnd() time.Time {
 	return end.Add(resync.Margin)
 }
 
-// rpc is how long after a write a block is checked, at the latest.
+// writeCheckDelay returns the longest delay between a write and Garage's check of the written block.
 func (p *proof) rpc() time.Duration {
 	longest := time.Duration(0)
 	for _, m := range p.Members {

@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// Who acts looks again soon, who waits now and then, and who has nothing left to see seldom.
 func TestWhenToLookAgain(t *testing.T) {
 	for _, c := range []struct {
 		at    Phase
@@ -29,7 +28,7 @@ func TestWhenToLookAgain(t *testing.T) {
 		d.now = d.now.Add(c.after)
 		d.decide()
 		if !c.what(d) || d.plan.Wake != c.want {
-			t.Errorf("at %s: %+v looks again after %s, want %s", c.at, d.plan, d.plan.Wake, c.want)
+			t.Errorf("in %s: %+v requeues after %s, want %s", c.at, d.plan, d.plan.Wake, c.want)
 		}
 	}
 }
@@ -38,7 +37,7 @@ func TestEarliestEnd(t *testing.T) {
 	d := to(t, PhaseRemovingRole)
 	d.decide()
 	if want := start.Add(610*time.Second + 30*time.Second); !d.plan.Earliest.Equal(want) {
-		t.Errorf("as it begins: %s, want %s", d.plan.Earliest, want)
+		t.Errorf("at the start: %s, want %s", d.plan.Earliest, want)
 	}
 	d = to(t, PhaseMovingMetadata)
 	d.goes(time.Minute, PhaseMovingMetadata, "", GateEmpty)
@@ -75,15 +74,15 @@ func TestNewest(t *testing.T) {
 		teller  adminapi.NodeID
 		staged  int
 	}{
-		"all show the same":                       {teller: id(0)},
-		"the first is silent":                     {change: func(m []Member) { silent(&m[0]) }, teller: id(1)},
-		"the first goes":                          {without: id(0), teller: id(1)},
-		"the first is behind":                     {change: func(m []Member) { newer(&m[1]) }, teller: id(1)},
-		"the first has no role":                   {change: func(m []Member) { roleless(&m[0]) }, teller: id(1)},
-		"what the first has staged":               {change: func(m []Member) { staging(&m[0]) }, teller: id(0), staged: 1},
-		"what a later one has staged":             {change: func(m []Member) { staging(&m[1]) }, teller: id(0)},
-		"nobody answers":                          {change: func(m []Member) { silent(&m[0]); silent(&m[1]) }},
-		"the one that answers is that which goes": {change: func(m []Member) { silent(&m[0]) }, without: id(1)},
+		"all agree":                {teller: id(0)},
+		"the first is unreachable": {change: func(m []Member) { silent(&m[0]) }, teller: id(1)},
+		"the first is the source":  {without: id(0), teller: id(1)},
+		"the first is behind":      {change: func(m []Member) { newer(&m[1]) }, teller: id(1)},
+		"the first has no role":    {change: func(m []Member) { roleless(&m[0]) }, teller: id(1)},
+		"staging on the first":     {change: func(m []Member) { staging(&m[0]) }, teller: id(0), staged: 1},
+		"staging on the second":    {change: func(m []Member) { staging(&m[1]) }, teller: id(0)},
+		"all unreachable":          {change: func(m []Member) { silent(&m[0]); silent(&m[1]) }},
+		"only the source responds": {change: func(m []Member) { silent(&m[0]) }, without: id(1)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			members := []Member{member(0), member(1)}
@@ -92,13 +91,13 @@ func TestNewest(t *testing.T) {
 			}
 			at, teller := newest(members, c.without)
 			if teller != c.teller || len(at.Staged) != c.staged {
-				t.Errorf("%s is told, of %+v; want %s, %d staged", teller, at, c.teller, c.staged)
+				t.Errorf("writer %s, layout %+v; want %s, %d staged", teller, at, c.teller, c.staged)
 			}
 		})
 	}
 }
 
-// A node that has no role yet, and does not answer, is none that a drain waits for.
+// A drain does not wait for an unreachable node that has no role yet.
 func TestNodesWithoutARoleDoNotCount(t *testing.T) {
 	d := to(t, PhaseMovingMetadata)
 	joining := member(8)
@@ -108,7 +107,7 @@ func TestNodesWithoutARoleDoNotCount(t *testing.T) {
 	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 }
 
-// A node that nobody can ask is none whose own view counts, even if it has a role: that it holds what it should is assumed on a person's word.
+// With AssumeConsistent, an external destination is neither queried nor repaired.
 func TestNodesOutsideAreNotAsked(t *testing.T) {
 	d := to(t, PhaseMovingMetadata)
 	d.w.AssumeConsistent = true
@@ -122,12 +121,11 @@ func TestNodesOutsideAreNotAsked(t *testing.T) {
 	d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays)
 }
 
-// What a person can do about blocks that failed is said once, however many nodes have some.
 func TestReasons(t *testing.T) {
 	const hint = "retry-now"
 	for want, why := range map[int][]string{0: {"a repairs"}, 1: {"a" + unchecked, "b" + unchecked, "c repairs"}} {
 		if got := reasons(why); strings.Count(got, hint) != want {
-			t.Errorf("%q has %q not %d times", got, hint, want)
+			t.Errorf("%q should contain %q %d times", got, hint, want)
 		}
 	}
 }

@@ -2,13 +2,13 @@ package drain
 
 import "github.com/holdfast-dev/holdfast/internal/kit/fact"
 
-// Figures say how far a drain is.
+// Progress measures the work that remains in a drain.
 type Figures struct {
-	// Rows are in the source's tables, Queue are the blocks that it is to look at, and Files the blocks on its disks.
+	// Rows, Queue and Files are the source's table rows, resync queue length and block files on disk.
 	Rows, Queue, Files fact.Fact[uint64]
-	// Corrupted are files on its disks that Garage has put aside: they are no blocks, and go with the disks.
+	// Corrupted lists files on the source that Garage has marked as corrupted. They do not block the drain.
 	Corrupted []string
-	// Destinations are those that are still to be repaired for the first time, or for the second after that.
+	// Destinations is the number of destinations that have not finished the current round of repairs.
 	Destinations int
 }
 

@@ -9,20 +9,23 @@ import (
 )
 
 const (
-	// lull is after how long a worker that is idle counts: for 20 seconds after its start it is, whatever there is to give away.
+	// startupGrace is how long idle table workers are ignored. They idle for 20 seconds after startup, even with rows
+	// to offload.
 	lull = 30 * time.Second
-	// Deletion is after how long a node looks at a block whose last row it has given away.
+	// DeletionDelay is how long Garage waits to resync a block after the node loses its last reference to it.
 	Deletion = 610 * time.Second
-	// Margin is for the look itself.
+	// Margin allows time for the resync itself.
 	Margin = 30 * time.Second
-	// assumed is the rpc_timeout of a process whose config leaves it to Garage, or is not ours.
+	// defaultRPCTimeout is assumed when the operator does not set a node's RPC timeout.
 	assumed = 300 * time.Second
 )
 
-// Written is after how long a node looks at a block of which it was given a row, by the rpc_timeout of its config; 0 where that has none.
+// WriteCheckDelay returns how long Garage waits to resync a block after the node gains a reference to it. An rpcTimeout
+// of 0 means Garage's default.
 func Written(rpcTimeout time.Duration) time.Duration { return 2 * cmp.Or(rpcTimeout, assumed) }
 
-// Why says which members may still have blocks to move; empty when none has. What it sees is noted in rest.
+// Decide returns a message naming the members that may still have blocks to move, or "" if none has. It records its
+// observations in progress.
 func Why(members []Member, rest Rest, now time.Time) string {
 	var why []string
 	for _, member := range members {
@@ -30,7 +33,7 @@ func Why(members []Member, rest Rest, now time.Time) string {
 			continue
 		}
 		if _, known := member.Says.Get(); !known {
-			why = append(why, member.Name+" does not say whether it has blocks to move: "+member.Says.Why())
+			why = append(why, member.Name+" did not report whether it has blocks to move: "+member.Says.Why())
 			continue
 		}
 		s := rest[member.Name]
@@ -47,11 +50,11 @@ func Why(members []Member, rest Rest, now time.Time) string {
 	return msgfmt.Reasons(why)
 }
 
-// due is after how long the member has looked at every block whose rows have come or gone.
+// due returns the delay after which every block affected by the moved rows is due for resync.
 func (m Member) due() time.Duration { return max(Deletion, Written(m.RPCTimeout)) + Margin }
 
 func (m Member) holds(s *seen, now time.Time) string {
-	says, _ := m.Says.Get() // known: nothing is noted of one that says nothing
+	says, _ := m.Says.Get() // the caller has checked that it is known
 	if s.given.IsZero() && !adminapi.SendsRows(says.Workers) && now.Sub(s.since) >= lull {
 		s.given = now
 	}
@@ -59,33 +62,34 @@ func (m Member) holds(s *seen, now time.Time) string {
 	end := s.given.Add(m.due())
 	switch {
 	case s.given.IsZero():
-		return "gives rows away, or has just begun to run"
+		return "is offloading metadata or has just started"
 	case says.Kept > 0:
-		return "could not give away blocks that it may be the only one to have: enlarge the disks of the others if they are full; it tries again within " +
-			"about an hour, or at once by /garage block retry-now --all in its Pod"
+		return "failed to transfer blocks that may have no other replica. Expand the other nodes' volumes if they are full. Garage retries within " +
+			"about an hour; to retry now, run /garage block retry-now --all in its Pod"
 	case len(checking) == 0:
-		return "names no worker that would move blocks"
+		return "reported no resync workers"
 	case empty(checking):
 		return ""
 	case now.Before(end):
 		return "may have blocks to move until " + end.UTC().Format(time.TimeOnly)
 	case !s.rested(checking):
-		return "still checks blocks"
+		return "is still resyncing blocks"
 	}
 	return ""
 }
 
-// empty says that there is no block to look at, now or later. Each worker tells of the queue that they share.
+// queueEmpty reports whether the resync queue, which all workers share, has no entries, due or not.
 func empty(checking []adminapi.Worker) bool {
 	for _, worker := range checking {
-		if queue, _ := worker.QueueLength.Get(); queue > 0 { // known: it is one of these by that
+		if queue, _ := worker.QueueLength.Get(); queue > 0 { // ResyncWorkers returns only workers with a known length
 			return false
 		}
 	}
 	return true
 }
 
-// rested says that every worker was seen idle, not all at the same time: where objects are written one of several is always at work.
+// allSeenIdle reports whether each worker has been seen idle at some point. Under write load they are never all idle at
+// once.
 func (s *seen) rested(checking []adminapi.Worker) bool {
 	all := true
 	for _, worker := range checking {

@@ -1,12 +1,12 @@
-// Package resync is the verdict that no block of a store is on its way from one node to another (Garage server facts, 3.7 A removed node
-// that keeps running).
+// Package resync determines whether blocks may still be moving between Garage nodes after a layout change.
 //
-// Garage moves a block ten minutes after its rows: whoever had it asks then who lacks it, and deletes its own copy where nobody does. Where all
-// copies of a partition may have moved at once, the layout must not change again in between: the rows of the block may be on their way again
-// when its old nodes ask, and then nobody lacks what only they have. That is so after any change of a store with one copy, and where as many
-// nodes have joined of late as there are copies. Otherwise one of the old nodes has it still, and nothing has to wait.
+// Garage moves a block ten minutes after its metadata rows. The old owner offers the block to the current owners, and
+// deletes it if none needs it. If the layout changes again in between, the rows may be in transit when the offer
+// arrives, so the block is declined and deleted. This loses data when all replicas of a partition moved at once: after
+// any change with replication factor 1, or when as many nodes as the replication factor joined recently. Only then must
+// the next layout change wait.
 //
-// A node is done when it was seen to have given its rows away, and then to have no block to look at. Where objects are written there is
-// always some block that is looked at later; there it is done when it was seen with nothing that is due after the ten minutes. That is
-// remembered for the version of the layout, and a node that is done is not asked again. The verdict is pure; Unknown is a value, and holds.
+// A node is done when it has offloaded its rows and its resync queue is empty. Under write load the queue never
+// empties, so a node is also done when each resync worker has been seen idle after the delay. The result is remembered
+// per layout version. A node whose state is unknown is not done.
 package resync

@@ -6,7 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Memory is what was seen of each store's layout. It outlives no controller: after a restart it is seen again. The zero Memory is ready for use.
+// Memory keeps each cluster's Progress between reconciles. It is not persisted, so observation starts over when the
+// operator restarts. The zero value is ready to use.
 type Memory struct {
 	mu    sync.Mutex
 	found map[types.UID]version
@@ -17,8 +18,8 @@ type version struct {
 	rest   Rest
 }
 
-// Look is what was seen since the members of that GarageCluster have taken that version over; what is noted in it is remembered. Of another
-// version nothing was seen yet. One GarageCluster is looked at by one pass at a time.
+// Progress returns the cluster's progress for a layout version, which the caller updates in place. A different version
+// starts empty. Only one reconcile at a time may use the result.
 func (m *Memory) Look(cluster types.UID, number uint64) Rest {
 	m.mu.Lock()
 	defer m.mu.Unlock()

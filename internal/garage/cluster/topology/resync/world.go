@@ -7,42 +7,41 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// A Member is a node that may have blocks.
+// A Member is a node that may store blocks.
 type Member struct {
 	Name string
-	// Life names one life of its process.
+	// Incarnation identifies one run of the Garage process.
 	Life string
-	// RPCTimeout is the rpc_timeout_msec of its config; 0 where that has none, or is not ours.
+	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
 	RPCTimeout time.Duration
 	Says       fact.Fact[Says]
 }
 
-// Says is what its process says.
+// MemberState is the resync state that a node reports.
 type Says struct {
 	Workers []adminapi.Worker
-	// Kept are blocks that nothing on the node needs any more, and that it could not give to whoever does.
+	// Untransferred is the number of blocks that the node no longer references but failed to send to their new owners.
 	Kept int
 }
 
-// Rest is what was seen of each member since a version of the layout was taken over.
+// Progress records, by member name, what has been observed since a layout version settled.
 type Rest map[string]*seen
 
-// seen is what was seen of one life of a member's process.
+// memberProgress covers one run of a member's process.
 type seen struct {
 	life  string
 	since time.Time
-	// given is when it was first seen to have given its rows away.
+	// offloadedAt is when the member was first seen with no rows to offload.
 	given time.Time
-	// idle are the workers that were seen with nothing to do when all had come due.
+	// idle holds the workers seen idle after the delay.
 	idle map[uint64]bool
-	// done says that it was seen to have no block to move.
 	done bool
 }
 
-// Done says that the member was seen to have no block to move.
+// Done reports whether the member was seen with no blocks left to move.
 func (r Rest) Done(name string) bool { return r[name] != nil && r[name].done }
 
-// Due says that a look at the member is worth some patience: its workers are to be seen idle.
+// Due reports whether the member's delay has elapsed, so that polling it for idle workers is worthwhile.
 func (r Rest) Due(m Member, now time.Time) bool {
 	s := r[m.Name]
 	return s != nil && s.life == m.Life && !s.given.IsZero() && !now.Before(s.given.Add(m.due()))

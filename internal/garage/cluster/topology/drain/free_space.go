@@ -9,14 +9,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// GateRoom is the gate of Preflight that wants room for what the source has.
+// GateFreeSpace blocks the Preflight phase if the destinations lack space for the source's data.
 const GateRoom = "RoomForData"
 
-// ownBlockSize is Garage's own.
+// defaultBlockSize is Garage's default, in bytes.
 const ownBlockSize = 1 << 20
 
-// cramped holds where the disks of the others cannot take what the source may have. They would fill up, no write would end, and the way back wants
-// the same copies. How much that is at the most its disk says, on which other things may lie too, and its count of blocks, which may be small.
+// checkFreeSpace blocks if the source's data may not fit on the destinations. Full disks would stall writes, and
+// cancelling would not help because it needs the same copies. The estimate is the lower of two upper bounds: the used
+// space of the source's file system, and its block count times the block size.
 func cramped(p *proof) (string, bool) {
 	says, answers := p.saysSource()
 	free := uint64(0)
@@ -28,7 +29,7 @@ func cramped(p *proof) (string, bool) {
 		space, told := spaceOf(says.Status, role.ID)
 		switch {
 		case !told:
-			return "", false // as before Garage 2.4, or of a node that has just begun to run
+			return "", false // not reported before Garage 2.4, or by a node that has just started
 		case role.ID == p.j.ID:
 			most, known = space.Total-min(space.Available, space.Total), true
 		default:
@@ -43,18 +44,17 @@ func cramped(p *proof) (string, bool) {
 	if counted {
 		most = min(most, blocks.RCEntries*size)
 	}
-	return fmt.Sprintf("%s may have about %s to give away, and the other nodes have room for about %s: enlarge their disks, or delete objects; if it has less, take its role away "+
-		"in its Pod, and this goes on from there: /garage layout remove %.16s; /garage layout apply --version %d",
+	return fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free. Expand their volumes or delete objects. If the estimate is too high, remove the role "+
+		"from inside its Pod and the drain will continue: /garage layout remove %.16s; /garage layout apply --version %d",
 		p.j.Name, about(most), about(free), p.j.ID, p.at.Version+1), answers && known && most > free
 }
 
-// about is an amount to an eighth or so: what people are told must not change with every write.
+// approximateSize rounds down by at most an eighth, so that the message does not change with every write.
 func about(bytes uint64) string {
 	spare := max(bits.Len64(bytes)-4, 0)
 	return resource.NewQuantity(int64(bytes>>spare<<spare), resource.BinarySI).String()
 }
 
-// spaceOf is the file system of a node's data, as that member has heard of it.
 func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space, bool) {
 	for _, node := range status.Nodes {
 		if node.ID == id {

@@ -10,12 +10,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// rests has a member's workers rest so long between checks.
 func rests(tranquility uint64) func(*Says) {
 	return func(s *Says) { s.Tranquility = fact.Known(tranquility) }
 }
 
-// follows is a drain whose destinations have fetched what they lacked, and of which the first cannot keep up with what is written.
+// laggingDrain returns a drain whose first destination stays busy after its repair.
 func follows(t *testing.T) *drive {
 	t.Helper()
 	d := to(t, PhaseCopyingBlocks)
@@ -31,7 +30,7 @@ func follows(t *testing.T) *drive {
 	return d
 }
 
-// A destination that does not come to rest goes without rests until the drain is over, and then has those that it had.
+// A lagging destination is unthrottled until the drain ends.
 func TestBusyDestination(t *testing.T) {
 	d := follows(t)
 	d.goes(patience-1, PhaseCopyingBlocks, "", GateCopied)
@@ -40,7 +39,7 @@ func TestBusyDestination(t *testing.T) {
 	if d.plan.Action.Node != id(0) || d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v, %+v", d.plan.Action, d.plan.Journal.Paced)
 	}
-	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied) // it was cut off
+	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied) // an interrupted action is repeated
 	says(&d.w, 0, rests(0))
 	d.goes(1, PhaseCopyingBlocks, "", GateCopied)
 	if !cmp.Equal(d.plan.Journal.Paced, want) {
@@ -49,7 +48,7 @@ func TestBusyDestination(t *testing.T) {
 	says(&d.w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerIdle })
 	d.goes(1, PhaseWaitingForBlockGC, "", GateDelays)
 
-	d.w.Order = nil // it is called off
+	d.w.Order = nil // cancel
 	d.goes(1, PhaseCancelling, GiveBack)
 	everybody(&d.w, func(s *Says) {
 		s.Layout = member(0).says().Layout
@@ -61,7 +60,7 @@ func TestBusyDestination(t *testing.T) {
 	}
 	says(&d.w, 0, rests(2))
 	if d.decide(); d.plan.Journal != nil {
-		t.Errorf("it goes on: %+v", d.plan)
+		t.Errorf("drain did not end: %+v", d.plan)
 	}
 }
 
@@ -70,17 +69,17 @@ func (m Member) says() Says {
 	return says
 }
 
-// Before a proof is complete everybody has the rests that it had, but for whom somebody else has given others.
+// Tranquility is restored before completion, unless the user has changed it.
 func TestRestsComeBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		paced []Paced
-		now   []uint64 // of the first destinations
+		now   []uint64 // current tranquility of each destination
 		told  []Action
 	}{
-		"nobody was told":                  {nil, []uint64{0, 0, 0}, nil},
-		"two were":                         {[]Paced{{id(0), 2}, {id(2), 5}}, []uint64{0, 0, 0}, []Action{{Kind: Pace, Node: id(0), Tranquility: 2}, {Kind: Pace, Node: id(2), Tranquility: 5}}},
-		"somebody else has told the first": {[]Paced{{id(0), 2}, {id(1), 2}}, []uint64{1, 0, 0}, []Action{{Kind: Pace, Node: id(1), Tranquility: 2}}},
-		"one is gone":                      {[]Paced{{id(9), 2}}, []uint64{0, 0, 0}, nil},
+		"none unthrottled":       {nil, []uint64{0, 0, 0}, nil},
+		"two unthrottled":        {[]Paced{{id(0), 2}, {id(2), 5}}, []uint64{0, 0, 0}, []Action{{Kind: Pace, Node: id(0), Tranquility: 2}, {Kind: Pace, Node: id(2), Tranquility: 5}}},
+		"user changed the first": {[]Paced{{id(0), 2}, {id(1), 2}}, []uint64{1, 0, 0}, []Action{{Kind: Pace, Node: id(1), Tranquility: 2}}},
+		"node deleted":           {[]Paced{{id(9), 2}}, []uint64{0, 0, 0}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := to(t, PhaseFinalCheck)
@@ -109,10 +108,9 @@ func TestRestsComeBack(t *testing.T) {
 	}
 }
 
-// silentWorkers has a member answer everything but what its workers' rests are.
 func silentWorkers(s *Says) { s.Tranquility = fact.Unknown[uint64]("no answer") }
 
-// That it is not known for how long a node rests is not that it has its rests: the end waits for it, and gives others theirs meanwhile.
+// An unknown tranquility blocks the end of the drain, but not the restoration on other nodes.
 func TestUnknownRestsAreWaitedFor(t *testing.T) {
 	d := to(t, PhaseFinalCheck)
 	everybody(&d.w, rests(0))
@@ -140,11 +138,11 @@ func TestUnknownRestsAreWaitedFor(t *testing.T) {
 		change func(*World)
 		waits  bool
 	}{
-		"it does not say":                   {func(w *World) { says(w, 0, silentWorkers) }, true},
-		"it says nothing":                   {func(w *World) { w.Members[0].Says = fact.Unknown[Says]("no answer") }, true},
-		"it says nothing, and has no role":  {func(w *World) { everybody(w, roleless); w.Members[0].Says = fact.Unknown[Says]("no answer") }, false},
-		"it does not say, and has no role":  {func(w *World) { everybody(w, roleless); says(w, 0, silentWorkers) }, true},
-		"its GarageNode does not exist now": {func(w *World) { w.Members = w.Members[1:] }, false},
+		"value unknown":                {func(w *World) { says(w, 0, silentWorkers) }, true},
+		"unreachable":                  {func(w *World) { w.Members[0].Says = fact.Unknown[Says]("no answer") }, true},
+		"unreachable without a role":   {func(w *World) { everybody(w, roleless); w.Members[0].Says = fact.Unknown[Says]("no answer") }, false},
+		"value unknown without a role": {func(w *World) { everybody(w, roleless); says(w, 0, silentWorkers) }, true},
+		"GarageNode deleted":           {func(w *World) { w.Members = w.Members[1:] }, false},
 	} {
 		d := to(t, PhaseRemovingRole)
 		d.w.Order, d.w.Journal.Paced = nil, []Paced{{id(0), 2}}
@@ -155,10 +153,10 @@ func TestUnknownRestsAreWaitedFor(t *testing.T) {
 	}
 }
 
-// roleless takes the role of the first node away.
+// roleless removes the first node's role.
 func roleless(s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }
 
-// Who waits for something else than its workers' rests is not hurried, and neither is anybody before a repair that is to be launched.
+// A node is unthrottled only if throttling is what delays it. Launching a repair takes priority.
 func TestWhoIsHurried(t *testing.T) {
 	idle := func(s *Says) { s.Workers[0].State = adminapi.WorkerIdle }
 	bad := func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }
@@ -166,21 +164,21 @@ func TestWhoIsHurried(t *testing.T) {
 		change func(*World)
 		want   Kind
 	}{
-		"as it is":                           {func(*World) {}, Pace},
-		"a block has an error":               {func(w *World) { says(w, 0, bad) }, Pace},
-		"a worker fails":                     {func(w *World) { says(w, 0, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, Pace},
-		"a worker rests":                     {func(w *World) { says(w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled }) }, Pace},
-		"a block with an error has its hour": {func(w *World) { says(w, 0, idle); says(w, 0, bad) }, ""},
-		"another one has an error, and rests": {func(w *World) {
+		"busy worker":                   {func(*World) {}, Pace},
+		"a block has an error":          {func(w *World) { says(w, 0, bad) }, Pace},
+		"a worker fails":                {func(w *World) { says(w, 0, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, Pace},
+		"throttled worker":              {func(w *World) { says(w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled }) }, Pace},
+		"idle until a block is retried": {func(w *World) { says(w, 0, idle); says(w, 0, bad) }, ""},
+		"another node is throttled with an error": {func(w *World) {
 			says(w, 0, idle)
 			says(w, 1, bad)
 			says(w, 1, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled })
 		}, Pace},
-		"another one began anew": {func(w *World) { w.Members[2].Life = "pod-2/1" }, Launch},
-		"it is silent":           {func(w *World) { w.Members[0].Says = fact.Unknown[Says]("no answer") }, ""},
-		"nobody works any more":  {func(w *World) { says(w, 0, idle) }, ""},
-		"who is well works on":   {func(w *World) { says(w, 0, idle); says(w, 1, busy) }, ""},
-		"its repair has not ended": {func(w *World) {
+		"another node restarted":        {func(w *World) { w.Members[2].Life = "pod-2/1" }, Launch},
+		"unreachable":                   {func(w *World) { w.Members[0].Says = fact.Unknown[Says]("no answer") }, ""},
+		"all workers idle":              {func(w *World) { says(w, 0, idle) }, ""},
+		"a finished node is busy again": {func(w *World) { says(w, 0, idle); says(w, 1, busy) }, ""},
+		"repair still running": {func(w *World) {
 			w.Journal.Copies[0].DoneAt = time.Time{}
 			says(w, 0, func(s *Says) { s.Workers[2].State = adminapi.WorkerBusy })
 		}, ""},
@@ -201,7 +199,6 @@ func TestWhoIsHurried(t *testing.T) {
 	}
 }
 
-// All that are slow are hurried, one after the other.
 func TestAllAreHurried(t *testing.T) {
 	d := follows(t)
 	says(&d.w, 2, func(s *Says) {
@@ -220,7 +217,7 @@ func TestAllAreHurried(t *testing.T) {
 	}
 }
 
-// With a proof on record nobody is told: the source goes by that record, and the journal with it.
+// After completion the journal can disappear at any time, so a changed value might never be restored.
 func TestNobodyIsHurriedAfterTheProof(t *testing.T) {
 	d := to(t, end)
 	everybody(&d.w, rests(2))
@@ -233,7 +230,6 @@ func TestNobodyIsHurriedAfterTheProof(t *testing.T) {
 	}
 }
 
-// What somebody has chosen meanwhile is what is given back.
 func TestAnotherChoiceIsGivenBack(t *testing.T) {
 	d := follows(t)
 	d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
@@ -244,7 +240,6 @@ func TestAnotherChoiceIsGivenBack(t *testing.T) {
 	}
 }
 
-// Who has no rests, or of whom none are known, is told nothing.
 func TestNothingToPace(t *testing.T) {
 	for name, rests := range map[string]fact.Fact[uint64]{"none": fact.Known(uint64(0)), "not known": fact.Unknown[uint64]("absent")} {
 		t.Run(name, func(t *testing.T) {
@@ -258,7 +253,7 @@ func TestNothingToPace(t *testing.T) {
 	}
 }
 
-// A source whose queue does not come to an end is hurried too, once its delays are over, and rests again before the proof is complete.
+// A lagging source is unthrottled and restored in the same way as a destination.
 func TestBusySource(t *testing.T) {
 	d := to(t, PhaseFlushingSource)
 	everybody(&d.w, rests(2))

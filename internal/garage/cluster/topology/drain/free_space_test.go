@@ -8,7 +8,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// A drain does not begin where the other disks cannot take what the node may have.
 func TestRoom(t *testing.T) {
 	const mib = 1 << 20
 	for name, c := range map[string]struct {
@@ -18,11 +17,11 @@ func TestRoom(t *testing.T) {
 		unknown          bool
 		holds            string
 	}{
-		"there is room":                       {100 * mib, 10 * mib, 30 * mib, 1000, 0, false, ""},
-		"there is not":                        {100 * mib, 10 * mib, 20 * mib, 1000, 0, false, "g-3 may have about 88Mi to give away, and the other nodes have room for about 60Mi"},
-		"something else fills its disk":       {100 * mib, 10 * mib, 20 * mib, 60, 0, false, ""},
-		"as many blocks, and larger ones":     {100 * mib, 10 * mib, 20 * mib, 60, 2 * mib, false, "g-3 may have about 88Mi to give away, and the other nodes have room for about 60Mi"},
-		"nobody says how large the disks are": {100 * mib, 10 * mib, 20 * mib, 1000, 0, true, ""},
+		"enough space":                       {100 * mib, 10 * mib, 30 * mib, 1000, 0, false, ""},
+		"not enough space":                   {100 * mib, 10 * mib, 20 * mib, 1000, 0, false, "g-3 may hold about 88Mi, but the other nodes have only about 60Mi free"},
+		"other files fill the source's disk": {100 * mib, 10 * mib, 20 * mib, 60, 0, false, ""},
+		"larger block size":                  {100 * mib, 10 * mib, 20 * mib, 60, 2 * mib, false, "g-3 may hold about 88Mi, but the other nodes have only about 60Mi free"},
+		"disk sizes unknown":                 {100 * mib, 10 * mib, 20 * mib, 1000, 0, true, ""},
 	} {
 		w := world()
 		w.BlockSize = c.size
@@ -33,7 +32,7 @@ func TestRoom(t *testing.T) {
 			}
 			s.Status.Nodes[source].Data = fact.Known(adminapi.Space{Available: c.available, Total: c.total})
 			if c.unknown {
-				s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("it does not say")
+				s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("not reported")
 			}
 		})
 		plan := Decide(w, start)

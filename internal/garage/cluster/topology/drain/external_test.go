@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// outside is a drain of a node that runs elsewhere, whose own view of the layout nobody has, up to where its queue is to be emptied.
+// externalDrain advances the drain of an external node to FlushingSource.
 func outside(t *testing.T) *drive {
 	t.Helper()
 	d := &drive{T: t, w: world(), now: start}
@@ -37,7 +37,7 @@ func outside(t *testing.T) *drive {
 	return d
 }
 
-// A node that runs elsewhere is proved without a look at its disks, on a person's word for how it sees the store.
+// An external source is drained without disk scans, and only with AssumeConsistent.
 func TestSourceElsewhere(t *testing.T) {
 	d := outside(t)
 	says(&d.w, source, flush)
@@ -55,7 +55,7 @@ func TestSourceElsewhere(t *testing.T) {
 	d.goes(time.Second, PhaseRemovingRole, "", GateShown)
 }
 
-// It was started again when it has forgotten its repair, and is to look at its blocks once more; and it gets its role back as every other.
+// A missing repair worker reveals that an external source restarted. Its drain can be cancelled like any other.
 func TestSourceElsewhereBeginsAnew(t *testing.T) {
 	d := outside(t)
 	says(&d.w, source, flush)
@@ -65,25 +65,24 @@ func TestSourceElsewhereBeginsAnew(t *testing.T) {
 	d.goes(time.Second, PhaseCancelling, GiveBack)
 }
 
-// A node that cannot go is not in the way of others that can.
 func TestOthersBegin(t *testing.T) {
 	directories := fact.Known([]string{"/data"})
 	for name, c := range map[string]struct {
 		change func(*World)
 		begins string
 	}{
-		"the first can go": {func(*World) {}, "g-3"},
-		"it cannot":        {func(w *World) { w.Directories = fact.Unknown[[]string]("an EmptyDir") }, "g-2"},
-		"it is suspended":  {func(w *World) { w.Busy = fact.Known("a person has suspended it") }, "g-2"},
-		"the next one is, too": {func(w *World) {
-			w.Busy = fact.Known("a person has suspended it")
+		"first request can start": {func(*World) {}, "g-3"},
+		"first cannot be scanned": {func(w *World) { w.Directories = fact.Unknown[[]string]("an EmptyDir") }, "g-2"},
+		"first is suspended":      {func(w *World) { w.Busy = fact.Known("suspended") }, "g-2"},
+		"first two are suspended": {func(w *World) {
+			w.Busy = fact.Known("suspended")
 			w.Others[0].Busy = w.Busy
 		}, "g-1"},
-		"neither can the next": {func(w *World) {
+		"first two cannot be scanned": {func(w *World) {
 			w.Directories = fact.Unknown[[]string]("an EmptyDir")
 			w.Others[0].Directories = w.Directories
 		}, "g-1"},
-		"nobody can": {func(w *World) { w.Mode = "degraded" }, ""},
+		"none can start": {func(w *World) { w.Mode = "degraded" }, ""},
 	} {
 		w := world()
 		idle := fact.Known("")
@@ -94,7 +93,7 @@ func TestOthersBegin(t *testing.T) {
 			t.Errorf("%s: %+v", name, plan)
 		}
 		if !w.Concerns(id(1)) || !w.Concerns(id(source)) || w.Concerns(id(0)) {
-			t.Errorf("%s: it is about others", name)
+			t.Errorf("%s: wrong source candidates", name)
 		}
 	}
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// GateRests holds the end until it is known that every node has the rests that it had.
-const GateRests = "RestsGivenBack"
+// GateTranquility blocks the end of a drain until every node's resync-tranquility is known to be restored.
+const GateRests = "TranquilityRestored"
 
-// patience is for how long after its repair a node checks blocks with rests in between. Each block that is written is checked, and under
-// many writes a worker that rests is never seen idle, which CopyingBlocks and VerifyingDestinations want. And it rests as long as its last checks took, many times: after
-// some that waited for a node which was away that is seconds between any two, for minutes after that node is back.
+// unthrottleAfter is how long after its repair a node may keep resyncing at its own tranquility. Garage resyncs every
+// written block, so under heavy writes a throttled worker is never seen idle, which the drain requires. The pause is
+// also a multiple of recent resync times: after timeouts against an unreachable node, a worker pauses for seconds per
+// block, and keeps doing so for minutes.
 const patience = time.Minute
 
-// hurry has the first node go without rests of whose repair something is missing that its workers are still at; nil when there is none, or
-// each goes without already. What it had is in the journal first. With a proof on record nobody is told any more: the source may go at
-// any moment, and the journal with it.
+// unthrottle returns an action that sets resync-tranquility to 0 on the first lagging node, or nil. It journals the
+// previous value. It does nothing after completion, because the source and the journal may be deleted at any moment.
 func (p *proof) hurry(nodes []*Member, records []Repair) *Action {
 	if !p.j.CompletedAt.IsZero() {
 		return nil
@@ -36,8 +36,8 @@ func (p *proof) hurry(nodes []*Member, records []Repair) *Action {
 	return nil
 }
 
-// tired says that a repair has ended and workers had their time, that not all is well with it yet, and that one is at work. One that waits
-// for the hour of a block which had an error is not: rests are not what that lacks.
+// isLagging reports whether a worker is still busy well after the repair and the node still blocks the drain. A node
+// that idles until a failed block's next retry is not lagging, since unthrottling would not help.
 func (p *proof) tired(r *Repair, says Says) bool {
 	if r.DoneAt.IsZero() || p.now.Sub(r.DoneAt) < patience {
 		return false
@@ -47,7 +47,7 @@ func (p *proof) tired(r *Repair, says Says) bool {
 		(len(errorsOf("", says)) > 0 || slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }))
 }
 
-// paces writes down what a node is to have again: what it has, also where somebody has chosen that since it was told.
+// recordTranquility journals the value to restore. A value that the user set during the drain replaces the old one.
 func (p *proof) paces(node adminapi.NodeID, rests uint64) {
 	for i := range p.j.Paced {
 		if p.j.Paced[i].Node == node {
@@ -58,8 +58,8 @@ func (p *proof) paces(node adminapi.NodeID, rests uint64) {
 	p.j.Paced = append(p.j.Paced, Paced{Node: node, Was: rests})
 }
 
-// slow gives the next node its rests back, and holds while it is not known of one whether it has them. One that has others by now was
-// given those by somebody else. One that is gone, or is silent and has no role, keeps what it has: nothing waits for that.
+// restoreTranquility restores the next node's resync-tranquility, and blocks while a node's value is unknown. It keeps
+// a non-zero value, which the user must have set. It skips nodes that are deleted, or unreachable and without a role.
 func (p *proof) slow() sight {
 	var (
 		open []Paced
@@ -83,7 +83,7 @@ func (p *proof) slow() sight {
 	return sight{gates: []gates.Gate{{Name: GateRests, Why: msgfmt.Reasons(why)}}}
 }
 
-// rests is for how long a node rests between checks. not says why that is not known, where it will be.
+// tranquilityOf returns a node's resync-tranquility, and a reason to block if the value is unknown but expected.
 func (p *proof) rests(node adminapi.NodeID) (rests fact.Fact[uint64], not string) {
 	i := slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == node })
 	if i < 0 {
