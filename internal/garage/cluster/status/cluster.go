@@ -26,7 +26,7 @@ const maxSnapshots = 64
 // maxStaged limits, in bytes, the list of foreign staged changes in the diagnosis, leaving room for the instructions.
 const maxStaged = 3584
 
-const most = 64
+const maxLayoutVersions = 64
 
 // Build returns the GarageCluster's status. nodes holds the statuses of its GarageNodes, by name.
 func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) v1beta2.GarageClusterStatus {
@@ -67,21 +67,21 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if r.Failure.Text != "" {
 		next.Phase = v1beta2.PhaseFailed
 	}
-	topology, rolled := r.topology(), r.rolled(next, nodes)
-	ready := r.readiness(next, topology, rolled)
+	topology, rolloutReady := r.topology(), r.rolloutReady(next, nodes)
+	ready := r.readiness(next, topology, rolloutReady)
 	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
 		ready.Message = joinSentences(ready.Message, r.unready(nodes))
 	}
-	ready.Message = joinSentences(ready.Message, r.stranded(), r.doomed())
-	next.Conditions = r.unlooked(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, append([]metav1.Condition{
-		ready, topology, rolled, r.drainReady(next.StorageDrain), r.blocked(), r.quorum(next.Health), r.unreachable(),
+	ready.Message = joinSentences(ready.Message, r.stranded(), r.terminatingPVCs())
+	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, append([]metav1.Condition{
+		ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health), r.unreachable(),
 	}, r.suspension()...)...))
 	return next
 }
 
 // snapshots returns the current credential Secret and the earlier ones that still exist.
-func (r Report) snapshots(was []string) []string {
-	all := slices.DeleteFunc(slices.Clone(was), func(name string) bool { return slices.Contains(r.Forgotten, name) })
+func (r Report) snapshots(previous []string) []string {
+	all := slices.DeleteFunc(slices.Clone(previous), func(name string) bool { return slices.Contains(r.Forgotten, name) })
 	if r.Static != "" && !slices.Contains(all, r.Static) {
 		all = append(all, r.Static)
 	}
@@ -89,21 +89,21 @@ func (r Report) snapshots(was []string) []string {
 }
 
 // Deleting returns the status of a GarageCluster whose deletion is waiting for the given reason.
-func Deleting(cluster *v1beta2.GarageCluster, waits string, now time.Time) v1beta2.GarageClusterStatus {
+func Deleting(cluster *v1beta2.GarageCluster, reason string, now time.Time) v1beta2.GarageClusterStatus {
 	next := *cluster.Status.DeepCopy()
 	next.ObservedGeneration, next.Phase = cluster.Generation, v1beta2.PhaseDeleting
 	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now,
-		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting, "The cluster is being deleted: "+waits))
+		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting, "The cluster is being deleted: "+reason))
 	return next
 }
 
 func (r Report) count(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) {
-	wanted, ready, made := int32(len(r.Wanted)), int32(0), int32(0)
+	wanted, ready, created := int32(len(r.Wanted)), int32(0), int32(0)
 	for _, node := range r.nodes() {
 		if !slices.Contains(r.Wanted, node.Name()) {
 			wanted++
 		} else {
-			made++
+			created++
 		}
 		if nodes[node.Name()].Phase == v1beta2.PhaseReady {
 			ready++
@@ -111,7 +111,7 @@ func (r Report) count(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta
 	}
 	next.Replicas, next.StorageReplicas = &wanted, &wanted
 	next.ReadyReplicas, next.StorageReadyReplicas = &ready, &ready
-	next.ScaleReplicas = &made
+	next.ScaleReplicas = &created
 }
 
 func phase(next v1beta2.GarageClusterStatus) v1beta2.Phase {
@@ -125,15 +125,15 @@ func phase(next v1beta2.GarageClusterStatus) v1beta2.Phase {
 }
 
 // clusterID keeps the previous ID while that node exists, and otherwise picks the smallest node ID.
-func (r Report) clusterID(was string) string {
+func (r Report) clusterID(previous string) string {
 	var all []string
 	for _, node := range r.nodes() {
 		if id := string(r.recorded(node.Name())); id != "" {
 			all = append(all, id)
 		}
 	}
-	if len(all) == 0 || slices.Contains(all, was) {
-		return was
+	if len(all) == 0 || slices.Contains(all, previous) {
+		return previous
 	}
 	return slices.Min(all)
 }
@@ -150,11 +150,11 @@ func (r Report) draining(status adminapi.ClusterStatus) int32 {
 }
 
 // history returns the most recent layout versions, oldest first.
-func history(said adminapi.LayoutHistory) *v1beta2.LayoutHistory {
+func history(reported adminapi.LayoutHistory) *v1beta2.LayoutHistory {
 	number := func(n uint64) *int64 { return new(int64(min(n, math.MaxInt64))) }
 	count := func(n uint64) *int32 { return new(int32(min(n, math.MaxInt32))) }
-	out := &v1beta2.LayoutHistory{CurrentVersion: number(said.CurrentVersion), MinAck: number(said.MinAck)}
-	for _, version := range said.Versions[:min(len(said.Versions), most)] {
+	out := &v1beta2.LayoutHistory{CurrentVersion: number(reported.CurrentVersion), MinAck: number(reported.MinAck)}
+	for _, version := range reported.Versions[:min(len(reported.Versions), maxLayoutVersions)] {
 		out.Versions = append(out.Versions, v1beta2.LayoutVersion{
 			Version: number(version.Version), Status: string(version.Status),
 			StorageNodes: count(version.StorageNodes), GatewayNodes: count(version.GatewayNodes),
@@ -179,10 +179,10 @@ func (r Report) worst(counts func(adminapi.ClusterHealth) bool) *v1beta2.Cluster
 		if !is || !counts(process.Health) {
 			continue
 		}
-		said := process.Health
-		if worst == nil || slices.Index(rank, said.Status) < slices.Index(rank, worst.Status) ||
-			said.Status == worst.Status && said.StorageNodesUp < worst.StorageNodesUp {
-			worst = &said
+		reported := process.Health
+		if worst == nil || slices.Index(rank, reported.Status) < slices.Index(rank, worst.Status) ||
+			reported.Status == worst.Status && reported.StorageNodesUp < worst.StorageNodesUp {
+			worst = &reported
 		}
 	}
 	if worst == nil {
@@ -228,7 +228,7 @@ func (r Report) diagnosis(staged string) string {
 	case len(r.Growth.Growing)+len(r.Growth.Stuck) > 0:
 		return "Volumes are smaller than requested: " + msgfmt.Clauses(slices.Concat(r.Growth.Stuck, r.Growth.Growing))
 	}
-	return joinSentences(fmt.Sprintf("Layout version %d matches the spec.", plan.Version), r.left())
+	return joinSentences(fmt.Sprintf("Layout version %d matches the spec.", plan.Version), r.suspendedNodes())
 }
 
 // sortedKnown returns the values of known, sorted by node name.
@@ -243,4 +243,4 @@ func (r Report) sortedKnown() []observe.Process {
 	return out
 }
 
-func number(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
+func toInt64(n uint64) int64 { return int64(min(n, math.MaxInt64)) }

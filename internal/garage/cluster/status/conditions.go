@@ -19,26 +19,26 @@ import (
 )
 
 // ready builds the Ready condition. The first matching reason wins.
-func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolled metav1.Condition) metav1.Condition {
-	not := func(reason, message string) metav1.Condition {
+func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady metav1.Condition) metav1.Condition {
+	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
-	behind := r.behindSpec(rolled)
+	behind := r.behindSpec(rolloutReady)
 	switch {
 	case r.Failure.Text != "":
-		return not(v1beta2.ReasonReconcileFailed, r.Failure.Text)
+		return notReady(v1beta2.ReasonReconcileFailed, r.Failure.Text)
 	case r.Nodes == nil || next.Replicas == nil:
-		return not(v1beta2.ReasonReconcileFailed, "The operator could not read the GarageNodes.")
+		return notReady(v1beta2.ReasonReconcileFailed, "The operator could not read the GarageNodes.")
 	case *next.ReadyReplicas < *next.Replicas:
-		return not(v1beta2.ReasonNotAllReplicasReady, fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
+		return notReady(v1beta2.ReasonNotAllReplicasReady, fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
 	case r.ScaleDown != "":
-		return not(v1beta2.ReasonStorageScaleDownBlocked, r.ScaleDown)
+		return notReady(v1beta2.ReasonStorageScaleDownBlocked, r.ScaleDown)
 	case topology.Status != metav1.ConditionTrue:
-		return not(v1beta2.ReasonStorageTopologyNotReady, topology.Message)
+		return notReady(v1beta2.ReasonStorageTopologyNotReady, topology.Message)
 	case behind != "":
-		return not(v1beta2.ReasonStorageRolloutNotReady, behind)
+		return notReady(v1beta2.ReasonStorageRolloutNotReady, behind)
 	case next.Health == nil || !*next.Health.Healthy:
-		return not(v1beta2.ReasonLayoutNotReady, "At least one member is not connected to every node in the layout.")
+		return notReady(v1beta2.ReasonLayoutNotReady, "At least one member is not connected to every node in the layout.")
 	}
 	message := fmt.Sprintf("All %d nodes are connected and have their roles.", *next.Replicas)
 	if r.Warning != "" {
@@ -52,11 +52,11 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolled metav1.
 
 // behindSpec returns why the nodes may not run the current spec, or "". A condition carried over from an earlier
 // generation proves nothing about the current one.
-func (r Report) behindSpec(rolled metav1.Condition) string {
+func (r Report) behindSpec(rolloutReady metav1.Condition) string {
 	switch {
-	case rolled.Status != metav1.ConditionTrue:
-		return rolled.Message
-	case rolled.ObservedGeneration != 0 && rolled.ObservedGeneration != r.Cluster.Generation:
+	case rolloutReady.Status != metav1.ConditionTrue:
+		return rolloutReady.Message
+	case rolloutReady.ObservedGeneration != 0 && rolloutReady.ObservedGeneration != r.Cluster.Generation:
 		return "The Pods have not been compared with the current spec yet."
 	}
 	return ""
@@ -86,7 +86,7 @@ func (r Report) stranded() string {
 
 // terminatingPVCs warns about deleted PVCs of nodes that are meant to stay, or returns "". The Pod keeps running
 // normally, but the volumes disappear with it.
-func (r Report) doomed() string {
+func (r Report) terminatingPVCs() string {
 	var claims []string
 	first := ""
 	for _, node := range r.nodes() {
@@ -110,33 +110,33 @@ func (r Report) doomed() string {
 
 // topology builds the StorageTopologyReady condition.
 func (r Report) topology() metav1.Condition {
-	not := func(reason, message string) metav1.Condition {
+	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, reason, message)
 	}
 	switch {
 	case r.Layout == nil:
-		return not(v1beta2.ReasonWaitingForLayoutSync, "The operator could not evaluate the layout.")
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, "The operator could not evaluate the layout.")
 	case r.ScaleDown != "":
-		return not(v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
+		return notReady(v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
 	case r.Drain != nil && r.Drain.Source != "":
-		return not(v1beta2.ReasonDrainingMember, r.Drain.what()+". See condition StorageDrainReady.")
+		return notReady(v1beta2.ReasonDrainingMember, r.Drain.summary()+". See condition StorageDrainReady.")
 	case len(r.Workload.Surplus) > 0:
-		return not(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
+		return notReady(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
 	case len(r.Workload.Add)+len(r.Workload.Later) > 0:
-		return not(v1beta2.ReasonAddingMembers, joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.waitsForLost()))
+		return notReady(v1beta2.ReasonAddingMembers, joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.lostNodeHint()))
 	case len(r.Growth.Growing) > 0:
-		return not(v1beta2.ReasonWaitingForLayoutSync, "Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Growth.Growing))
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, "Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Growth.Growing))
 	case r.Layout.Wanted || len(r.Layout.Gates) > 0 || r.Layout.Version == 0:
-		return not(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.waitsForLost()))
-	case r.moving():
-		return not(v1beta2.ReasonWaitingForLayoutSync, joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.waitsForLost()))
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.lostNodeHint()))
+	case r.layoutSyncing():
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.lostNodeHint()))
 	}
 	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionTrue, v1beta2.ReasonConverged,
-		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.left()))
+		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.suspendedNodes()))
 }
 
 // lostNodeHint explains how to skip unreachable nodes without a role that block the layout sync, or returns "".
-func (r Report) waitsForLost() string {
+func (r Report) lostNodeHint() string {
 	view, _ := r.view()
 	var lost []string
 	before := ""
@@ -155,14 +155,14 @@ func (r Report) waitsForLost() string {
 		return ""
 	}
 	slices.Sort(lost)
-	order := fmt.Sprintf("kubectl annotate garagecluster %s -n %s %s=true", r.Cluster.Name, r.Cluster.Namespace, v1beta2.AnnotationSkipDeadNodes)
+	command := fmt.Sprintf("kubectl annotate garagecluster %s -n %s %s=true", r.Cluster.Name, r.Cluster.Namespace, v1beta2.AnnotationSkipDeadNodes)
 	if render.Factor(r.Cluster) < 3 {
-		order += fmt.Sprintf(" %s=%d", v1beta2.AnnotationAllowMissingData, view.Layout.Version)
+		command += fmt.Sprintf(" %s=%d", v1beta2.AnnotationAllowMissingData, view.Layout.Version)
 	}
-	return "The sync is waiting for " + msgfmt.Names(lost) + ", which is unreachable and no longer has a role. If it is permanently lost, " + before + "skip it: " + order
+	return "The sync is waiting for " + msgfmt.Names(lost) + ", which is unreachable and no longer has a role. If it is permanently lost, " + before + "skip it: " + command
 }
 
-func (r Report) moving() bool {
+func (r Report) layoutSyncing() bool {
 	for _, process := range r.sortedKnown() {
 		if !layout.Settled(process.History) {
 			return true
@@ -174,7 +174,7 @@ func (r Report) moving() bool {
 // quorum builds the QuorumAtRisk condition. A member without peers has just started or is partitioned, so its report is
 // ignored unless all members are in that state.
 func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
-	if met := r.worst(func(said adminapi.ClusterHealth) bool { return said.ConnectedNodes > 1 }); met != nil {
+	if met := r.worst(func(reported adminapi.ClusterHealth) bool { return reported.ConnectedNodes > 1 }); met != nil {
 		health = met
 	}
 	switch {

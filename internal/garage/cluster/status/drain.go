@@ -31,8 +31,8 @@ func (d *Drain) Takes(node string) bool {
 }
 
 // drainReady builds the StorageDrainReady condition.
-func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
-	not := func(reason, message string) metav1.Condition {
+func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
+	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionFalse, reason, message)
 	}
 	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
@@ -42,25 +42,25 @@ func (r Report) drainReady(said v1beta2.StorageDrain) metav1.Condition {
 	case r.Drain == nil || r.Drain.Step == "":
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle, "No drain is in progress.")
 	case r.Drain.Step == drain.PhasePreflight:
-		return not(r.refusal(), r.yours()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.Drain.gates()))
+		return notReady(r.preflightReason(), r.drainCaveats()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.Drain.gates()))
 	case r.Drain.Journal != nil && !r.Drain.Journal.CompletedAt.IsZero():
-		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted, r.yours()+r.Drain.Source+" is drained and can be deleted.")
+		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted, r.drainCaveats()+r.Drain.Source+" is drained and can be deleted.")
 	}
-	message := r.Drain.progress(said)
-	if how := r.giveUp(); how != "" {
+	message := r.Drain.progress(reported)
+	if how := r.abandonCommand(); how != "" {
 		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, accept the loss of any data that only it holds, then delete it: "+how)
-	} else if how := r.callOff(); how != "" {
+	} else if how := r.cancelHint(); how != "" {
 		message = joinSentences(message, "To cancel, "+how)
 	}
-	if r.Drain.steps() {
-		message = r.yours() + message
+	if r.Drain.isProving() {
+		message = r.drainCaveats() + message
 	}
-	return not(v1beta2.ReasonDraining, message)
+	return notReady(v1beta2.ReasonDraining, message)
 }
 
 // drainCaveats states what a drain cannot verify for an external node or below replication factor 3. It comes first in
 // the message, because long messages are truncated.
-func (r Report) yours() string {
+func (r Report) drainCaveats() string {
 	message := ""
 	if source, exists := r.nodes().Get(r.Drain.Source); exists && source.External() {
 		message = source.Name() + " is external, so its disks are not scanned and the drain relies on Garage's own counts. "
@@ -78,7 +78,7 @@ func (r Report) yours() string {
 
 // abandonCommand returns the command that gives up on a source lost after its role was removed, or "" if it is not
 // lost. Without the source, the drain can neither complete nor be cancelled.
-func (r Report) giveUp() string {
+func (r Report) abandonCommand() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
 	view, seen := r.view()
 	_, answers := r.known()[r.Drain.Source]
@@ -90,10 +90,10 @@ func (r Report) giveUp() string {
 }
 
 // cancelHint returns how to cancel the drain, or "" if it is too late or already cancelled.
-func (r Report) callOff() string {
+func (r Report) cancelHint() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
 	switch {
-	case !r.Drain.steps() || !exists || node.GarageNode.DeletionTimestamp != nil:
+	case !r.Drain.isProving() || !exists || node.GarageNode.DeletionTimestamp != nil:
 		return ""
 	case node.Marked():
 		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationDrain)
@@ -105,7 +105,7 @@ func (r Report) callOff() string {
 }
 
 // preflightReason picks the condition reason. Gates that need user action take priority over transient ones.
-func (r Report) refusal() string {
+func (r Report) preflightReason() string {
 	closed := map[string]bool{}
 	for _, gate := range r.Drain.Gates {
 		closed[gate.Name] = true
@@ -129,7 +129,7 @@ func (d Drain) gates() string {
 	return msgfmt.Clauses(why)
 }
 
-func (d Drain) what() string {
+func (d Drain) summary() string {
 	if d.Step == drain.PhaseCancelling {
 		return d.Source + " is getting its role back"
 	}
@@ -139,31 +139,31 @@ func (d Drain) what() string {
 	return d.Source + " is draining"
 }
 
-func (d Drain) steps() bool {
+func (d Drain) isProving() bool {
 	return d.Step != drain.PhaseCancelling && d.Step != drain.PhaseSourceGone
 }
 
 // progress describes the drain using the coarse counts from the status, so that the message rarely changes.
-func (d Drain) progress(said v1beta2.StorageDrain) string {
-	parts := []string{d.what()}
-	if d.steps() {
+func (d Drain) progress(reported v1beta2.StorageDrain) string {
+	parts := []string{d.summary()}
+	if d.isProving() {
 		parts = append(parts, fmt.Sprintf("phase %s", d.Step))
 	}
-	for _, figure := range []struct {
+	for _, count := range []struct {
 		most *int64
 		what string
-	}{{said.Rows, "metadata rows left"}, {said.QueueLength, "blocks queued for resync"}, {said.Blocks, "blocks on disk"}} {
+	}{{reported.Rows, "metadata rows left"}, {reported.QueueLength, "blocks queued for resync"}, {reported.Blocks, "blocks on disk"}} {
 		switch {
-		case figure.most == nil || !d.steps():
-		case *figure.most == 0:
-			parts = append(parts, "no "+figure.what)
+		case count.most == nil || !d.isProving():
+		case *count.most == 0:
+			parts = append(parts, "no "+count.what)
 		default:
-			parts = append(parts, fmt.Sprintf("at most %d %s", *figure.most, figure.what))
+			parts = append(parts, fmt.Sprintf("at most %d %s", *count.most, count.what))
 		}
 	}
 	message := strings.Join(parts, ", ")
-	if said.EarliestEnd != nil {
-		message += ", earliest completion " + said.EarliestEnd.UTC().Format(time.DateTime) + " UTC"
+	if reported.EarliestEnd != nil {
+		message += ", earliest completion " + reported.EarliestEnd.UTC().Format(time.DateTime) + " UTC"
 	}
 	if why := d.gates(); why != "" {
 		message += ". Waiting for " + why
@@ -172,7 +172,7 @@ func (d Drain) progress(said v1beta2.StorageDrain) string {
 }
 
 // scaleDownBlocked builds the StorageScaleDownBlocked condition.
-func (r Report) blocked() metav1.Condition {
+func (r Report) scaleDownBlocked() metav1.Condition {
 	if r.ScaleDown != "" {
 		return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionTrue, v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
 	}
@@ -181,33 +181,33 @@ func (r Report) blocked() metav1.Condition {
 
 // drainOf returns the node's DrainPrepared condition as far as a drain determines it, or nil.
 func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
-	say := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
+	prepared := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
 		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, message)}
 	}
-	if why := markedInVain(node, next); why != "" && (r.Drain == nil || r.Drain.Source != node.Name()) {
-		return say(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, why)
+	if why := ignoredDrainAnnotation(node, next); why != "" && (r.Drain == nil || r.Drain.Source != node.Name()) {
+		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, why)
 	}
 	switch {
 	case r.Drain == nil:
 		return nil
 	case r.Drain.Source != node.Name():
 		if node.Marked() && NeverInLayout(next) {
-			return say(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "The node has never had a layout role and can be deleted.")
+			return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "The node has never had a layout role and can be deleted.")
 		}
 		return nil
 	case r.Drain.Step == drain.PhasePreflight:
-		return say(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, msgfmt.Because("The drain cannot start", r.Drain.gates()))
+		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, msgfmt.Because("The drain cannot start", r.Drain.gates()))
 	case r.Drain.Journal == nil || r.Drain.Journal.Cancelled:
 		return nil
 	case next.DrainProof.NodeID != "":
-		return say(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion, "All of the node's data is on other nodes. It can be deleted.")
+		return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion, "All of the node's data is on other nodes. It can be deleted.")
 	}
-	return say(metav1.ConditionFalse, v1beta1.ReasonPreparing, msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
+	return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparing, msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
 }
 
 // NeverInLayout reports whether the node has never been assigned a layout role.
-func NeverInLayout(said v1beta1.GarageNodeStatus) bool {
-	return said.EverInLayout == nil && !ptr.Deref(said.InLayout, false)
+func NeverInLayout(reported v1beta1.GarageNodeStatus) bool {
+	return reported.EverInLayout == nil && !ptr.Deref(reported.InLayout, false)
 }
 
 func (r Report) proof(node observe.Node, id adminapi.NodeID) v1beta1.DrainProof {

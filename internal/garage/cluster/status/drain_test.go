@@ -23,8 +23,8 @@ func journal() *drain.Journal {
 	}
 }
 
-func TestConditionsOfADrain(t *testing.T) {
-	held := []gates.Gate{{Name: drain.GateEmpty, Why: "rows"}}
+func TestDrainConditions(t *testing.T) {
+	blocked := []gates.Gate{{Name: drain.GateEmpty, Why: "rows"}}
 	proved := func(r *Report) {
 		j := journal()
 		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
@@ -60,7 +60,7 @@ func TestConditionsOfADrain(t *testing.T) {
 		"in progress": {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.PhaseMovingMetadata, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
+					Step: drain.PhaseMovingMetadata, Gates: blocked, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
 					Figures: drain.Figures{Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x")},
 				}}
 			},
@@ -70,7 +70,7 @@ func TestConditionsOfADrain(t *testing.T) {
 		},
 		"cancelling": {
 			func(r *Report) {
-				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseCancelling, Gates: held, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true}}}
+				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseCancelling, Gates: blocked, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true}}}
 			},
 			"False Draining: " + name(2) + " is getting its role back. Waiting for TablesEmpty (rows)", "none", "False ScaleDownSafe", false,
 		},
@@ -90,17 +90,17 @@ func TestConditionsOfADrain(t *testing.T) {
 			"True PreparedForDeletion: All of the node's data is on other nodes", "False ScaleDownSafe", true,
 		},
 	} {
-		r := resting()
+		r := healthyReport()
 		r.Drain = &Drain{}
 		c.change(&r)
 		cluster, nodes := r.all()
 		node := nodes[name(2)]
 		for kind, pair := range map[string][2]string{
-			"StorageDrainReady":       {told(cluster.Conditions, v1beta2.ConditionStorageDrainReady), c.cluster},
-			"StorageScaleDownBlocked": {told(cluster.Conditions, v1beta2.ConditionStorageScaleDownBlocked), c.scaled},
-			"DrainPrepared":           {told(node.Conditions, v1beta1.ConditionDrainPrepared), c.node},
-			"StorageTopologyReady":    {told(cluster.Conditions, v1beta2.ConditionStorageTopologyReady), topology[label]},
-			"StorageRolloutReady":     {told(cluster.Conditions, v1beta2.ConditionStorageRolloutReady), rolls[label]},
+			"StorageDrainReady":       {formatCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady), c.cluster},
+			"StorageScaleDownBlocked": {formatCondition(cluster.Conditions, v1beta2.ConditionStorageScaleDownBlocked), c.scaled},
+			"DrainPrepared":           {formatCondition(node.Conditions, v1beta1.ConditionDrainPrepared), c.node},
+			"StorageTopologyReady":    {formatCondition(cluster.Conditions, v1beta2.ConditionStorageTopologyReady), topology[label]},
+			"StorageRolloutReady":     {formatCondition(cluster.Conditions, v1beta2.ConditionStorageRolloutReady), rolls[label]},
 		} {
 			if !strings.HasPrefix(pair[0], pair[1]) {
 				t.Errorf("%s: %s is\n%s, want\n%s", label, kind, pair[0], pair[1])
@@ -115,7 +115,7 @@ func TestConditionsOfADrain(t *testing.T) {
 	}
 }
 
-func TestFewCopies(t *testing.T) {
+func TestDrainCaveatsComeFirst(t *testing.T) {
 	const (
 		bytes = ", run a scrub and a blockRc repair first: a drain does not verify block contents. "
 		power = "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
@@ -139,7 +139,7 @@ func TestFewCopies(t *testing.T) {
 			"and the drain relies on Garage's own counts. " + name(2) + " is draining, phase MovingMetadata"},
 		"factor 3": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is draining, phase MovingMetadata"},
 	} {
-		r := resting()
+		r := healthyReport()
 		r.Cluster.Spec.Replication.Factor, r.Cluster.Spec.Storage.DataFsync = c.factor, &c.fsync
 		if label == "external source" {
 			(*r.Nodes)[2].GarageNode.Spec.External, (*r.Nodes)[2].GarageNode.Spec.NodeID = &v1beta1.ExternalNode{}, string(id(2))
@@ -152,7 +152,7 @@ func TestFewCopies(t *testing.T) {
 	}
 }
 
-func TestProofStaysAndGoes(t *testing.T) {
+func TestProofFollowsJournal(t *testing.T) {
 	for label, c := range map[string]struct {
 		change func(*Drain, *drain.Journal)
 		want   string
@@ -166,7 +166,7 @@ func TestProofStaysAndGoes(t *testing.T) {
 		"newer completion, unconfirmed": {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, now.Add(time.Hour) }, ""},
 		"newer completion, confirmed":   {func(_ *Drain, j *drain.Journal) { j.CompletedAt = now.Add(time.Hour) }, "0303030303030303-4"},
 	} {
-		r := resting()
+		r := healthyReport()
 		node, _ := r.Nodes.Get(name(2))
 		j := journal()
 		node.GarageNode.Status.DrainProof = v1beta1.DrainProof{TransactionID: "t", NodeID: string(id(2)), LayoutVersion: 5, RoleHash: "h", CompletedAt: new(metav1.NewTime(j.CompletedAt))}
@@ -181,7 +181,7 @@ func TestProofStaysAndGoes(t *testing.T) {
 }
 
 // A drain whose source is lost after the removal cannot be cancelled, so the message explains how to abandon it.
-func TestALostSource(t *testing.T) {
+func TestLostSourceHint(t *testing.T) {
 	for label, c := range map[string]struct {
 		roles  int
 		silent bool
@@ -193,24 +193,24 @@ func TestALostSource(t *testing.T) {
 		"possibly just restarting": {2, true, 599, ". To cancel, set spec.storage.replicas back to 3"},
 		"lost without a role":      {2, true, 600, ". If " + name(2) + " is permanently lost, accept the loss of any data that only it holds, then delete it: kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/allow-missing-data=true"},
 	} {
-		r := resting()
+		r := healthyReport()
 		for i := range 3 {
-			says(r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[:c.roles] })
+			editProcess(r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[:c.roles] })
 		}
 		if c.silent {
-			silence(r, 2)
-			says(r, 0, func(p *observe.Process) {
+			makeUnreachable(r, 2)
+			editProcess(r, 0, func(p *observe.Process) {
 				for i := range p.Status.Nodes {
 					if p.Status.Nodes[i].ID == id(2) {
 						p.Status.Nodes[i].Up, p.Status.Nodes[i].LastSeenSecondsAgo = false, fact.Known(c.ago)
 					}
 				}
 			})
-			says(r, 1, func(p *observe.Process) { p.Status.Nodes = nil })
+			editProcess(r, 1, func(p *observe.Process) { p.Status.Nodes = nil })
 		}
 		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}}}
 		cluster, _ := r.all()
-		if got := told(cluster.Conditions, v1beta2.ConditionStorageDrainReady); !strings.HasSuffix(got, c.want) {
+		if got := formatCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: %s", label, got)
 		}
 	}

@@ -28,30 +28,30 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 		"replication factor 3":     {3, 600, on},
 		"replication factor 2":     {2, 600, on + " garage.rajsingh.info/allow-missing-data=2"},
 	} {
-		r := resting()
+		r := healthyReport()
 		r.Cluster.Spec.Replication.Factor = c.factor
 		for i := range 3 {
-			says(r, i, func(p *observe.Process) {
+			editProcess(r, i, func(p *observe.Process) {
 				p.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(i): {Sync: 2}, id(7): {Sync: 1}}
 				p.Status.Nodes = append(p.Status.Nodes, adminapi.NodeStatus{ID: id(7), LastSeenSecondsAgo: fact.Known(c.ago)})
 			})
 		}
 		status, _ := r.all()
 		message := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionStorageTopologyReady).Message
-		if _, order, _ := strings.Cut(message, "skip it: "); order != c.want || !strings.HasPrefix(message, "Layout version 2 is still syncing.") {
+		if _, command, _ := strings.Cut(message, "skip it: "); command != c.want || !strings.HasPrefix(message, "Layout version 2 is still syncing.") {
 			t.Errorf("%s: %s", name, message)
 		}
 	}
 }
 
 // Members that started after a node was lost have never seen it. After ten minutes it counts as unreachable.
-func TestPeerThatNobodyHasHeardOf(t *testing.T) {
+func TestNeverSeenPeerBecomesUnreachable(t *testing.T) {
 	for runs, want := range map[time.Duration]metav1.ConditionStatus{599 * time.Second: metav1.ConditionFalse, 600 * time.Second: metav1.ConditionTrue} {
-		r := resting()
+		r := healthyReport()
 		r.Asked = now
-		silence(r, 2)
+		makeUnreachable(r, 2)
 		for i := range 2 {
-			says(r, i, func(p *observe.Process) { p.Started, p.Status.Nodes[2].Up = now.Add(-runs), false })
+			editProcess(r, i, func(p *observe.Process) { p.Started, p.Status.Nodes[2].Up = now.Add(-runs), false })
 		}
 		status, _ := r.all()
 		if got := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionPeerUnreachable); got.Status != want {
@@ -62,7 +62,7 @@ func TestPeerThatNobodyHasHeardOf(t *testing.T) {
 
 // A reconcile failure shows in the phase even if all nodes are healthy.
 func TestPhaseOfAFailure(t *testing.T) {
-	r := resting()
+	r := healthyReport()
 	before, _ := r.all()
 	r.Failure.Text = "Secret a does not exist"
 	after, _ := r.all()
@@ -71,29 +71,29 @@ func TestPhaseOfAFailure(t *testing.T) {
 	}
 }
 
-func TestMarks(t *testing.T) {
-	for mark, want := range map[string]string{
+func TestIgnoredDrainAnnotationIsReported(t *testing.T) {
+	for annotation, want := range map[string]string{
 		"":      "",
 		"false": "",
 		"yes":   `garage.rajsingh.info/drain is "yes" and is ignored. Set it to true to drain the node.`,
 	} {
-		r := resting()
-		(*r.Nodes)[1].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: mark}
+		r := healthyReport()
+		(*r.Nodes)[1].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: annotation}
 		_, nodes := r.all()
 		got := ""
-		if said := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); said != nil {
-			got = said.Message
+		if reported := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); reported != nil {
+			got = reported.Message
 		}
 		if got != want {
-			t.Errorf("%q: %s", mark, got)
+			t.Errorf("%q: %s", annotation, got)
 		}
 	}
-	r := resting()
+	r := healthyReport()
 	node := (*r.Nodes)[1].GarageNode
 	node.Annotations, node.Status = map[string]string{v1beta2.AnnotationDrain: "true"}, v1beta1.GarageNodeStatus{RoleVersion: 1}
-	silence(r, 1)
+	makeUnreachable(r, 1)
 	_, nodes := r.all()
-	if said := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); said == nil || !strings.Contains(said.Message, "until its Pod runs and reports a node ID") {
-		t.Errorf("node without an ID: %+v", said)
+	if reported := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); reported == nil || !strings.Contains(reported.Message, "until its Pod runs and reports a node ID") {
+		t.Errorf("node without an ID: %+v", reported)
 	}
 }

@@ -34,7 +34,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 		next.Connected = new(r.connected(node.Name(), id))
 		next.LayoutVersion = new(int64(min(view.Layout.Version, math.MaxInt64)))
 		r.fillRole(&next, view.Layout, id, r.Identity.Held[node.Name()] != "")
-		r.fillSeen(&next, view.Status, id)
+		r.fillPeerView(&next, view.Status, id)
 	}
 	if process, known := r.known()[node.Name()]; known {
 		next.Version = msgfmt.UpTo(process.Info.GarageVersion, 128)
@@ -46,7 +46,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 			next.NewestVersion = ran.String()
 		}
 	}
-	r.fillEnd(&next, node, id)
+	r.fillRemovalState(&next, node, id)
 	ready := r.nodeReady(node, next)
 	next.Phase = v1beta2.PhasePending
 	switch {
@@ -62,9 +62,9 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 }
 
 // fillRemovalState sets the fields that later decide whether the node may be deleted.
-func (r Report) fillEnd(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
+func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
 	since := RoleVersion(r.Cluster, node)
-	if r.givesRole(id) || ptr.Deref(next.InLayout, false) || since > 0 {
+	if r.assignsRole(id) || ptr.Deref(next.InLayout, false) || since > 0 {
 		next.EverInLayout = new(true)
 	}
 	if before := node.GarageNode.Status.InLayout; ptr.Deref(next.InLayout, false) && !ptr.Deref(before, true) {
@@ -76,7 +76,7 @@ func (r Report) fillEnd(next *v1beta1.GarageNodeStatus, node observe.Node, id ad
 	if !left && (node.StatefulSet != nil || node.External()) {
 		next.TeardownSince = nil // a new GarageCluster with the same name has adopted the node
 	}
-	next.ManagedPVCs = managed(node)
+	next.ManagedPVCs = managedPVCs(node)
 	next.DrainProof = r.proof(node, id)
 }
 
@@ -87,20 +87,20 @@ func (r Report) fillEnd(next *v1beta1.GarageNodeStatus, node observe.Node, id ad
 // is enough to detect a missing role.
 func RoleVersion(cluster *v1beta2.GarageCluster, node observe.Node) int64 {
 	for _, claim := range node.OwnClaims() {
-		store, older := claim.Annotations[v1beta2.AnnotationClusterUID], claim.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
-		if store != "" && (store != string(cluster.UID) || older) {
+		clusterUID, older := claim.Annotations[v1beta2.AnnotationClusterUID], claim.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
+		if clusterUID != "" && (clusterUID != string(cluster.UID) || older) {
 			return cmp.Or(node.GarageNode.Status.RoleVersion, 1)
 		}
 	}
 	return node.GarageNode.Status.RoleVersion
 }
 
-func (r Report) roleless(node observe.Node, next v1beta1.GarageNodeStatus) string {
+func (r Report) noRoleMessage(node observe.Node, next v1beta1.GarageNodeStatus) string {
 	view, seen := r.view()
 	switch {
 	case r.Drain.Takes(node.Name()):
 		return "The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."
-	case seen && next.RoleVersion > 0 && next.RoleVersion <= number(view.Layout.Version):
+	case seen && next.RoleVersion > 0 && next.RoleVersion <= toInt64(view.Layout.Version):
 		return "The node no longer has a layout role."
 	}
 	return "The node has no layout role yet."
@@ -108,27 +108,27 @@ func (r Report) roleless(node observe.Node, next v1beta1.GarageNodeStatus) strin
 
 // roleVersion returns the new status.roleVersion. The version that will assign a node's first role is recorded before
 // it is applied, and cleared if that version is used for a different change.
-func (r Report) roleVersion(was int64, inLayout bool, id adminapi.NodeID) int64 {
+func (r Report) roleVersion(previous int64, inLayout bool, id adminapi.NodeID) int64 {
 	view, seen := r.view()
-	since := cmp.Or(was, math.MaxInt64)
+	since := cmp.Or(previous, math.MaxInt64)
 	switch {
 	case seen && inLayout:
-		return min(number(view.Layout.Version), since)
+		return min(toInt64(view.Layout.Version), since)
 	case r.Layout == nil || r.Layout.Action == nil || r.Layout.Action.Kind != layout.Apply:
-		return was
+		return previous
 	}
-	next := number(r.Layout.Action.Version)
+	next := toInt64(r.Layout.Action.Version)
 	switch {
-	case r.givesRole(id):
+	case r.assignsRole(id):
 		return min(next, since)
 	case since == next:
 		return 0
 	}
-	return was
+	return previous
 }
 
 // assignsRole reports whether the planned layout change assigns the node a role.
-func (r Report) givesRole(id adminapi.NodeID) bool {
+func (r Report) assignsRole(id adminapi.NodeID) bool {
 	if r.Layout == nil || r.Layout.Action == nil {
 		return false
 	}
@@ -139,7 +139,7 @@ func (r Report) givesRole(id adminapi.NodeID) bool {
 }
 
 // managedPVCs returns the node's own PVCs that carry the operator's finalizer.
-func managed(node observe.Node) []v1beta1.ManagedPVC {
+func managedPVCs(node observe.Node) []v1beta1.ManagedPVC {
 	var out []v1beta1.ManagedPVC
 	for _, claim := range node.OwnClaims() {
 		if slices.Contains(claim.Finalizers, v1beta2.FinalizerClaim) {
@@ -152,12 +152,12 @@ func managed(node observe.Node) []v1beta1.ManagedPVC {
 // prepared builds the DrainPrepared condition, which shows a drain's progress or why a deletion is blocked. It keeps
 // the previous condition if this reconcile evaluated neither.
 func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
-	held := node.GarageNode.DeletionTimestamp != nil && r.Removal.Held[node.Name()] != ""
-	if drained := r.drainOf(node, next); drained != nil && (!held || drained[0].Status != metav1.ConditionTrue) {
+	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Held[node.Name()] != ""
+	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained
 	}
-	if said := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); r.Removal.Held == nil && said != nil {
-		return []metav1.Condition{*said}
+	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); r.Removal.Held == nil && reported != nil {
+		return []metav1.Condition{*reported}
 	}
 	why := r.Removal.Held[node.Name()]
 	if why == "" {
@@ -167,13 +167,13 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 }
 
 // ignoredDrainAnnotation returns why the node's drain annotation cannot start a drain, or "".
-func markedInVain(node observe.Node, next v1beta1.GarageNodeStatus) string {
-	mark := node.GarageNode.Annotations[v1beta2.AnnotationDrain]
+func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) string {
+	annotation := node.GarageNode.Annotations[v1beta2.AnnotationDrain]
 	switch {
 	case node.GarageNode.DeletionTimestamp != nil: // the reason that blocks the deletion is more useful
 		return ""
-	case mark != "" && !node.Marked() && !strings.EqualFold(mark, "false"):
-		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.", v1beta2.AnnotationDrain, mark)
+	case annotation != "" && !node.Marked() && !strings.EqualFold(annotation, "false"):
+		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.", v1beta2.AnnotationDrain, annotation)
 	case node.Marked() && next.NodeID == "" && !node.External() && !NeverInLayout(next):
 		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
 			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace, v1beta2.AnnotationAllowMissingData)
@@ -183,10 +183,10 @@ func markedInVain(node observe.Node, next v1beta1.GarageNodeStatus) string {
 
 // fillRole copies the node's role from the layout. While its identity is in doubt the recorded role is kept: the role
 // may now belong to another node, and the recorded tags are how ownership is recognized.
-func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id adminapi.NodeID, held bool) {
+func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id adminapi.NodeID, blocked bool) {
 	i := slices.IndexFunc(at.Roles, func(role adminapi.NodeRole) bool { return role.ID == id })
 	next.InLayout = new(i >= 0)
-	if held {
+	if blocked {
 		return
 	}
 	next.Zone, next.Tags, next.Partitions = "", nil, nil
@@ -200,7 +200,7 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 }
 
 // fillPeerView copies the address, hostname and version that a member reports for the node.
-func (r Report) fillSeen(next *v1beta1.GarageNodeStatus, seen adminapi.ClusterStatus, id adminapi.NodeID) {
+func (r Report) fillPeerView(next *v1beta1.GarageNodeStatus, seen adminapi.ClusterStatus, id adminapi.NodeID) {
 	for _, node := range seen.Nodes {
 		if node.ID != id {
 			continue
@@ -235,22 +235,22 @@ func (r Report) connected(name string, id adminapi.NodeID) bool {
 }
 
 func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) metav1.Condition {
-	not := func(reason, message string) metav1.Condition {
+	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
-	held := r.Identity.Held[node.Name()]
+	blocked := r.Identity.Held[node.Name()]
 	why := r.Processes.Of(node.Name()).Why()
 	switch {
-	case held != "":
-		return not(v1beta1.ReasonReconcileFailed, held)
+	case blocked != "":
+		return notReady(v1beta1.ReasonReconcileFailed, blocked)
 	case r.recorded(node.Name()) == "":
-		return not(v1beta1.ReasonNodeDisconnected, "The node has not reported its node ID: "+why)
+		return notReady(v1beta1.ReasonNodeDisconnected, "The node has not reported its node ID: "+why)
 	case next.Connected == nil || !*next.Connected:
-		return not(v1beta1.ReasonNodeDisconnected, disconnected(node, why))
+		return notReady(v1beta1.ReasonNodeDisconnected, disconnected(node, why))
 	case next.InLayout == nil || !*next.InLayout:
-		return not(v1beta1.ReasonNotInLayout, r.roleless(node, next))
+		return notReady(v1beta1.ReasonNotInLayout, r.noRoleMessage(node, next))
 	case !node.External() && !r.Identity.Current[node.Name()]:
-		return not(v1beta1.ReasonNodeDisconnected, "The current Pod has not reported its node ID: "+why)
+		return notReady(v1beta1.ReasonNodeDisconnected, "The current Pod has not reported its node ID: "+why)
 	}
 	return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonNodeReady, "The node is connected and has its layout role.")
 }
@@ -264,16 +264,16 @@ func disconnected(node observe.Node, why string) string {
 
 // space returns a file system's usage. It keeps the previous value until usage is half a point outside the reported
 // percent, so that usage near a boundary does not cause repeated status writes.
-func space(was *v1beta1.Partition, said fact.Fact[adminapi.Space]) *v1beta1.Partition {
-	now, known := said.Get()
+func space(previous *v1beta1.Partition, reported fact.Fact[adminapi.Space]) *v1beta1.Partition {
+	now, known := reported.Get()
 	if !known || now.Total == 0 || now.Available > now.Total {
-		return was
+		return previous
 	}
 	total := resource.NewQuantity(int64(min(now.Total, math.MaxInt64)), resource.BinarySI)
 	used := float64(now.Total-now.Available) / float64(now.Total) * 100
-	if was != nil && was.UsedPercent != nil && was.Total != nil && was.Total.Cmp(*total) == 0 {
-		if told := float64(*was.UsedPercent); told-0.5 <= used && used < told+1.5 {
-			return was
+	if previous != nil && previous.UsedPercent != nil && previous.Total != nil && previous.Total.Cmp(*total) == 0 {
+		if percent := float64(*previous.UsedPercent); percent-0.5 <= used && used < percent+1.5 {
+			return previous
 		}
 	}
 	return &v1beta1.Partition{Total: total, Available: resource.NewQuantity(int64(min(now.Available, math.MaxInt64)), resource.BinarySI), UsedPercent: new(int32(used))}

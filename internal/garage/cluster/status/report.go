@@ -59,8 +59,8 @@ type Report struct {
 // known returns, by node name, the processes that responded with their recorded node ID.
 func (r Report) known() map[string]observe.Process {
 	found := map[string]observe.Process{}
-	for name, said := range r.Processes {
-		if process, known := said.Get(); known && r.Identity.Held[name] == "" && r.recorded(name) == process.ID {
+	for name, reported := range r.Processes {
+		if process, known := reported.Get(); known && r.Identity.Held[name] == "" && r.recorded(name) == process.ID {
 			found[name] = process
 		}
 	}

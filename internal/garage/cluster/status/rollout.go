@@ -17,9 +17,9 @@ import (
 )
 
 // rolloutReady builds the StorageRolloutReady condition.
-func (r Report) rolled(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
+func (r Report) rolloutReady(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
 	plan := r.Rollout
-	not := func(reason, message string) metav1.Condition {
+	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionFalse, reason, message)
 	}
 	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageRolloutReady)
@@ -27,29 +27,29 @@ func (r Report) rolled(next v1beta2.GarageClusterStatus, nodes map[string]v1beta
 	case plan == nil && before != nil:
 		return *before
 	case plan == nil:
-		return not(v1beta2.ReasonInitializing, "The operator could not compare the Pods with the spec.")
+		return notReady(v1beta2.ReasonInitializing, "The operator could not compare the Pods with the spec.")
 	case plan.Journal != nil:
-		return not(v1beta2.ReasonRollingOut, r.replacing())
+		return notReady(v1beta2.ReasonRollingOut, r.replacing())
 	case len(plan.Behind) > 0:
-		return not(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.gates()))
+		return notReady(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.gates()))
 	case r.Drain != nil && r.Drain.Journal != nil:
-		return not(v1beta2.ReasonWaiting, r.Drain.what()+". Rollouts wait until the drain ends.")
-	case r.away(next, nodes):
-		return not(v1beta2.ReasonInitializing, "Waiting for all nodes to become ready.")
+		return notReady(v1beta2.ReasonWaiting, r.Drain.summary()+". Rollouts wait until the drain ends.")
+	case r.hasUnreadyMember(next, nodes):
+		return notReady(v1beta2.ReasonInitializing, "Waiting for all nodes to become ready.")
 	}
 	return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionTrue, v1beta2.ReasonConverged, "All nodes run the current spec.")
 }
 
 // hasUnreadyMember reports whether a node is not ready. Once a layout exists, it ignores nodes that never had a role or
 // a node ID. Such a node may be unschedulable, and scaling it away requires this condition to be True.
-func (r Report) away(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) bool {
+func (r Report) hasUnreadyMember(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) bool {
 	if next.Replicas == nil || next.ReadyReplicas == nil || next.LayoutVersion == nil {
 		return next.Replicas == nil || next.ReadyReplicas == nil || *next.ReadyReplicas < *next.Replicas
 	}
 	missing := slices.ContainsFunc(r.Wanted, func(name string) bool { _, exists := nodes[name]; return !exists })
 	return missing || slices.ContainsFunc(r.nodes(), func(node observe.Node) bool {
-		said := nodes[node.Name()]
-		return said.Phase != v1beta2.PhaseReady && !NeverInLayout(said) && (said.NodeID != "" || node.External())
+		reported := nodes[node.Name()]
+		return reported.Phase != v1beta2.PhaseReady && !NeverInLayout(reported) && (reported.NodeID != "" || node.External())
 	})
 }
 
@@ -66,13 +66,13 @@ func (r Report) replacing() string {
 	case len(plan.Gates) > 0:
 		return message + ". Waiting for " + r.gates() + ". The rollout then continues automatically."
 	case plan.Back != "":
-		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.Back, r.correct(name))
+		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.Back, r.recoveryHint(name))
 	}
 	return message
 }
 
 // recoveryHint returns what to do about a node that has not come back.
-func (r Report) correct(name string) string {
+func (r Report) recoveryHint(name string) string {
 	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and ", render.PodName(name), r.Cluster.Namespace)
 	if r.Drain != nil && r.Drain.Journal != nil {
 		next += "fix its GarageNode, because the cluster spec is locked during a drain"
@@ -80,7 +80,7 @@ func (r Report) correct(name string) string {
 		next += "fix or revert the spec"
 	}
 	node, exists := r.nodes().Get(name)
-	if exists && r.Cluster.Status.LayoutVersion != nil && remade(node) {
+	if exists && r.Cluster.Status.LayoutVersion != nil && canRecreate(node) {
 		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s", name, r.Cluster.Namespace)
 	}
 	if node.Pod != nil && pods.Stuck(node.Pod) {
@@ -90,7 +90,7 @@ func (r Report) correct(name string) string {
 }
 
 // canRecreate reports whether deleting the node is harmless: it never had a role, and the operator would recreate it.
-func remade(node observe.Node) bool {
+func canRecreate(node observe.Node) bool {
 	_, ours := render.Ordinal(node.GarageNode)
 	return ours && NeverInLayout(node.GarageNode.Status)
 }

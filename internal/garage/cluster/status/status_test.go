@@ -37,7 +37,7 @@ func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprin
 func name(i int) string { return fmt.Sprintf("g-storage-%d", i) }
 
 // healthyReport returns a report of three healthy nodes at layout version 2.
-func resting() Report {
+func healthyReport() Report {
 	r := Report{
 		Cluster:   &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "g", Generation: 3}},
 		Nodes:     &observe.Nodes{},
@@ -46,14 +46,14 @@ func resting() Report {
 		Rollout:   &rollout.Plan{},
 	}
 	r.Identity.Current, r.Identity.Held = map[string]bool{}, map[string]string{}
-	said := observe.Process{
+	reported := observe.Process{
 		Info:    adminapi.NodeInfo{GarageVersion: "v2.4.1", Data: fact.Known(adminapi.Space{Available: 75, Total: 100})},
 		Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, KnownNodes: 3, ConnectedNodes: 3, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
 		Layout:  adminapi.Layout{Version: 2},
 		History: adminapi.LayoutHistory{CurrentVersion: 2, MinAck: 2, Versions: []adminapi.LayoutVersion{{Version: 2, Status: adminapi.Current, StorageNodes: 3}, {Version: 1, Status: adminapi.Historical, StorageNodes: 2}}},
 	}
 	for i := range 3 {
-		said.Layout.Roles = append(said.Layout.Roles, adminapi.NodeRole{ID: id(i), Role: adminapi.Role{Zone: "z", Tags: []string{"t"}}, StoredPartitions: fact.Known[uint64](256)})
+		reported.Layout.Roles = append(reported.Layout.Roles, adminapi.NodeRole{ID: id(i), Role: adminapi.Role{Zone: "z", Tags: []string{"t"}}, StoredPartitions: fact.Known[uint64](256)})
 	}
 	for i := range 3 {
 		slot := map[string]string{v1beta2.LabelAutoNodeSlot: strconv.Itoa(i)}
@@ -62,7 +62,7 @@ func resting() Report {
 		*r.Nodes = append(*r.Nodes, observe.Node{GarageNode: node})
 		r.Wanted = append(r.Wanted, name(i))
 		r.Identity.Current[name(i)] = true
-		own := said
+		own := reported
 		own.ID, own.Status = id(i), adminapi.ClusterStatus{LayoutVersion: 2}
 		for j := range 3 {
 			own.Status.Nodes = append(own.Status.Nodes, adminapi.NodeStatus{ID: id(j), Up: true, Addr: fact.Known(fmt.Sprintf("10.0.0.%d:3901", j))})
@@ -72,7 +72,7 @@ func resting() Report {
 	return r
 }
 
-func says(r Report, i int, do func(*observe.Process)) {
+func editProcess(r Report, i int, do func(*observe.Process)) {
 	process, _ := r.Processes.Of(name(i)).Get()
 	process.Status.Nodes = append([]adminapi.NodeStatus{}, process.Status.Nodes...)
 	do(&process)
@@ -92,7 +92,7 @@ func join(r *Report) {
 }
 
 // setImages sets the image of a node's Pod and that of its StatefulSet.
-func runs(r *Report, i int, has, asks string) {
+func setImages(r *Report, i int, has, asks string) {
 	spec := func(image string) corev1.PodSpec {
 		return corev1.PodSpec{Containers: []corev1.Container{{Name: "first", Image: "proxy:1"}, {Name: render.ContainerGarage, Image: image}}}
 	}
@@ -100,7 +100,9 @@ func runs(r *Report, i int, has, asks string) {
 	(*r.Nodes)[i].StatefulSet = &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec(asks)}}}
 }
 
-func silence(r Report, i int) { r.Processes[name(i)] = fact.Unknown[observe.Process]("no answer") }
+func makeUnreachable(r Report, i int) {
+	r.Processes[name(i)] = fact.Unknown[observe.Process]("no answer")
+}
 
 func (r Report) all() (v1beta2.GarageClusterStatus, map[string]v1beta1.GarageNodeStatus) {
 	nodes := map[string]v1beta1.GarageNodeStatus{}
@@ -110,7 +112,7 @@ func (r Report) all() (v1beta2.GarageClusterStatus, map[string]v1beta1.GarageNod
 	return r.Build(nodes, now), nodes
 }
 
-func told(list []metav1.Condition, kind string) string {
+func formatCondition(list []metav1.Condition, kind string) string {
 	c := meta.FindStatusCondition(list, kind)
 	if c == nil {
 		return "none"
@@ -119,7 +121,7 @@ func told(list []metav1.Condition, kind string) string {
 }
 
 // deletePVCs marks a PVC as terminating on two of the three nodes, and requests a drain of one of them.
-func deleteClaims(r *Report) {
+func deletePVCs(r *Report) {
 	gone := metav1.Now()
 	for i := range *r.Nodes {
 		node := &(*r.Nodes)[i]
@@ -193,28 +195,33 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"no node has a role yet": {
-			change: func(r *Report) { r.Layout = nil; silence(*r, 0); silence(*r, 1); silence(*r, 2) },
-			want:   map[string]string{rolled: "False Initializing: Waiting for all nodes to become ready."},
+			change: func(r *Report) {
+				r.Layout = nil
+				makeUnreachable(*r, 0)
+				makeUnreachable(*r, 1)
+				makeUnreachable(*r, 2)
+			},
+			want: map[string]string{rolled: "False Initializing: Waiting for all nodes to become ready."},
 		},
 		"member unreachable": {
 			change: func(r *Report) {
-				silence(*r, 0)
-				silence(*r, 1)
-				silence(*r, 2)
+				makeUnreachable(*r, 0)
+				makeUnreachable(*r, 1)
+				makeUnreachable(*r, 2)
 				r.nodes()[0].GarageNode.Status.EverInLayout = new(true)
 			},
 			want: map[string]string{rolled: "False Initializing: Waiting for all nodes to become ready."},
 		},
 		"nodes that never joined are ignored": {
-			change: func(r *Report) { silence(*r, 0); silence(*r, 1); silence(*r, 2) },
+			change: func(r *Report) { makeUnreachable(*r, 0); makeUnreachable(*r, 1); makeUnreachable(*r, 2) },
 			want:   map[string]string{rolled: "True Converged: All nodes run the current spec."},
 		},
 		"stale health is ignored when no node responds": {
 			change: func(r *Report) {
 				r.Cluster.Status.Health = &v1beta2.ClusterHealth{Partitions: new(int32(256)), PartitionsQuorum: new(int32(256))}
-				silence(*r, 0)
-				silence(*r, 1)
-				silence(*r, 2)
+				makeUnreachable(*r, 0)
+				makeUnreachable(*r, 1)
+				makeUnreachable(*r, 2)
 			},
 			want: map[string]string{risk: "Unknown PartitionsBelowQuorum: Quorum is unknown: no node is responding."},
 		},
@@ -241,8 +248,8 @@ func TestConditions(t *testing.T) {
 		"image change": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1", "g-storage-2"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
-				runs(r, 0, "garage:2", "garage:3")
-				runs(r, 1, "garage:2", "garage:2")
+				setImages(r, 0, "garage:2", "garage:3")
+				setImages(r, 1, "garage:2", "garage:2")
 				(*r.Nodes)[2].Pod = nil
 			},
 			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from garage:2 to garage:3"},
@@ -250,17 +257,17 @@ func TestConditions(t *testing.T) {
 		"image change visible on the remaining nodes": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
-				runs(r, 0, "garage:3", "garage:3")
-				runs(r, 1, "garage:2", "garage:2")
+				setImages(r, 0, "garage:3", "garage:3")
+				setImages(r, 1, "garage:2", "garage:2")
 			},
 			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s), from garage:2 to garage:3"},
 		},
 		"config change with a per-node image": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
-				runs(r, 0, "garage:3", "garage:3")
-				runs(r, 1, "garage:3", "garage:3")
-				runs(r, 2, "garage:2", "garage:2")
+				setImages(r, 0, "garage:3", "garage:3")
+				setImages(r, 1, "garage:3", "garage:3")
+				setImages(r, 2, "garage:2", "garage:2")
 			},
 			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s)"},
 		},
@@ -315,7 +322,7 @@ func TestConditions(t *testing.T) {
 				"To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."},
 		},
 		"terminating PVC keeps Ready true": {
-			change: deleteClaims,
+			change: deletePVCs,
 			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. PVC metadata-g-storage-1-0 is terminating, and its data will be lost " +
 				"when the Pod is deleted. Drain the node first (kubectl annotate garagenode g-storage-1 -n ns garage.rajsingh.info/drain=true), " +
 				"then delete it. Increase spec.storage.replicas if too few nodes would remain."},
@@ -336,15 +343,15 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"a failure comes first": {
-			change: func(r *Report) { r.Failure.Text = "Secret mine does not exist"; silence(*r, 0) },
+			change: func(r *Report) { r.Failure.Text = "Secret mine does not exist"; makeUnreachable(*r, 0) },
 			want:   map[string]string{ready: "False ReconcileFailed: Secret mine does not exist"},
 		},
 		"node unreachable": {
 			change: func(r *Report) {
-				silence(*r, 0)
+				makeUnreachable(*r, 0)
 				delete(r.Identity.Current, name(0))
 				for i := 1; i < 3; i++ {
-					says(*r, i, func(p *observe.Process) { p.Status.Nodes[0].Up = false })
+					editProcess(*r, i, func(p *observe.Process) { p.Status.Nodes[0].Up = false })
 				}
 			},
 			want: map[string]string{
@@ -361,7 +368,7 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"node unreachable before its peers notice": {
-			change: func(r *Report) { silence(*r, 0); delete(r.Identity.Current, name(0)) },
+			change: func(r *Report) { makeUnreachable(*r, 0); delete(r.Identity.Current, name(0)) },
 			want: map[string]string{
 				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
 				first: "False NodeDisconnected: The current Pod has not reported its node ID: no answer",
@@ -372,13 +379,13 @@ func TestConditions(t *testing.T) {
 			want:   map[string]string{first: "False ReconcileFailed: its disk is another one"},
 		},
 		"node never responded": {
-			change: func(r *Report) { silence(*r, 0); (*r.Nodes)[0].GarageNode.Status.NodeID = "" },
+			change: func(r *Report) { makeUnreachable(*r, 0); (*r.Nodes)[0].GarageNode.Status.NodeID = "" },
 			want:   map[string]string{first: "False NodeDisconnected: The node has not reported its node ID: no answer"},
 		},
 		"a node has no role": {
 			change: func(r *Report) {
 				for i := range 3 {
-					says(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
+					editProcess(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
 			},
 			want: map[string]string{first: "False NotInLayout: The node has no layout role yet."},
@@ -386,7 +393,7 @@ func TestConditions(t *testing.T) {
 		"a node has lost its role": {
 			change: func(r *Report) {
 				for i := range 3 {
-					says(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
+					editProcess(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
 				(*r.Nodes)[0].GarageNode.Status.RoleVersion = 1
 			},
@@ -395,7 +402,7 @@ func TestConditions(t *testing.T) {
 		"draining node without a role": {
 			change: func(r *Report) {
 				for i := range 3 {
-					says(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
+					editProcess(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
 				r.Drain = &Drain{Source: name(0), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)}}}
 			},
@@ -445,7 +452,7 @@ func TestConditions(t *testing.T) {
 		},
 		"layout syncing": {
 			change: func(r *Report) {
-				says(*r, 2, func(p *observe.Process) {
+				editProcess(*r, 2, func(p *observe.Process) {
 					p.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}}
 				})
 			},
@@ -453,19 +460,19 @@ func TestConditions(t *testing.T) {
 		},
 		"one member does not see every storage node": {
 			change: func(r *Report) {
-				says(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.StorageNodesUp = adminapi.Degraded, 2 })
+				editProcess(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.StorageNodesUp = adminapi.Degraded, 2 })
 			},
 			want: map[string]string{ready: "False LayoutNotReady: At least one member is not connected to every node in the layout."},
 		},
 		"partitions cannot be written": {
 			change: func(r *Report) {
-				says(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.PartitionsQuorum = adminapi.OutOfService, 200 })
+				editProcess(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.PartitionsQuorum = adminapi.OutOfService, 200 })
 			},
 			want: map[string]string{risk: "True PartitionsBelowQuorum: 56 of 256 partitions have no write quorum. Bring the unavailable nodes back."},
 		},
 		"restarted member has no peers": {
 			change: func(r *Report) {
-				says(*r, 1, func(p *observe.Process) {
+				editProcess(*r, 1, func(p *observe.Process) {
 					p.Health.Status, p.Health.PartitionsQuorum, p.Health.ConnectedNodes = adminapi.OutOfService, 0, 1
 				})
 			},
@@ -474,7 +481,7 @@ func TestConditions(t *testing.T) {
 		"all members isolated": {
 			change: func(r *Report) {
 				for i := range 3 {
-					says(*r, i, func(p *observe.Process) {
+					editProcess(*r, i, func(p *observe.Process) {
 						p.Health.Status, p.Health.PartitionsQuorum, p.Health.ConnectedNodes = adminapi.OutOfService, 0, 1
 					})
 				}
@@ -483,7 +490,7 @@ func TestConditions(t *testing.T) {
 		},
 		"node unreachable for ten minutes": {
 			change: func(r *Report) {
-				says(*r, 1, func(p *observe.Process) {
+				editProcess(*r, 1, func(p *observe.Process) {
 					p.Status.Nodes[0].Up, p.Status.Nodes[0].LastSeenSecondsAgo = false, fact.Known[uint64](600)
 				})
 			},
@@ -491,7 +498,7 @@ func TestConditions(t *testing.T) {
 		},
 		"node unreachable for under ten minutes": {
 			change: func(r *Report) {
-				says(*r, 1, func(p *observe.Process) {
+				editProcess(*r, 1, func(p *observe.Process) {
 					p.Status.Nodes[0].Up, p.Status.Nodes[0].LastSeenSecondsAgo = false, fact.Known[uint64](599)
 				})
 			},
@@ -499,13 +506,13 @@ func TestConditions(t *testing.T) {
 		},
 	} {
 		t.Run(label, func(t *testing.T) {
-			r := resting()
+			r := healthyReport()
 			c.change(&r)
 			cluster, nodes := r.all()
 			for kind, want := range c.want {
-				got := told(cluster.Conditions, kind)
+				got := formatCondition(cluster.Conditions, kind)
 				if kind == first {
-					got = told(nodes[name(0)].Conditions, v1beta1.ConditionReady)
+					got = formatCondition(nodes[name(0)].Conditions, v1beta1.ConditionReady)
 				}
 				if kind == diagnosis {
 					got = cluster.LayoutDiagnosis
@@ -518,11 +525,11 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-func TestOperation(t *testing.T) {
-	r := resting()
-	was := &v1beta2.LastOperation{Type: "trigger-repair"}
-	r.Cluster.Status.LastOperation = was
-	if next, _ := r.all(); next.LastOperation == nil || next.LastOperation.Type != was.Type {
+func TestLastOperationIsKept(t *testing.T) {
+	r := healthyReport()
+	previous := &v1beta2.LastOperation{Type: "trigger-repair"}
+	r.Cluster.Status.LastOperation = previous
+	if next, _ := r.all(); next.LastOperation == nil || next.LastOperation.Type != previous.Type {
 		t.Errorf("%+v", next.LastOperation)
 	}
 	r.Operation = &v1beta2.LastOperation{Type: "scrub-command"}
@@ -531,29 +538,29 @@ func TestOperation(t *testing.T) {
 	}
 }
 
-func TestSilenceChangesNoFigure(t *testing.T) {
-	r := resting()
-	was, nodes := r.all()
-	r.Cluster.Status = was
+func TestUnobservedValuesAreKept(t *testing.T) {
+	r := healthyReport()
+	previous, nodes := r.all()
+	r.Cluster.Status = previous
 	for i := range *r.Nodes {
 		(*r.Nodes)[i].GarageNode.Status = nodes[name(i)]
-		silence(r, i)
+		makeUnreachable(r, i)
 	}
 	r.Identity.Current, r.Layout = map[string]bool{}, nil
 	is, _ := r.all()
-	is.Conditions, was.Conditions, is.Phase, was.Phase = nil, nil, "", ""
-	is.ReadyReplicas, is.StorageReadyReplicas, was.ReadyReplicas, was.StorageReadyReplicas = nil, nil, nil, nil
-	if diff := cmp.Diff(was, is); diff != "" {
+	is.Conditions, previous.Conditions, is.Phase, previous.Phase = nil, nil, "", ""
+	is.ReadyReplicas, is.StorageReadyReplicas, previous.ReadyReplicas, previous.StorageReadyReplicas = nil, nil, nil, nil
+	if diff := cmp.Diff(previous, is); diff != "" {
 		t.Errorf("(-was +is):\n%s", diff)
 	}
 }
 
-func TestSpaceIsToldByThePercent(t *testing.T) {
-	r := resting()
+func TestDiskUsageHasHysteresis(t *testing.T) {
+	r := healthyReport()
 	_, nodes := r.all()
 	(*r.Nodes)[0].GarageNode.Status = nodes[name(0)]
 	for used, same := range map[uint64]bool{259: true, 260: true, 264: true, 265: false, 250: true, 245: true, 244: false} {
-		says(r, 0, func(p *observe.Process) {
+		editProcess(r, 0, func(p *observe.Process) {
 			p.Info.Data = fact.Known(adminapi.Space{Available: 1000 - used, Total: 1000})
 		})
 		(*r.Nodes)[0].GarageNode.Status.DataPartition = &v1beta1.Partition{
@@ -566,8 +573,8 @@ func TestSpaceIsToldByThePercent(t *testing.T) {
 	}
 }
 
-func TestFigures(t *testing.T) {
-	r := resting()
+func TestStatusFields(t *testing.T) {
+	r := healthyReport()
 	r.Layout.Journal = &layout.Journal{Version: 2, Hash: strings.Repeat("ab", 32)}
 	cluster, nodes := r.all()
 	versions, node := cluster.LayoutHistory.Versions, nodes[name(1)]
@@ -592,15 +599,15 @@ func TestFigures(t *testing.T) {
 }
 
 // everInLayout is set before the role is assigned and stays set after it is removed.
-func TestNodeThatHadARole(t *testing.T) {
+func TestEverInLayout(t *testing.T) {
 	ever := func(r Report) *bool { return r.Node((*r.Nodes)[0], now).EverInLayout }
-	r := resting()
+	r := healthyReport()
 	if got := ever(r); got == nil || !*got {
 		t.Error("everInLayout unset for a node with a role")
 	}
-	r = resting()
+	r = healthyReport()
 	for i := range 3 {
-		says(r, i, func(p *observe.Process) { p.Layout.Roles = nil })
+		editProcess(r, i, func(p *observe.Process) { p.Layout.Roles = nil })
 	}
 	if ever(r) != nil {
 		t.Error("everInLayout set for a node that never had a role")
@@ -638,10 +645,10 @@ func TestNewestVersion(t *testing.T) {
 		"node being replaced":          {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-0", want: "2.3.0"},
 		"another node being replaced":  {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-1", want: "2.4.1"},
 	} {
-		r := resting()
+		r := healthyReport()
 		r.Cluster.Status.StorageRollout.GarageNodeName = c.rolls
 		(*r.Nodes)[0].GarageNode.Status.NewestVersion, (*r.Nodes)[0].GarageNode.Status.Version = c.was, c.version
-		says(r, 0, func(p *observe.Process) { p.Info.GarageVersion = c.runs })
+		editProcess(r, 0, func(p *observe.Process) { p.Info.GarageVersion = c.runs })
 		if got := r.Node((*r.Nodes)[0], now).NewestVersion; got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -650,14 +657,14 @@ func TestNewestVersion(t *testing.T) {
 
 // roleVersion distinguishes a lost role from one that is not yet assigned.
 func TestRoleVersion(t *testing.T) {
-	of := func(r Report, was int64) int64 {
-		(*r.Nodes)[0].GarageNode.Status.RoleVersion = was
+	of := func(r Report, previous int64) int64 {
+		(*r.Nodes)[0].GarageNode.Status.RoleVersion = previous
 		return r.Node((*r.Nodes)[0], now).RoleVersion
 	}
 	out := func() Report {
-		r := resting()
+		r := healthyReport()
 		for i := range 3 {
-			says(r, i, func(p *observe.Process) { p.Layout.Version = 5; p.Layout.Roles = p.Layout.Roles[1:] })
+			editProcess(r, i, func(p *observe.Process) { p.Layout.Version = 5; p.Layout.Roles = p.Layout.Roles[1:] })
 		}
 		r.Layout = &layout.Plan{}
 		return r
@@ -665,9 +672,9 @@ func TestRoleVersion(t *testing.T) {
 	action := func(node int, kind layout.Kind) *layout.Action {
 		return &layout.Action{Kind: kind, Version: 6, Change: adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(id(node), adminapi.Role{})}}}
 	}
-	in := resting()
+	in := healthyReport()
 	for i := range 3 {
-		says(in, i, func(p *observe.Process) { p.Layout.Version = 5 })
+		editProcess(in, i, func(p *observe.Process) { p.Layout.Version = 5 })
 	}
 	for name, c := range map[string]struct {
 		was    int64
@@ -700,17 +707,17 @@ func TestRoleVersion(t *testing.T) {
 	}
 }
 
-func TestNodeThatIsHeld(t *testing.T) {
-	r := resting()
+func TestBlockedDeletionConditionIsKept(t *testing.T) {
+	r := healthyReport()
 	node := (*r.Nodes)[0]
 	r.Removal = removal.Plan{Held: map[string]string{node.Name(): "it has its role"}}
 	node.GarageNode.Status = r.Node(node, now)
 	const want = "False PreparationBlocked: it has its role"
-	if got := told(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); got != want {
+	if got := formatCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	r.Removal.Held = nil
-	if got := told(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != want {
+	if got := formatCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	r.Removal.Held = map[string]string{}
@@ -720,7 +727,7 @@ func TestNodeThatIsHeld(t *testing.T) {
 }
 
 // PVCs with the finalizer are recorded by UID, and teardownSince is cleared when the node runs again.
-func TestNodeRecordsItsClaims(t *testing.T) {
+func TestNodeRecordsItsPVCs(t *testing.T) {
 	size := resource.MustParse("1Gi")
 	node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}}}
 	node.GarageNode.Spec.Storage = &v1beta1.NodeStorage{
@@ -758,12 +765,12 @@ func TestNodeRecordsItsClaims(t *testing.T) {
 }
 
 // The recorded tags identify the node's own role, so another owner's tags must not replace them.
-func TestNodeThatIsSomebodyElses(t *testing.T) {
-	r := resting()
+func TestForeignRoleIsNotRecorded(t *testing.T) {
+	r := healthyReport()
 	node := (*r.Nodes)[0]
 	node.GarageNode.Status = r.Node(node, now)
 	for i := range 3 {
-		says(r, i, func(p *observe.Process) {
+		editProcess(r, i, func(p *observe.Process) {
 			p.Layout.Roles = slices.Clone(p.Layout.Roles)
 			p.Layout.Roles[0].Tags, p.Layout.Roles[0].Zone = []string{"theirs"}, "theirs"
 		})

@@ -13,19 +13,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-const nothingChanges = "Reconciliation is paused until spec.maintenance.suspended is unset."
+const suspendedMessage = "Reconciliation is paused until spec.maintenance.suspended is unset."
 
 func (r Report) suspended() bool { return ptr.Deref(r.Cluster.Spec.Maintenance.Suspended, false) }
 
 // readiness builds the Ready condition. For a suspended cluster it reflects node health only, because the user has
 // chosen to leave differences from the spec unreconciled.
-func (r Report) readiness(next v1beta2.GarageClusterStatus, topology, rolled metav1.Condition) metav1.Condition {
+func (r Report) readiness(next v1beta2.GarageClusterStatus, topology, rolloutReady metav1.Condition) metav1.Condition {
 	if !r.suspended() {
-		return r.ready(next, topology, rolled)
+		return r.ready(next, topology, rolloutReady)
 	}
 	left := metav1.Condition{Status: metav1.ConditionTrue}
 	ready := r.ready(next, left, left)
-	ready.Message = joinSentences(ready.Message, nothingChanges)
+	ready.Message = joinSentences(ready.Message, suspendedMessage)
 	return ready
 }
 
@@ -34,7 +34,7 @@ func (r Report) suspension() []metav1.Condition {
 	if !r.suspended() {
 		return nil
 	}
-	return []metav1.Condition{condition(v1beta2.ConditionSuspended, metav1.ConditionTrue, v1beta2.ReasonMaintenanceSuspended, nothingChanges)}
+	return []metav1.Condition{condition(v1beta2.ConditionSuspended, metav1.ConditionTrue, v1beta2.ReasonMaintenanceSuspended, suspendedMessage)}
 }
 
 // suspensionOf returns a GarageNode's Suspended condition, which is present only while True.
@@ -50,7 +50,7 @@ func (r Report) suspensionOf(node observe.Node) []metav1.Condition {
 	return nil
 }
 
-func (r Report) left() string {
+func (r Report) suspendedNodes() string {
 	var names []string
 	for _, node := range r.nodes() {
 		if node.Suspended() != "" {
@@ -64,7 +64,7 @@ func (r Report) left() string {
 }
 
 // keepUnevaluated restores the conditions that are not evaluated during suspension, with their observedGeneration.
-func (r Report) unlooked(found []metav1.Condition) []metav1.Condition {
+func (r Report) keepUnevaluated(found []metav1.Condition) []metav1.Condition {
 	if !r.suspended() {
 		return found
 	}

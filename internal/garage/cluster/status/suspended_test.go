@@ -19,13 +19,13 @@ func TestSuspendedCluster(t *testing.T) {
 		want   string
 	}{
 		"healthy":          {func(*Report) {}, "True ClusterReady: All 3 nodes are connected and have their roles." + all},
-		"node unreachable": {func(r *Report) { silence(*r, 0); delete(r.Identity.Current, "g-storage-0") }, "False NotAllReplicasReady: 2 of 3 nodes are ready." + all + " Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns)."},
+		"node unreachable": {func(r *Report) { makeUnreachable(*r, 0); delete(r.Identity.Current, "g-storage-0") }, "False NotAllReplicasReady: 2 of 3 nodes are ready." + all + " Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns)."},
 		"member is missing a peer": {func(r *Report) {
-			says(*r, 1, func(p *observe.Process) { p.Health.StorageNodesUp = 2 })
+			editProcess(*r, 1, func(p *observe.Process) { p.Health.StorageNodesUp = 2 })
 		}, "False LayoutNotReady: At least one member is not connected to every node in the layout." + all},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := resting()
+			r := healthyReport()
 			before, _ := r.all()
 			r.Cluster.Status = before
 			r.Cluster.Generation++
@@ -37,17 +37,17 @@ func TestSuspendedCluster(t *testing.T) {
 				v1beta2.ConditionReady:     c.want,
 				v1beta2.ConditionSuspended: "True MaintenanceSuspended: Reconciliation is paused until spec.maintenance.suspended is unset.",
 			} {
-				if got := told(cluster.Conditions, kind); got != want {
+				if got := formatCondition(cluster.Conditions, kind); got != want {
 					t.Errorf("%s is\n%s, want\n%s", kind, got, want)
 				}
 			}
 			for _, kind := range []string{v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady, v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked} {
-				if was, is := meta.FindStatusCondition(before.Conditions, kind), meta.FindStatusCondition(cluster.Conditions, kind); *was != *is {
-					t.Errorf("%s is %+v, and was %+v", kind, is, was)
+				if previous, is := meta.FindStatusCondition(before.Conditions, kind), meta.FindStatusCondition(cluster.Conditions, kind); *previous != *is {
+					t.Errorf("%s is %+v, and was %+v", kind, is, previous)
 				}
 			}
 			const want = "True ClusterMaintenanceSuspended: Reconciliation is paused until spec.maintenance.suspended is unset on GarageCluster g."
-			if got := told(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended); got != want {
+			if got := formatCondition(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended); got != want {
 				t.Errorf("node condition is %s, want %s", got, want)
 			}
 		})
@@ -56,7 +56,7 @@ func TestSuspendedCluster(t *testing.T) {
 
 // Both the node and the cluster report a node's suspension. The condition disappears when the node resumes.
 func TestSuspendedNode(t *testing.T) {
-	r := resting()
+	r := healthyReport()
 	(*r.Nodes)[1].GarageNode.Spec.Maintenance.Suspended = new(true)
 	cluster, nodes := r.all()
 	for _, c := range []struct {
@@ -69,7 +69,7 @@ func TestSuspendedNode(t *testing.T) {
 		{nodes["g-storage-0"].Conditions, v1beta1.ConditionSuspended, "none"},
 		{nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended, "True MaintenanceSuspended: The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset."},
 	} {
-		if got := told(c.of, c.kind); got != c.want {
+		if got := formatCondition(c.of, c.kind); got != c.want {
 			t.Errorf("%s is\n%s, want\n%s", c.kind, got, c.want)
 		}
 	}
@@ -77,7 +77,7 @@ func TestSuspendedNode(t *testing.T) {
 		t.Errorf("the diagnosis is %q, want %q", cluster.LayoutDiagnosis, want)
 	}
 	(*r.Nodes)[1].GarageNode.Status, (*r.Nodes)[1].GarageNode.Spec.Maintenance.Suspended = nodes["g-storage-1"], nil
-	if _, nodes = r.all(); told(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended) != "none" {
+	if _, nodes = r.all(); formatCondition(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended) != "none" {
 		t.Error("Suspended condition remains after resuming")
 	}
 }

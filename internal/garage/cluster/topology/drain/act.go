@@ -44,31 +44,31 @@ type Actor struct {
 // caller must persist the journal first. Act returns the new plan. After Complete and Abandon the caller must persist
 // that plan's journal before doing anything else.
 func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, error) {
-	world, nodes := a.Reread(ctx)
-	again := Decide(world, a.Now())
-	if again.Action == nil || !reflect.DeepEqual(*again.Action, action) {
-		return again, outcome.Moved(fmt.Sprintf("cluster state changed before drain action %s", action.Kind)), nil
+	input, nodes := a.Reread(ctx)
+	fresh := Decide(input, a.Now())
+	if fresh.Action == nil || !reflect.DeepEqual(*fresh.Action, action) {
+		return fresh, outcome.Moved(fmt.Sprintf("cluster state changed before drain action %s", action.Kind)), nil
 	}
 	out, err := outcome.Continue(), error(nil)
 	switch action.Kind {
 	case Remove, GiveBack, Withdraw:
-		out, err = a.change(ctx, nodes, action)
+		out, err = a.writeLayout(ctx, nodes, action)
 	case Launch, Pace:
-		err = a.tell(ctx, nodes, action)
+		err = a.callNode(ctx, nodes, action)
 	case List:
-		err = a.list(ctx, nodes, again.Journal.Name, action.Token)
+		err = a.startScan(ctx, nodes, fresh.Journal.Name, action.Token)
 	case Complete:
-		again.Journal.CompletedAt = a.Now()
+		fresh.Journal.CompletedAt = a.Now()
 	case Abandon:
-		again = Plan{}
+		fresh = Plan{}
 	}
 	if refused, is := errors.AsType[*layout.RefusedError](err); is {
-		again.Journal.Refused, err = refused.Message, nil
+		fresh.Journal.Refused, err = refused.Message, nil
 	}
-	return again, out, err
+	return fresh, out, err
 }
 
-func (a *Actor) change(ctx context.Context, nodes observe.Nodes, action Action) (outcome.Outcome, error) {
+func (a *Actor) writeLayout(ctx context.Context, nodes observe.Nodes, action Action) (outcome.Outcome, error) {
 	api, err := a.Of(ctx, nodes, action.Node)
 	if err != nil {
 		return outcome.Continue(), err
@@ -81,7 +81,7 @@ func (a *Actor) change(ctx context.Context, nodes observe.Nodes, action Action) 
 }
 
 // callNode executes a Launch or SetTranquility action and verifies that the intended node handled it.
-func (a *Actor) tell(ctx context.Context, nodes observe.Nodes, action Action) error {
+func (a *Actor) callNode(ctx context.Context, nodes observe.Nodes, action Action) error {
 	api, err := a.Of(ctx, nodes, action.Node)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (a *Actor) tell(ctx context.Context, nodes observe.Nodes, action Action) er
 }
 
 // startScan creates the disk-scan Pod. It is idempotent for a given token.
-func (a *Actor) list(ctx context.Context, nodes observe.Nodes, name, token string) error {
+func (a *Actor) startScan(ctx context.Context, nodes observe.Nodes, name, token string) error {
 	node, exists := nodes.Get(name)
 	if !exists || node.Pod == nil {
 		return fmt.Errorf("cannot scan the disks of %s: it has no Pod", name)
@@ -114,10 +114,10 @@ func (a *Actor) list(ctx context.Context, nodes observe.Nodes, name, token strin
 
 // DeleteNode re-reads the cluster and deletes the named GarageNode if allowed accepts the fresh plan. It is meant for
 // operator-created nodes that are drained or never had a role. It reports whether it attempted the deletion.
-func (a *Actor) Dismiss(ctx context.Context, name string, may func(Plan, observe.Node) bool) (done bool, err error) {
-	world, nodes := a.Reread(ctx)
+func (a *Actor) Dismiss(ctx context.Context, name string, allowed func(Plan, observe.Node) bool) (done bool, err error) {
+	input, nodes := a.Reread(ctx)
 	node, exists := nodes.Get(name)
-	if !exists || node.GarageNode.DeletionTimestamp != nil || !may(Decide(world, a.Now()), node) {
+	if !exists || node.GarageNode.DeletionTimestamp != nil || !allowed(Decide(input, a.Now()), node) {
 		return false, nil
 	}
 	return true, a.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
@@ -128,7 +128,7 @@ func (a *Actor) Sweep(ctx context.Context, nodes observe.Nodes, journal *Journal
 	for _, node := range nodes {
 		for i := range node.Listings {
 			pod := &node.Listings[i]
-			if journal != nil && named(pod.Annotations[v1beta2.AnnotationListing], journal.Listed, journal.Last) || pod.DeletionTimestamp != nil {
+			if journal != nil && hasToken(pod.Annotations[v1beta2.AnnotationListing], journal.Listed, journal.Last) || pod.DeletionTimestamp != nil {
 				continue
 			}
 			if err := a.Applier.Delete(ctx, pod, apply.At(pod)); err != nil {

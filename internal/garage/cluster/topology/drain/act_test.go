@@ -12,42 +12,42 @@ import (
 )
 
 // fakeAPI records the calls it receives and responds with a given node ID.
-type teller struct {
+type fakeAPI struct {
 	API
 	as     adminapi.NodeID
 	at     adminapi.Layout
 	called []string
 }
 
-func (m *teller) LaunchRepairOperation(context.Context, adminapi.Repair) (adminapi.NodeID, error) {
+func (m *fakeAPI) LaunchRepairOperation(context.Context, adminapi.Repair) (adminapi.NodeID, error) {
 	m.called = append(m.called, "Launch")
 	return m.as, nil
 }
 
-func (m *teller) SetWorkerVariable(_ context.Context, name, value string) (adminapi.NodeID, error) {
+func (m *fakeAPI) SetWorkerVariable(_ context.Context, name, value string) (adminapi.NodeID, error) {
 	m.called = append(m.called, name+"="+value)
 	return m.as, nil
 }
 
-func (m *teller) GetClusterLayout(context.Context) (adminapi.Layout, error) { return m.at, nil }
+func (m *fakeAPI) GetClusterLayout(context.Context) (adminapi.Layout, error) { return m.at, nil }
 
-func (m *teller) UpdateClusterLayout(_ context.Context, change adminapi.LayoutChange) (adminapi.Layout, error) {
+func (m *fakeAPI) UpdateClusterLayout(_ context.Context, change adminapi.LayoutChange) (adminapi.Layout, error) {
 	m.called, m.at.Staged = append(m.called, "Update"), change.Roles
 	return m.at, nil
 }
 
-func (m *teller) PreviewClusterLayoutChanges(context.Context) (adminapi.Computation, error) {
+func (m *fakeAPI) PreviewClusterLayoutChanges(context.Context) (adminapi.Computation, error) {
 	m.called = append(m.called, "Preview")
 	return adminapi.Computation{}, &adminapi.Error{Class: adminapi.Refused, Message: "too few zones"}
 }
 
-func (m *teller) RevertClusterLayout(context.Context) (adminapi.Layout, error) {
+func (m *fakeAPI) RevertClusterLayout(context.Context) (adminapi.Layout, error) {
 	m.called, m.at.Staged = append(m.called, "Revert"), nil
 	return m.at, nil
 }
 
 // act executes the planned action after applying meanwhile to the input.
-func (d *drive) act(m *teller, meanwhile func(*World)) (Plan, bool, error) {
+func (d *driver) act(m *fakeAPI, meanwhile func(*World)) (Plan, bool, error) {
 	d.Helper()
 	w := d.w
 	w.Journal, w.Members = d.plan.Journal, slices.Clone(w.Members)
@@ -60,26 +60,26 @@ func (d *drive) act(m *teller, meanwhile func(*World)) (Plan, bool, error) {
 	return plan, !out.Stops(), err
 }
 
-func nothingElse(*World) {}
+func unchanged(*World) {}
 
 // An action runs only if a fresh decision still calls for it, and must reach the intended node.
 func TestActDecidesAgain(t *testing.T) {
-	d := to(t, PhaseCopyingBlocks)
-	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+	d := advanceTo(t, PhaseCopyingBlocks)
+	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	for name, c := range map[string]struct {
 		meanwhile   func(*World)
 		as          adminapi.NodeID
 		calls       int
 		done, fails bool
 	}{
-		"unchanged":              {nothingElse, id(0), 1, true, false},
-		"wrong node responds":    {nothingElse, id(1), 1, true, true},
-		"repair already started": {func(w *World) { says(w, 0, repaired(3)) }, id(0), 0, false, false},
+		"unchanged":              {unchanged, id(0), 1, true, false},
+		"wrong node responds":    {unchanged, id(1), 1, true, true},
+		"repair already started": {func(w *World) { editState(w, 0, repaired(3)) }, id(0), 0, false, false},
 		"member unreachable":     {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, id(0), 0, false, false},
 		"empty input":            {func(w *World) { *w = World{} }, id(0), 0, false, false},
 		"node restarted":         {func(w *World) { w.Members[0].Life = "pod-0/1" }, id(0), 1, true, false},
 	} {
-		m := &teller{as: c.as}
+		m := &fakeAPI{as: c.as}
 		_, done, err := d.act(m, c.meanwhile)
 		if len(m.called) != c.calls || done != c.done || (err != nil) != c.fails {
 			t.Errorf("%s: calls %v, done %t, %v", name, m.called, done, err)
@@ -87,76 +87,76 @@ func TestActDecidesAgain(t *testing.T) {
 	}
 }
 
-func TestActPaces(t *testing.T) {
-	d := follows(t)
-	d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
-	m := &teller{as: id(0)}
-	if _, done, err := d.act(m, nothingElse); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
+func TestActSetsTranquility(t *testing.T) {
+	d := laggingDrain(t)
+	d.expect(unthrottleAfter, PhaseCopyingBlocks, Pace, GateCopied)
+	m := &fakeAPI{as: id(0)}
+	if _, done, err := d.act(m, unchanged); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
 		t.Errorf("calls %v, done %t, %v", m.called, done, err)
 	}
-	if _, _, err := d.act(&teller{as: id(1)}, nothingElse); err == nil {
+	if _, _, err := d.act(&fakeAPI{as: id(1)}, unchanged); err == nil {
 		t.Error("want an error when the wrong node responds")
 	}
-	m = &teller{as: id(0)}
-	if _, done, err := d.act(m, func(w *World) { says(w, 0, rests(7)) }); done || err != nil || len(m.called) > 0 {
+	m = &fakeAPI{as: id(0)}
+	if _, done, err := d.act(m, func(w *World) { editState(w, 0, tranquility(7)) }); done || err != nil || len(m.called) > 0 {
 		t.Errorf("overwrote a tranquility that is not journalled: calls %v, done %t, %v", m.called, done, err)
 	}
 }
 
-func TestActRefused(t *testing.T) {
-	d := to(t, PhaseRemovingRole)
-	d.goes(0, PhaseRemovingRole, Remove)
-	says, _ := d.w.Members[0].Says.Get()
-	m := &teller{at: says.Layout}
-	plan, _, err := d.act(m, nothingElse)
+func TestActRevertsRejectedRemoval(t *testing.T) {
+	d := advanceTo(t, PhaseRemovingRole)
+	d.expect(0, PhaseRemovingRole, Remove)
+	state, _ := d.w.Members[0].Says.Get()
+	m := &fakeAPI{at: state.Layout}
+	plan, _, err := d.act(m, unchanged)
 	if err != nil || plan.Journal.Refused != "too few zones" || !slices.Equal(m.called, []string{"Update", "Preview", "Revert"}) {
 		t.Errorf("refused %q, calls %v, %v", plan.Journal.Refused, m.called, err)
 	}
 }
 
-func TestActCompletes(t *testing.T) {
-	d := to(t, PhaseFinalCheck)
-	d.goes(0, PhaseFinalCheck, List, GateListedAgain)
+func TestActCompletesOnFreshState(t *testing.T) {
+	d := advanceTo(t, PhaseFinalCheck)
+	d.expect(0, PhaseFinalCheck, List, GateListedAgain)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Corrupted: []string{"x"}})
-	d.goes(time.Second, PhaseFinalCheck, Complete)
+	d.expect(time.Second, PhaseFinalCheck, Complete)
 	if files := d.plan.Figures.Corrupted; !slices.Equal(files, []string{"x"}) {
 		t.Errorf("corrupted files = %v", files)
 	}
-	if plan, done, err := d.act(&teller{}, nothingElse); err != nil || !done || !plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
+	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || !plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
 		t.Errorf("done %t at %s, %v", done, plan.Journal.CompletedAt, err)
 	}
-	if plan, done, _ := d.act(&teller{}, func(w *World) { w.Lacks = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
+	if plan, done, _ := d.act(&fakeAPI{}, func(w *World) { w.Lacks = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
 		t.Error("drain completed although the cluster was unhealthy on re-read")
 	}
 }
 
 func TestActAbandons(t *testing.T) {
-	d := to(t, PhaseFlushingSource)
+	d := advanceTo(t, PhaseFlushingSource)
 	d.w.Gone, d.w.Members = true, d.w.Members[:source]
-	d.goes(time.Second, PhaseSourceGone, Abandon)
-	if plan, done, err := d.act(&teller{}, nothingElse); err != nil || !done || plan.Journal != nil || plan.Step != "" {
+	d.expect(time.Second, PhaseSourceGone, Abandon)
+	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || plan.Journal != nil || plan.Step != "" {
 		t.Errorf("done %t, %+v, %v", done, plan, err)
 	}
-	if _, done, _ := d.act(&teller{}, func(w *World) { w.Gone = false }); done {
+	if _, done, _ := d.act(&fakeAPI{}, func(w *World) { w.Gone = false }); done {
 		t.Error("drain abandoned although the source exists")
 	}
 }
 
 // A running scan is not started twice, and deleting the source ends the drain only after completion.
-func TestLookingAndTheEnd(t *testing.T) {
-	d := to(t, PhaseVerifyingSourceEmpty)
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
+func TestRunningScanAndDeletedSource(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingSourceEmpty)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Looking = d.plan.Action.Token
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
 	d.w.Looking = ""
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 
-	d = to(t, end)
+	d = advanceTo(t, end)
 	d.w.Members = d.w.Members[:source]
 	if plan := Decide(d.w, d.now); plan.Journal != nil || plan.Step != "" {
 		t.Errorf("drain did not end: %+v", plan)
 	}
-	d = to(t, PhaseFinalCheck)
+	d = advanceTo(t, PhaseFinalCheck)
 	d.w.Members = d.w.Members[:source]
-	d.goes(time.Second, PhaseRemovingRole, "", GateShown)
+	d.expect(time.Second, PhaseRemovingRole, "", GateShown)
 }

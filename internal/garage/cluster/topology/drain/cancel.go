@@ -10,16 +10,16 @@ import (
 )
 
 // cancelChecks must pass before a cancellation changes the layout.
-var wayBack = []gates.Check[*proof]{
-	{Name: GateAnswers, Holds: silent},
-	{Name: GateSettled, Holds: moving},
+var cancelChecks = []gates.Check[*proof]{
+	{Name: GateAnswers, Holds: checkReachable},
+	{Name: GateSettled, Holds: checkSettled},
 }
 
 // restoreChecks must also pass before the operator starts restoring a role that no drain removed. Once the journal
 // exists, it blocks all ordinary layout changes.
-var ready = []gates.Check[*proof]{
-	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return foreign(p, p.undo(true)) }},
-	{Name: GateErrors, Holds: unclean},
+var restoreChecks = []gates.Check[*proof]{
+	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return checkForeignStaging(p, p.ownChange(true)) }},
+	{Name: GateErrors, Holds: checkBlockErrors},
 }
 
 // cancel undoes a drain that is no longer requested. If the removal is only staged, it reverts that staged change and
@@ -34,42 +34,42 @@ var ready = []gates.Check[*proof]{
 // other node and delete it before the rows return.
 func (p *proof) cancel() Plan {
 	if p.nothingToUndo() {
-		return p.end()
+		return p.closeJournal()
 	}
-	plan := Plan{Step: p.wayOut(), Gates: gates.Closed(p, wayBack)}
-	gone := p.roleComesBack()
+	plan := Plan{Step: p.exitPhase(), Gates: gates.Closed(p, cancelChecks)}
+	gone := p.needsRoleRestored()
 	if gone || p.j.Cancelled {
-		p.turnBack(gone)
+		p.markCancelled(gone)
 	}
-	change := p.undo(gone)
-	if why, holds := foreign(p, change); holds && (gone || p.oursIsStaged()) { // a revert or apply would include foreign changes
+	change := p.ownChange(gone)
+	if why, blocked := checkForeignStaging(p, change); blocked && (gone || p.removalIsStaged()) { // a revert or apply would include foreign changes
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateStaging, Why: why})
 	}
 	if gone {
-		p.copyFirst(&plan)
+		p.copyBeforeRestore(&plan)
 	}
 	switch {
 	case len(plan.Gates) > 0:
 	case gone:
-		plan.Action = &Action{Kind: GiveBack, Node: p.teller, Change: change, Version: p.at.Version + 1, Hash: layout.Hash(change)}
-	case p.oursIsStaged():
-		plan.Action = &Action{Kind: Withdraw, Node: p.teller, Version: p.at.Version, Hash: p.j.Hash}
+		plan.Action = &Action{Kind: GiveBack, Node: p.writer, Change: change, Version: p.latest.Version + 1, Hash: layout.Hash(change)}
+	case p.removalIsStaged():
+		plan.Action = &Action{Kind: Withdraw, Node: p.writer, Version: p.latest.Version, Hash: p.j.Hash}
 	default:
-		return p.end()
+		return p.closeJournal()
 	}
 	return p.finish(plan)
 }
 
 // nothingToUndo reports whether the removal is not staged and the source either has its role or no longer exists.
 func (p *proof) nothingToUndo() bool {
-	return p.at.Version > 0 && (p.hasRole() || p.Gone) && !p.oursIsStaged()
+	return p.latest.Version > 0 && (p.hasRole() || p.Gone) && !p.removalIsStaged()
 }
 
-func (p *proof) roleComesBack() bool {
-	return p.at.Version > 0 && !adminapi.HasRole(p.at.Roles, p.j.ID) && !p.Gone
+func (p *proof) needsRoleRestored() bool {
+	return p.latest.Version > 0 && !adminapi.HasRole(p.latest.Roles, p.j.ID) && !p.Gone
 }
 
-func (p *proof) wayOut() Phase {
+func (p *proof) exitPhase() Phase {
 	if p.Gone {
 		return PhaseSourceGone
 	}
@@ -78,23 +78,23 @@ func (p *proof) wayOut() Phase {
 
 // closeJournal ends the drain once every node's resync tranquility is restored. If the source disappeared without a
 // proof, it plans Abandon so that the operator emits an event.
-func (p *proof) end() Plan {
-	seen := p.slow()
+func (p *proof) closeJournal() Plan {
+	seen := p.restoreTranquility()
 	switch {
 	case seen.passed() && !p.Gone:
 		return Plan{}
 	case seen.passed():
 		seen.action = &Action{Kind: Abandon}
 	}
-	return p.finish(Plan{Step: p.wayOut(), Action: seen.action, Gates: seen.gates})
+	return p.finish(Plan{Step: p.exitPhase(), Action: seen.action, Gates: seen.gates})
 }
 
-func (p *proof) copyFirst(plan *Plan) {
+func (p *proof) copyBeforeRestore(plan *Plan) {
 	if p.j.Refused != "" {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
 	}
 	if len(plan.Gates) == 0 {
-		seen := copied(p)
+		seen := copyBlocks(p)
 		plan.Gates, plan.Action = seen.gates, seen.action
 	}
 }
@@ -102,23 +102,23 @@ func (p *proof) copyFirst(plan *Plan) {
 // restoreLostRole restores a role that was removed without a drain, either manually or by a delayed request from a
 // cancelled drain. It starts only when every member responds, so that a permanently lost node cannot leave a journal
 // open.
-func regain(w World, now time.Time) Plan {
-	p := first(w, *w.Lost, now)
+func restoreLostRole(w World, now time.Time) Plan {
+	p := startProof(w, *w.Lost, now)
 	p.j.Cancelled = true
-	plan := Plan{Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(wayBack), ready...)), Wake: poll}
+	plan := Plan{Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(cancelChecks), restoreChecks...)), Wake: pollInterval}
 	switch {
 	case len(plan.Gates) > 0:
-	case adminapi.HasRole(p.at.Roles, p.j.ID):
+	case adminapi.HasRole(p.latest.Roles, p.j.ID):
 		return Plan{} // the role is already back
 	default:
-		plan.Journal, plan.Wake = p.j, soon
+		plan.Journal, plan.Wake = p.j, requeueAfterAction
 	}
 	return plan
 }
 
 // ownChange returns the only change that may be staged during a cancellation: the removal before it is applied, and the
 // role assignment afterwards.
-func (p *proof) undo(gone bool) adminapi.LayoutChange {
+func (p *proof) ownChange(gone bool) adminapi.LayoutChange {
 	if gone {
 		return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(p.j.ID, p.j.Role)}}
 	}
@@ -127,17 +127,17 @@ func (p *proof) undo(gone bool) adminapi.LayoutChange {
 
 // markCancelled discards the evidence. It keeps the destinations' repairs only if the layout is unchanged, because
 // another layout assigns them other blocks. A new layout also clears a rejection, since Garage may now accept the role.
-func (p *proof) turnBack(gone bool) {
+func (p *proof) markCancelled(gone bool) {
 	copies, seen, roles := p.j.Copies, p.j.Seen, p.j.Roles
 	if !p.j.Cancelled {
 		p.j.Refused = ""
 	}
-	p.forget()
+	p.resetEvidence()
 	p.j.Cancelled, p.j.CompletedAt = true, time.Time{}
 	if !gone {
 		return
 	}
-	p.j.Seen, p.j.Roles = p.at.Version, hashOf(p.at)
+	p.j.Seen, p.j.Roles = p.latest.Version, hashOf(p.latest)
 	if p.j.Seen == seen && p.j.Roles == roles {
 		p.j.Copies = copies
 		return
@@ -145,10 +145,10 @@ func (p *proof) turnBack(gone bool) {
 	p.j.Refused = ""
 }
 
-func (p *proof) oursIsStaged() bool {
+func (p *proof) removalIsStaged() bool {
 	ours := adminapi.Remove(p.j.ID)
 	return slices.ContainsFunc(p.Members, func(m Member) bool {
-		says, known := m.Says.Get()
-		return known && slices.ContainsFunc(says.Layout.Staged, ours.Equal)
+		state, known := m.Says.Get()
+		return known && slices.ContainsFunc(state.Layout.Staged, ours.Equal)
 	})
 }

@@ -94,31 +94,31 @@ const (
 
 // A Step pairs a phase with the check that must pass to leave it.
 type Step struct {
-	Name Phase
-	see  func(*proof) sight
+	Name     Phase
+	evaluate func(*proof) stepResult
 }
 
 // stepResult is the outcome of a step. The zero value means that the step passed.
-type sight struct {
+type stepResult struct {
 	gates  []gates.Gate
 	action *Action
 }
 
-func (s sight) passed() bool { return len(s.gates) == 0 && s.action == nil }
+func (s stepResult) passed() bool { return len(s.gates) == 0 && s.action == nil }
 
 // Steps returns the steps from RemovingRole to FinalCheck. Every reconcile evaluates them from the start and stops at
 // the first that does not pass. Each step discards the evidence that the current observation contradicts.
 func Steps() []Step {
 	return []Step{
-		{PhaseRemovingRole, shown}, {PhaseSettlingLayout, oneVersion}, {PhaseMovingMetadata, emptied}, {PhaseCopyingBlocks, copied}, {PhaseWaitingForBlockGC, delayed}, {PhaseFlushingSource, flushed}, {PhaseVerifyingSourceEmpty, listed}, {PhaseVerifyingDestinations, checked}, {PhaseFinalCheck, onceMore},
+		{PhaseRemovingRole, verifyRoleRemoved}, {PhaseSettlingLayout, verifyLayoutSettled}, {PhaseMovingMetadata, verifyTablesEmpty}, {PhaseCopyingBlocks, copyBlocks}, {PhaseWaitingForBlockGC, waitForBlockGC}, {PhaseFlushingSource, flushSource}, {PhaseVerifyingSourceEmpty, verifySourceEmpty}, {PhaseVerifyingDestinations, verifyDestinations}, {PhaseFinalCheck, finalCheck},
 	}
 }
 
 // Requeue intervals.
 const (
-	soon   = 2 * time.Second
-	poll   = 10 * time.Second
-	seldom = time.Minute
+	requeueAfterAction = 2 * time.Second
+	pollInterval       = 10 * time.Second
+	requeueWhenProved  = time.Minute
 )
 
 // Decide returns the next action of a drain and the gates that block it.
@@ -133,7 +133,7 @@ func DecideBy(steps []Step, w World, now time.Time) Plan {
 	if p.source == nil && !p.j.CompletedAt.IsZero() {
 		return Plan{} // the drain completed and the source was deleted
 	}
-	if p.Gone || p.j.Cancelled || !p.wanted() {
+	if p.Gone || p.j.Cancelled || !p.stillRequested() {
 		return p.cancel()
 	}
 	if p.j.Seen == 0 || p.hasRole() {
@@ -148,7 +148,7 @@ func DecideBy(steps []Step, w World, now time.Time) Plan {
 func (p *proof) prove(steps []Step) Plan {
 	plan := Plan{Step: steps[len(steps)-1].Name}
 	for _, step := range steps {
-		seen := step.see(p)
+		seen := step.evaluate(p)
 		if seen.passed() {
 			continue
 		}
@@ -158,9 +158,9 @@ func (p *proof) prove(steps []Step) Plan {
 		}
 		return p.finish(plan)
 	}
-	switch slowed := p.slow(); {
-	case !slowed.passed():
-		plan.Action, plan.Gates = slowed.action, slowed.gates
+	switch restored := p.restoreTranquility(); {
+	case !restored.passed():
+		plan.Action, plan.Gates = restored.action, restored.gates
 	case p.j.CompletedAt.IsZero():
 		plan.Action = &Action{Kind: Complete}
 	default:
@@ -178,24 +178,24 @@ type proof struct {
 	// source is nil if no member has the journal's node ID.
 	source *Member
 	// latest is the newest layout that any member reports. writer is the member that receives layout changes.
-	at     adminapi.Layout
-	teller adminapi.NodeID
+	latest adminapi.Layout
+	writer adminapi.NodeID
 }
 
 func newProof(w World, now time.Time) *proof {
 	j := *w.Journal
-	j.Copies, j.Checks, j.Paced = cloned(j.Copies), cloned(j.Checks), slices.Clone(j.Paced)
+	j.Copies, j.Checks, j.Paced = cloneRepairs(j.Copies), cloneRepairs(j.Checks), slices.Clone(j.Paced)
 	p := &proof{World: w, now: now, j: &j}
 	for i := range w.Members {
 		if w.Members[i].ID == j.ID {
 			p.source = &w.Members[i]
 		}
 	}
-	p.at, p.teller = newest(w.Members, j.ID)
+	p.latest, p.writer = newestLayout(w.Members, j.ID)
 	return p
 }
 
-func cloned(repairs []Repair) []Repair {
+func cloneRepairs(repairs []Repair) []Repair {
 	repairs = slices.Clone(repairs)
 	for i := range repairs {
 		repairs[i].Idle = slices.Clone(repairs[i].Idle)
@@ -205,15 +205,15 @@ func cloned(repairs []Repair) []Repair {
 
 // newestLayout returns the newest layout that any member reports, and the first member, other than the excluded one,
 // that reports this layout and has a role in it.
-func newest(members []Member, without adminapi.NodeID) (at adminapi.Layout, teller adminapi.NodeID) {
+func newestLayout(members []Member, without adminapi.NodeID) (at adminapi.Layout, writer adminapi.NodeID) {
 	for _, m := range members {
-		if says, known := m.Says.Get(); known && says.Layout.Version > at.Version {
-			at = says.Layout
+		if state, known := m.Says.Get(); known && state.Layout.Version > at.Version {
+			at = state.Layout
 		}
 	}
 	for _, m := range members {
-		says, known := m.Says.Get()
-		if known && m.ID != without && says.Layout.Version == at.Version && adminapi.HasRole(at.Roles, m.ID) {
+		state, known := m.Says.Get()
+		if known && m.ID != without && state.Layout.Version == at.Version && adminapi.HasRole(at.Roles, m.ID) {
 			return at, m.ID
 		}
 	}
@@ -222,27 +222,27 @@ func newest(members []Member, without adminapi.NodeID) (at adminapi.Layout, tell
 
 // members returns the nodes that must respond: the managed nodes with a role, and the source.
 func (p *proof) members() []*Member {
-	return p.some(func(m *Member) bool { return adminapi.HasRole(p.at.Roles, m.ID) || m.ID == p.j.ID })
+	return p.filterMembers(func(m *Member) bool { return adminapi.HasRole(p.latest.Roles, m.ID) || m.ID == p.j.ID })
 }
 
 // managedMembers returns the members whose own view of the layout is available, which excludes an external source.
-func (p *proof) views() []*Member {
+func (p *proof) managedMembers() []*Member {
 	return slices.DeleteFunc(p.members(), func(m *Member) bool { return m.External })
 }
 
-func (p *proof) elsewhere() bool { return p.source != nil && p.source.External }
+func (p *proof) sourceIsExternal() bool { return p.source != nil && p.source.External }
 
 // destinations returns the managed storage nodes other than the source.
 func (p *proof) destinations() []*Member {
-	return p.some(func(m *Member) bool {
-		return m.ID != p.j.ID && slices.ContainsFunc(p.at.Roles, func(r adminapi.NodeRole) bool {
+	return p.filterMembers(func(m *Member) bool {
+		return m.ID != p.j.ID && slices.ContainsFunc(p.latest.Roles, func(r adminapi.NodeRole) bool {
 			_, storage := r.Capacity.Storage()
 			return r.ID == m.ID && storage
 		})
 	})
 }
 
-func (p *proof) some(which func(*Member) bool) []*Member {
+func (p *proof) filterMembers(which func(*Member) bool) []*Member {
 	var found []*Member
 	for i := range p.Members {
 		if m := &p.Members[i]; (!m.External || m.ID == p.j.ID) && m.ID != "" && which(m) {
@@ -252,7 +252,7 @@ func (p *proof) some(which func(*Member) bool) []*Member {
 	return found
 }
 
-func (p *proof) wanted() bool { return p.Deleted || p.Order != nil && p.Order.ID == p.j.ID }
+func (p *proof) stillRequested() bool { return p.Deleted || p.Order != nil && p.Order.ID == p.j.ID }
 
 func removal(id adminapi.NodeID) adminapi.LayoutChange {
 	return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id)}}
@@ -264,53 +264,53 @@ func staged(at adminapi.Layout) adminapi.LayoutChange {
 
 // hashOf returns a digest of the layout's roles and zone redundancy.
 func hashOf(at adminapi.Layout) string {
-	whole := adminapi.LayoutChange{Redundancy: &at.Redundancy}
+	all := adminapi.LayoutChange{Redundancy: &at.Redundancy}
 	for _, role := range at.Roles {
-		whole.Roles = append(whole.Roles, adminapi.Assign(role.ID, role.Role))
+		all.Roles = append(all.Roles, adminapi.Assign(role.ID, role.Role))
 	}
-	return layout.Hash(whole)
+	return layout.Hash(all)
 }
 
 // resetEvidence discards all evidence, which is valid for one layout only.
-func (p *proof) forget() {
+func (p *proof) resetEvidence() {
 	p.j.Seen, p.j.Roles, p.j.SettledAt = 0, "", time.Time{}
-	p.forgetRows()
+	p.resetSinceEmpty()
 }
 
 // resetSinceEmpty discards the evidence gathered since the source's tables became empty.
-func (p *proof) forgetRows() {
+func (p *proof) resetSinceEmpty() {
 	p.j.EmptyAt, p.j.Copies, p.j.Checks, p.j.Recount = time.Time{}, nil, nil, nil
-	p.forgetSource()
+	p.resetSource()
 }
 
 // resetSource discards the evidence about the source's blocks.
-func (p *proof) forgetSource() {
+func (p *proof) resetSource() {
 	p.j.Source = nil
-	p.forgetListings()
+	p.resetScans()
 }
 
-func (p *proof) forgetListings() { p.j.Listed, p.j.Last, p.j.CompletedAt = nil, nil, time.Time{} }
+func (p *proof) resetScans() { p.j.Listed, p.j.Last, p.j.CompletedAt = nil, nil, time.Time{} }
 
 // finish adds the journal, the progress and the requeue interval to a plan.
 func (p *proof) finish(plan Plan) Plan {
 	plan.Journal = p.j
-	plan.Earliest, plan.Figures = p.earliest(), p.figures()
+	plan.Earliest, plan.Figures = p.earliest(), p.progress()
 	switch {
 	case plan.Action != nil:
-		plan.Wake = soon
+		plan.Wake = requeueAfterAction
 	case plan.Proved:
-		plan.Wake = seldom
+		plan.Wake = requeueWhenProved
 	case plan.Step == PhaseWaitingForBlockGC: // only a timer is pending, so poll less often
-		plan.Wake = min(3*poll, max(poll, p.delayEnd().Sub(p.now)))
+		plan.Wake = min(3*pollInterval, max(pollInterval, p.delayEnd().Sub(p.now)))
 	default:
-		plan.Wake = poll
+		plan.Wake = pollInterval
 	}
 	return plan
 }
 
 // earliest returns a lower bound for the completion time, based on the running and pending delays.
 func (p *proof) earliest() time.Time {
-	end := p.j.StartedAt.Add(max(resync.Deletion, p.rpc()) + resync.Margin)
+	end := p.j.StartedAt.Add(max(resync.Deletion, p.writeCheckDelay()) + resync.Margin)
 	if p.j.Cancelled {
 		return time.Time{}
 	}
@@ -318,7 +318,7 @@ func (p *proof) earliest() time.Time {
 		end = p.delayEnd()
 	}
 	for _, copied := range p.j.Copies {
-		if next := copied.DoneAt.Add(between); !copied.DoneAt.IsZero() && next.After(end) {
+		if next := copied.DoneAt.Add(repairGap); !copied.DoneAt.IsZero() && next.After(end) {
 			end = next
 		}
 	}

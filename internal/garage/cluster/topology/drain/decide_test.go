@@ -28,7 +28,7 @@ const source = 3
 
 // member returns a healthy member of a four-node layout at version 1.
 func member(i int) Member {
-	says := Says{
+	state := Says{
 		Info:    adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB (using Heed)"},
 		Layout:  adminapi.Layout{Version: 1},
 		History: adminapi.LayoutHistory{CurrentVersion: 1},
@@ -43,13 +43,13 @@ func member(i int) Member {
 	}
 	space := fact.Known(adminapi.Space{Available: 1, Total: 2})
 	for n := range 4 {
-		says.Layout.Roles = append(says.Layout.Roles, adminapi.NodeRole{ID: id(n), Role: role})
-		says.Status.Nodes = append(says.Status.Nodes, adminapi.NodeStatus{ID: id(n), Up: true, Data: space, Metadata: space})
+		state.Layout.Roles = append(state.Layout.Roles, adminapi.NodeRole{ID: id(n), Role: role})
+		state.Status.Nodes = append(state.Status.Nodes, adminapi.NodeStatus{ID: id(n), Up: true, Data: space, Metadata: space})
 	}
-	return Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Life: fmt.Sprintf("pod-%d/0", i), RPCTimeout: 300 * time.Second, Says: fact.Known(says)}
+	return Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Life: fmt.Sprintf("pod-%d/0", i), RPCTimeout: 300 * time.Second, Says: fact.Known(state)}
 }
 
-func world() World {
+func newInput() World {
 	w := World{
 		Order: &Order{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Lacks: fact.Known(""), Busy: fact.Known(""),
 		Directories: fact.Known([]string{"/data"}), Listing: fact.Unknown[Listing]("there is none"),
@@ -60,17 +60,17 @@ func world() World {
 	return w
 }
 
-func says(w *World, i int, change func(*Says)) {
-	told, _ := w.Members[i].Says.Get()
-	told.Workers = slices.Clone(told.Workers)
-	told.Layout.Roles, told.Status.Nodes = slices.Clone(told.Layout.Roles), slices.Clone(told.Status.Nodes)
-	change(&told)
-	w.Members[i].Says = fact.Known(told)
+func editState(w *World, i int, change func(*Says)) {
+	reported, _ := w.Members[i].Says.Get()
+	reported.Workers = slices.Clone(reported.Workers)
+	reported.Layout.Roles, reported.Status.Nodes = slices.Clone(reported.Layout.Roles), slices.Clone(reported.Status.Nodes)
+	change(&reported)
+	w.Members[i].Says = fact.Known(reported)
 }
 
-func everybody(w *World, change func(*Says)) {
+func editAll(w *World, change func(*Says)) {
 	for i := range w.Members {
-		says(w, i, change)
+		editState(w, i, change)
 	}
 }
 
@@ -97,17 +97,17 @@ func flush(s *Says) {
 }
 
 // A driver steps a drain through simulated time.
-type drive struct {
+type driver struct {
 	*testing.T
 	w    World
 	now  time.Time
 	plan Plan
 }
 
-func (d *drive) decide() { d.plan = Decide(d.w, d.now); d.w.Journal = d.plan.Journal }
+func (d *driver) decide() { d.plan = Decide(d.w, d.now); d.w.Journal = d.plan.Journal }
 
 // expect advances the clock, decides, and checks the phase, the action and the blocking gates.
-func (d *drive) goes(after time.Duration, step Phase, kind Kind, names ...string) {
+func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...string) {
 	d.Helper()
 	d.now = d.now.Add(after)
 	d.decide()
@@ -125,54 +125,54 @@ func (d *drive) goes(after time.Duration, step Phase, kind Kind, names ...string
 }
 
 // advanceTo runs a fault-free drain to the start of the given phase.
-func to(t *testing.T, step Phase) *drive {
+func advanceTo(t *testing.T, step Phase) *driver {
 	t.Helper()
-	d := &drive{T: t, w: world(), now: start}
+	d := &driver{T: t, w: newInput(), now: start}
 	for _, stage := range []struct {
 		step Phase
 		pass func()
 	}{
-		{PhasePreflight, func() { d.goes(0, PhaseRemovingRole, "") }},
-		{PhaseRemovingRole, func() { d.goes(0, PhaseRemovingRole, Remove); everybody(&d.w, applied) }},
+		{PhasePreflight, func() { d.expect(0, PhaseRemovingRole, "") }},
+		{PhaseRemovingRole, func() { d.expect(0, PhaseRemovingRole, Remove); editAll(&d.w, applied) }},
 		{PhaseSettlingLayout, func() {}},
-		{PhaseMovingMetadata, func() { d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty); says(&d.w, source, empty) }},
+		{PhaseMovingMetadata, func() { d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty); editState(&d.w, source, empty) }},
 		{PhaseCopyingBlocks, func() {
 			for i := range 3 {
-				d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+				d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 				if d.plan.Action.Node != id(i) {
 					t.Fatalf("repair launched on the wrong node %s", d.plan.Action.Node)
 				}
-				says(&d.w, i, repaired(3))
+				editState(&d.w, i, repaired(3))
 			}
-			d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
+			d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
 		}},
-		{PhaseWaitingForBlockGC, func() { d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays) }},
+		{PhaseWaitingForBlockGC, func() { d.expect(idleGrace, PhaseWaitingForBlockGC, "", GateDelays) }},
 		{PhaseFlushingSource, func() {
-			d.goes(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
-			says(&d.w, source, repaired(3))
-			d.goes(time.Second, PhaseFlushingSource, "", GateQueue)
-			says(&d.w, source, flush)
+			d.expect(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
+			editState(&d.w, source, repaired(3))
+			d.expect(time.Second, PhaseFlushingSource, "", GateQueue)
+			editState(&d.w, source, flush)
 		}},
 		{PhaseVerifyingSourceEmpty, func() {
-			d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
+			d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
 		}},
 		{PhaseVerifyingDestinations, func() {
 			for i := range 3 {
-				d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
-				says(&d.w, i, repaired(4))
+				d.expect(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
+				editState(&d.w, i, repaired(4))
 			}
-			d.goes(time.Second, PhaseVerifyingDestinations, "", GateChecked)
-			d.now = d.now.Add(lull)
+			d.expect(time.Second, PhaseVerifyingDestinations, "", GateChecked)
+			d.now = d.now.Add(idleGrace)
 		}},
 		{PhaseFinalCheck, func() {
-			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
+			d.expect(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-			d.goes(time.Second, PhaseFinalCheck, Complete)
+			d.expect(time.Second, PhaseFinalCheck, Complete)
 			journal := *d.plan.Journal
 			journal.CompletedAt = d.now
 			d.w.Journal = &journal
-			d.goes(time.Second, PhaseFinalCheck, "")
+			d.expect(time.Second, PhaseFinalCheck, "")
 		}},
 	} {
 		if stage.step == step {
@@ -185,21 +185,21 @@ func to(t *testing.T, step Phase) *drive {
 
 const end Phase = "end"
 
-func TestWholeDrain(t *testing.T) {
-	d := to(t, end)
+func TestDrainCompletes(t *testing.T) {
+	d := advanceTo(t, end)
 	if !d.plan.Proved {
 		t.Error("drain is not proved")
 	}
 	if want := start.Add(2*time.Second + resync.Deletion + resync.Margin); d.plan.Earliest.Before(want) {
 		t.Errorf("earliest end %s, want %s or later", d.plan.Earliest, want)
 	}
-	again := Decide(d.w, d.now.Add(time.Hour))
-	if diff := cmp.Diff(d.w.Journal, again.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
+	fresh := Decide(d.w, d.now.Add(time.Hour))
+	if diff := cmp.Diff(d.w.Journal, fresh.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
 		t.Errorf("journal changed in steady state:\n%s", diff)
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestPreflightBlocks(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*World)
 		gates  []string
@@ -211,52 +211,52 @@ func TestRefusals(t *testing.T) {
 		"external source":    {func(w *World) { w.Members[source].External = true }, []string{GatePeers}},
 		"degraded":           {func(w *World) { w.Mode = "degraded" }, []string{GateMode}},
 		"unmanaged node in the layout": {func(w *World) {
-			everybody(w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
+			editAll(w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
 		}, []string{GatePeers}},
 		"a rollout":                    {func(w *World) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
-		"an old version":               {func(w *World) { everybody(w, version("2.2.0")) }, []string{GateVersions}},
-		"no version":                   {func(w *World) { says(w, 2, version("git:abc")) }, []string{GateVersions}},
-		"mixed versions":               {func(w *World) { says(w, 2, version("2.4.1")) }, []string{GateVersions}},
-		"inexact counts":               {func(w *World) { says(w, source, func(s *Says) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
+		"an old version":               {func(w *World) { editAll(w, version("2.2.0")) }, []string{GateVersions}},
+		"no version":                   {func(w *World) { editState(w, 2, version("git:abc")) }, []string{GateVersions}},
+		"mixed versions":               {func(w *World) { editState(w, 2, version("2.4.1")) }, []string{GateVersions}},
+		"inexact counts":               {func(w *World) { editState(w, source, func(s *Says) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
 		"below the replication factor": {func(w *World) { w.Factor = 4 }, []string{GateSurvivors}},
 		"gateway source": {func(w *World) {
-			everybody(w, func(s *Says) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
+			editAll(w, func(s *Says) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
 		}, []string{GateSurvivors}},
 		"no record of directories": {func(w *World) { w.Directories = fact.Known[[]string](nil) }, []string{GateDirectories}},
 		"foreign staging": {func(w *World) {
-			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
+			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
 		}, []string{GateStaging}},
 		"own and foreign staging": {func(w *World) {
-			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))} })
+			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))} })
 		}, []string{GateStaging}},
 		"layout still syncing": {func(w *World) {
-			says(w, 0, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
+			editState(w, 0, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
 		}, []string{GateSettled}},
-		"a member is behind": {func(w *World) { says(w, 1, func(s *Says) { s.Layout.Version = 0 }) }, []string{GateSettled}},
+		"a member is behind": {func(w *World) { editState(w, 1, func(s *Says) { s.Layout.Version = 0 }) }, []string{GateSettled}},
 		"a block with an error": {func(w *World) {
-			says(w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} })
+			editState(w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} })
 		}, []string{GateErrors}},
 		"resync errors": {func(w *World) {
-			says(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
+			editState(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
 		}, []string{GateErrors}},
 		"resync errors unknown": {func(w *World) {
-			says(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
+			editState(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
 		}, []string{GateErrors}},
-		"a worker that fails": {func(w *World) { says(w, 1, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, []string{GateErrors}},
-		"no worker":           {func(w *World) { says(w, 1, func(s *Says) { s.Workers = nil }) }, []string{GateErrors}},
+		"a worker that fails": {func(w *World) { editState(w, 1, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, []string{GateErrors}},
+		"no worker":           {func(w *World) { editState(w, 1, func(s *Says) { s.Workers = nil }) }, []string{GateErrors}},
 		"cluster unhealthy":   {func(w *World) { w.Lacks = fact.Known("g-1 does not see g-2") }, []string{GateWhole}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
-				d := &drive{T: t, w: world(), now: start}
+				d := &driver{T: t, w: newInput(), now: start}
 				step := PhasePreflight
 				if begun {
-					d.goes(0, PhaseRemovingRole, "")
+					d.expect(0, PhaseRemovingRole, "")
 					step = PhaseRemovingRole
 				}
 				c.change(&d.w)
 				journal := d.w.Journal
-				d.goes(time.Second, step, "", c.gates...)
+				d.expect(time.Second, step, "", c.gates...)
 				if d.plan.Journal == nil != (journal == nil) {
 					t.Errorf("begun %t: journal %+v", begun, d.plan.Journal)
 				}
@@ -269,8 +269,8 @@ func version(name string) func(*Says) {
 	return func(s *Says) { s.Info.Version = adminapi.ParseVersion(name) }
 }
 
-func TestNothingIsAsked(t *testing.T) {
-	w := world()
+func TestIdleWithoutRequest(t *testing.T) {
+	w := newInput()
 	w.Order = nil
 	if got := Decide(w, start); got.Step != "" || got.Action != nil || got.Journal != nil || got.Gates != nil {
 		t.Errorf("%+v", got)
@@ -278,10 +278,10 @@ func TestNothingIsAsked(t *testing.T) {
 }
 
 func TestAssumeConsistent(t *testing.T) {
-	d := &drive{T: t, w: world(), now: start}
-	everybody(&d.w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
+	d := &driver{T: t, w: newInput(), now: start}
+	editAll(&d.w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
 	d.w.AssumeConsistent = true
-	d.goes(0, PhaseRemovingRole, "")
+	d.expect(0, PhaseRemovingRole, "")
 	if d.plan.Journal == nil {
 		t.Error("drain did not start")
 	}
@@ -289,22 +289,22 @@ func TestAssumeConsistent(t *testing.T) {
 
 // A source whose role is already gone can be drained. Cancelling assigns it the role from its spec.
 func TestRoleIsGone(t *testing.T) {
-	d := &drive{T: t, w: world(), now: start}
-	everybody(&d.w, applied)
-	d.goes(0, PhasePreflight, "", GateSurvivors) // no role to restore on cancellation
+	d := &driver{T: t, w: newInput(), now: start}
+	editAll(&d.w, applied)
+	d.expect(0, PhasePreflight, "", GateSurvivors) // no role to restore on cancellation
 	d.w.Order.Role = adminapi.Role{Zone: "b", Capacity: adminapi.Bytes(1 << 20)}
 	d.w.Factor = 4
-	d.goes(0, PhasePreflight, "", GateSurvivors)
+	d.expect(0, PhasePreflight, "", GateSurvivors)
 	d.w.Factor = 3
-	d.goes(0, PhaseRemovingRole, "")
-	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.expect(0, PhaseRemovingRole, "")
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	d.w.Order = nil
-	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
 	for i := range 3 {
-		says(&d.w, i, repaired(3))
-		d.goes(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
+		editState(&d.w, i, repaired(3))
+		d.expect(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
 	}
-	d.goes(lull, PhaseCancelling, GiveBack)
+	d.expect(idleGrace, PhaseCancelling, GiveBack)
 	if back, _ := d.plan.Action.Change.Roles[0].Role(); back.Zone != "b" || d.plan.Action.Version != 3 {
 		t.Errorf("%+v", d.plan.Action)
 	}
@@ -312,35 +312,35 @@ func TestRoleIsGone(t *testing.T) {
 
 // A role lost without a drain is restored once all members respond, ahead of any requested drain.
 func TestLostRole(t *testing.T) {
-	d := &drive{T: t, w: world(), now: start}
-	everybody(&d.w, applied)
+	d := &driver{T: t, w: newInput(), now: start}
+	editAll(&d.w, applied)
 	d.w.Order.ID, d.w.Order.Name = id(1), "g-1"
 	d.w.Lost = &Order{Name: "g-3", ID: id(source), Role: role}
 	d.w.Members[1].Says = fact.Unknown[Says]("no answer")
-	d.goes(0, PhaseCancelling, "", GateAnswers)
+	d.expect(0, PhaseCancelling, "", GateAnswers)
 	d.w.Members[1] = member(1)
-	d.goes(time.Second, PhaseCancelling, "", GateSettled)
-	says(&d.w, 1, applied)
+	d.expect(time.Second, PhaseCancelling, "", GateSettled)
+	editState(&d.w, 1, applied)
 	if d.w.Journal != nil {
 		t.Fatalf("journal opened too early: %+v", d.w.Journal)
 	}
-	d.goes(time.Second, PhaseCancelling, "")
+	d.expect(time.Second, PhaseCancelling, "")
 	if want := (&Journal{Name: "g-3", ID: id(source), Role: role, Version: 2, Hash: layout.Hash(removal(id(source))), StartedAt: d.now, Cancelled: true}); !cmp.Equal(want, d.plan.Journal) {
 		t.Fatal(cmp.Diff(want, d.plan.Journal))
 	}
 	d.w.Lost = nil // the journal now tracks the node
-	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
 	for i := range 3 {
-		says(&d.w, i, repaired(3))
-		d.goes(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
+		editState(&d.w, i, repaired(3))
+		d.expect(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
 	}
-	d.goes(lull, PhaseCancelling, GiveBack)
+	d.expect(idleGrace, PhaseCancelling, GiveBack)
 	if back, _ := d.plan.Action.Change.Roles[0].Role(); !back.Equal(role) || d.plan.Action.Version != 3 {
 		t.Errorf("%+v", d.plan.Action)
 	}
 
-	everybody(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2] })
-	d.goes(time.Second, PhaseCancelling, Launch, GateCopied) // a new layout assigns different blocks
+	editAll(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2] })
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied) // a new layout assigns different blocks
 	if len(d.plan.Journal.Copies) != 2 || d.plan.Journal.Copies[0].Baseline != 3 || d.plan.Journal.Seen != 3 {
 		t.Errorf("%+v", d.plan.Journal)
 	}
@@ -349,32 +349,32 @@ func TestLostRole(t *testing.T) {
 		GateStaging: stagedForeign,
 		GateErrors:  func(s *Says) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} },
 	} {
-		d = &drive{T: t, w: world(), now: start}
+		d = &driver{T: t, w: newInput(), now: start}
 		d.w.Order, d.w.Lost = nil, &Order{Name: "g-3", ID: id(source), Role: role}
-		everybody(&d.w, applied)
-		says(&d.w, 1, change)
-		d.goes(0, PhaseCancelling, "", gate)
+		editAll(&d.w, applied)
+		editState(&d.w, 1, change)
+		d.expect(0, PhaseCancelling, "", gate)
 		if d.plan.Journal != nil {
 			t.Errorf("%s: journal opened despite the gate", gate)
 		}
 	}
 
-	d = &drive{T: t, w: world(), now: start}
+	d = &driver{T: t, w: newInput(), now: start}
 	d.w.Order, d.w.Lost = nil, &Order{Name: "g-3", ID: id(source), Role: role}
-	d.goes(0, "", "") // the node still has its role
+	d.expect(0, "", "") // the node still has its role
 	if d.plan.Journal != nil {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 }
 
-func TestListingOfBefore(t *testing.T) {
-	d := to(t, PhaseVerifyingSourceEmpty)
-	d.goes(0, PhaseVerifyingSourceEmpty, List, GateListed)
+func TestSourceRestartInvalidatesScan(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingSourceEmpty)
+	d.expect(0, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
 	d.w.Members[source].Life = "pod-3/1"
-	d.goes(time.Millisecond, PhaseFlushingSource, Launch, GateQueue)
-	says(&d.w, source, repaired(4))
-	d.goes(time.Millisecond, PhaseVerifyingSourceEmpty, List, GateListed)
+	d.expect(time.Millisecond, PhaseFlushingSource, Launch, GateQueue)
+	editState(&d.w, source, repaired(4))
+	d.expect(time.Millisecond, PhaseVerifyingSourceEmpty, List, GateListed)
 }
 
 // An unreachable member blocks every phase and leaves the journal unchanged.
@@ -383,10 +383,10 @@ func TestUnknownPauses(t *testing.T) {
 		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown, PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown, PhaseFinalCheck: GateShown, end: GateShown,
 	} {
 		for i := range 4 {
-			d := to(t, step)
+			d := advanceTo(t, step)
 			before := d.w.Journal
 			d.w.Members[i].Says = fact.Unknown[Says]("no answer")
-			d.goes(time.Minute, PhaseRemovingRole, "", gate)
+			d.expect(time.Minute, PhaseRemovingRole, "", gate)
 			if diff := cmp.Diff(before, d.plan.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
 				t.Errorf("at %s, member %d:\n%s", step, i, diff)
 			}
@@ -397,69 +397,69 @@ func TestUnknownPauses(t *testing.T) {
 	}
 }
 
-func TestStepsHold(t *testing.T) {
+func TestPhasesBlock(t *testing.T) {
 	for name, c := range map[string]struct {
 		at, step Phase
-		change   func(*drive)
+		change   func(*driver)
 		kind     Kind
 		gate     string
 	}{
-		"still in the Service":     {PhaseRemovingRole, PhaseRemovingRole, func(d *drive) { d.w.Members[source].Serves = true }, "", GateServes},
-		"refused":                  {PhaseRemovingRole, PhaseRemovingRole, func(d *drive) { d.w.Journal.Refused = "too few zones" }, "", GateRefused},
-		"member on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[1] = member(1) }, "", GateShown},
-		"source on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Members[source] = member(source) }, "", GateShown},
-		"consistency mode changed": {PhaseMovingMetadata, PhaseRemovingRole, func(d *drive) { d.w.Mode = "degraded" }, "", GateMode},
-		"unmanaged node joined": {end, PhaseRemovingRole, func(d *drive) {
-			everybody(&d.w, func(s *Says) {
+		"still in the Service":     {PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Members[source].Serves = true }, "", GateServes},
+		"refused":                  {PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Journal.Refused = "too few zones" }, "", GateRefused},
+		"member on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[1] = member(1) }, "", GateShown},
+		"source on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[source] = member(source) }, "", GateShown},
+		"consistency mode changed": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Mode = "degraded" }, "", GateMode},
+		"unmanaged node joined": {end, PhaseRemovingRole, func(d *driver) {
+			editAll(&d.w, func(s *Says) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
 			})
 		}, "", GatePeers},
-		"layout predates the drain": {end, PhaseRemovingRole, func(d *drive) {
+		"layout predates the drain": {end, PhaseRemovingRole, func(d *driver) {
 			for i := range d.w.Members {
 				d.w.Members[i] = member(i)
 			}
-			says(&d.w, source, empty)
+			editState(&d.w, source, empty)
 		}, "", GateShown},
-		"something is staged":        {PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", GateShown},
-		"an older version is in use": {PhaseMovingMetadata, PhaseSettlingLayout, func(d *drive) { says(&d.w, 1, draining) }, "", GateOneVersion},
-		"insert queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
-		"Merkle queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
-		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) {
-			says(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent") })
+		"something is staged":        {PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", GateShown},
+		"an older version is in use": {PhaseMovingMetadata, PhaseSettlingLayout, func(d *driver) { editState(&d.w, 1, draining) }, "", GateOneVersion},
+		"insert queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
+		"Merkle queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
+		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+			editState(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent") })
 		}, "", GateEmpty},
-		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *drive) {
-			says(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
+		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+			editState(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
 		}, "", GateEmpty},
-		"destination still resyncing": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].Idle = nil; says(&d.w, 1, busy) }, "", GateCopied},
-		"repair failed":               {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { d.w.Journal.Copies[1].DoneAt = time.Time{}; says(&d.w, 1, failed) }, "", GateCopied},
-		"failed repair is retried":    {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, failed); d.now = d.now.Add(again) }, Launch, GateCopied},
-		"repair worker disappeared":   {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
-		"a destination has an error":  {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *drive) { says(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
-		"longer RPC timeout": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *drive) {
+		"destination still resyncing": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { d.w.Journal.Copies[1].Idle = nil; editState(&d.w, 1, busy) }, "", GateCopied},
+		"repair failed":               {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { d.w.Journal.Copies[1].DoneAt = time.Time{}; editState(&d.w, 1, failed) }, "", GateCopied},
+		"failed repair is retried":    {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, failed); d.now = d.now.Add(retryDelay) }, Launch, GateCopied},
+		"repair worker disappeared":   {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
+		"a destination has an error":  {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
+		"longer RPC timeout": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *driver) {
 			d.w.Members[2].RPCTimeout = 400 * time.Second
 			d.now = d.w.Journal.SettledAt.Add(800*time.Second + resync.Margin - 2*time.Second)
 		}, "", GateDelays},
-		"source queue not empty": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *drive) {
-			says(&d.w, source, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
+		"source queue not empty": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *driver) {
+			editState(&d.w, source, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
 		}, "", GateQueue},
-		"scan token mismatch": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *drive) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
-		"scan failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *drive) {
-			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
+		"scan token mismatch": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *driver) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
+		"scan failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *driver) {
+			d.expect(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
 		}, "", GateListedAgain},
-		"a member without a disk": {end, PhaseFinalCheck, func(d *drive) {
-			says(&d.w, 1, func(s *Says) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
+		"a member without a disk": {end, PhaseFinalCheck, func(d *driver) {
+			editState(&d.w, 1, func(s *Says) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
 		}, "", GatePartitions},
-		"cluster unhealthy at the end": {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
-		"health unknown":               {end, PhaseFinalCheck, func(d *drive) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
+		"cluster unhealthy at the end": {end, PhaseFinalCheck, func(d *driver) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
+		"health unknown":               {end, PhaseFinalCheck, func(d *driver) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := to(t, c.at)
+			d := advanceTo(t, c.at)
 			journal := *d.w.Journal
 			d.w.Journal = &journal
 			c.change(d)
-			d.goes(time.Second, c.step, c.kind, c.gate)
+			d.expect(time.Second, c.step, c.kind, c.gate)
 			if d.plan.Proved {
 				t.Error("proved despite a blocking gate")
 			}
@@ -484,46 +484,46 @@ func table(t adminapi.TableStatistics) func(*Says) {
 }
 
 // invalidations are observations that contradict evidence, with the evidence that must survive each.
-var voids = map[string]struct {
-	change func(*drive)
+var invalidations = map[string]struct {
+	change func(*driver)
 	step   Phase
 	kind   Kind
 	kept   func(Journal) bool
 }{
-	"another version": {func(d *drive) { everybody(&d.w, func(s *Says) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+	"another version": {func(d *driver) { editAll(&d.w, func(s *Says) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return j.Seen == 3 && j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0 && j.Source == nil
 	}},
-	"other roles": {func(d *drive) { everybody(&d.w, func(s *Says) { s.Layout.Roles[0].Tags = []string{"x"} }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+	"other roles": {func(d *driver) { editAll(&d.w, func(s *Says) { s.Layout.Roles[0].Tags = []string{"x"} }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0
 	}},
-	"an older version again": {func(d *drive) { says(&d.w, 0, draining) }, PhaseSettlingLayout, "", func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() }},
-	"a role again": {func(d *drive) {
-		everybody(&d.w, func(s *Says) {
+	"an older version again": {func(d *driver) { editState(&d.w, 0, draining) }, PhaseSettlingLayout, "", func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() }},
+	"a role again": {func(d *driver) {
+		editAll(&d.w, func(s *Says) {
 			s.Layout.Version = 3
 			s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 		})
 	}, PhaseRemovingRole, Remove, func(j Journal) bool { return j.Version == 4 && j.Seen == 0 && j.EmptyAt.IsZero() }},
-	"a row": {func(d *drive) { says(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata, "", func(j Journal) bool {
+	"a row": {func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata, "", func(j Journal) bool {
 		return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
 	}},
-	"source restarted": {func(d *drive) { d.w.Members[source].Life = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
+	"source restarted": {func(d *driver) { d.w.Members[source].Life = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
 		return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.Listed == nil && j.Last == nil && j.Source.Baseline == 3
 	}},
-	"destination restarted": {func(d *drive) { d.w.Members[1].Life = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+	"destination restarted": {func(d *driver) { d.w.Members[1].Life = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return len(j.Checks) == 3 && j.Source != nil && j.Listed != nil && j.Last == nil
 	}},
-	"final scan finds a block": {func(d *drive) {
+	"final scan finds a block": {func(d *driver) {
 		d.w.Journal.Last = nil
 		d.w.Journal.CompletedAt = time.Time{}
-		d.goes(0, PhaseFinalCheck, List, GateListedAgain)
+		d.expect(0, PhaseFinalCheck, List, GateListedAgain)
 		d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 1})
 	}, PhaseFinalCheck, "", func(j Journal) bool { return j.Source == nil && j.Listed == nil && len(j.Checks) == 3 }},
 }
 
-func TestVoids(t *testing.T) {
-	for name, c := range voids {
+func TestOnlyContradictedEvidenceIsDiscarded(t *testing.T) {
+	for name, c := range invalidations {
 		t.Run(name, func(t *testing.T) {
-			d := to(t, end)
+			d := advanceTo(t, end)
 			journal := *d.w.Journal
 			d.w.Journal = &journal
 			c.change(d)
@@ -542,58 +542,58 @@ func TestVoids(t *testing.T) {
 
 // The ten minutes between repairs also apply to a destination that restarted.
 func TestSecondRepairWaits(t *testing.T) {
-	d := to(t, PhaseVerifyingDestinations)
+	d := advanceTo(t, PhaseVerifyingDestinations)
 	d.w.Members[1].Life = "pod-1/1"
-	says(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] })
-	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
-	says(&d.w, 1, repaired(3))
-	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
-	d.goes(lull, PhaseVerifyingDestinations, Launch, GateChecked)
+	editState(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] })
+	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+	editState(&d.w, 1, repaired(3))
+	d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(idleGrace, PhaseVerifyingDestinations, Launch, GateChecked)
 	if d.plan.Action.Node != id(0) {
 		t.Fatalf("repair launched on the wrong node %s", d.plan.Action.Node)
 	}
 	for _, i := range []int{0, 2} {
-		says(&d.w, i, repaired(4))
-		d.goes(time.Second, PhaseVerifyingDestinations, map[int]Kind{0: Launch}[i], GateChecked)
+		editState(&d.w, i, repaired(4))
+		d.expect(time.Second, PhaseVerifyingDestinations, map[int]Kind{0: Launch}[i], GateChecked)
 	}
-	d.goes(9*time.Minute, PhaseVerifyingDestinations, "", GateChecked)
-	d.goes(time.Minute, PhaseVerifyingDestinations, Launch, GateChecked)
+	d.expect(9*time.Minute, PhaseVerifyingDestinations, "", GateChecked)
+	d.expect(time.Minute, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
 // Leftover files cause one recount and a new delay. If they remain, the drain blocks until the user removes them.
-func TestLeftFiles(t *testing.T) {
-	d := to(t, PhaseVerifyingSourceEmpty)
-	d.goes(0, PhaseVerifyingSourceEmpty, List, GateListed)
+func TestLeftoverFilesBlock(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingSourceEmpty)
+	d.expect(0, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 2, Corrupted: []string{"x.corrupted"}})
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, Launch, GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Launch, GateListed)
 	if d.plan.Action.Repair != adminapi.RepairBlockRC || d.plan.Action.Node != id(source) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
-	says(&d.w, source, func(s *Says) {
+	editState(&d.w, source, func(s *Says) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone})
 	})
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
-	d.goes(resync.Deletion, PhaseWaitingForBlockGC, "", GateDelays)
-	d.goes(resync.Margin, PhaseFlushingSource, Launch, GateQueue)
-	says(&d.w, source, repaired(5))
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
+	d.expect(resync.Deletion, PhaseWaitingForBlockGC, "", GateDelays)
+	d.expect(resync.Margin, PhaseFlushingSource, Launch, GateQueue)
+	editState(&d.w, source, repaired(5))
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 2})
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, "", GateFiles)
-	d.goes(look, PhaseVerifyingSourceEmpty, "", GateFiles)
-	d.goes(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateFiles)
+	d.expect(rescanInterval, PhaseVerifyingSourceEmpty, "", GateFiles)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-	d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
+	d.expect(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
-func TestRefusedWayBack(t *testing.T) {
-	d := to(t, PhaseFlushingSource)
+func TestRejectedRestoreWaitsForNewLayout(t *testing.T) {
+	d := advanceTo(t, PhaseFlushingSource)
 	d.w.Order = nil
 	d.w.Journal.Refused = "the removal was refused once"
-	d.goes(time.Second, PhaseCancelling, GiveBack)
+	d.expect(time.Second, PhaseCancelling, GiveBack)
 	d.w.Journal.Refused = "too many roles"
-	d.goes(time.Second, PhaseCancelling, "", GateRefused)
-	everybody(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
-	d.goes(time.Second, PhaseCancelling, Launch, GateCopied)
+	d.expect(time.Second, PhaseCancelling, "", GateRefused)
+	editAll(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
 	if d.plan.Journal.Refused != "" {
 		t.Error("rejection survived a layout change")
 	}
@@ -603,50 +603,50 @@ func TestCancel(t *testing.T) {
 	ours := func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} }
 	for name, c := range map[string]struct {
 		at     Phase
-		change func(*drive)
+		change func(*driver)
 		kind   Kind
 		gates  []string
 		open   bool
 	}{
 		"nothing was staged": {at: PhaseRemovingRole},
-		"removal staged":     {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, ours) }, Withdraw, nil, true},
-		"removal staged with a foreign change": {PhaseRemovingRole, func(d *drive) {
-			says(&d.w, 0, func(s *Says) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
+		"removal staged":     {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, ours) }, Withdraw, nil, true},
+		"removal staged with a foreign change": {PhaseRemovingRole, func(d *driver) {
+			editState(&d.w, 0, func(s *Says) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
 		}, "", []string{GateStaging}, true},
-		"only a foreign change staged": {PhaseRemovingRole, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", nil, false},
-		"member unreachable":           {PhaseRemovingRole, func(d *drive) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
-		"removal staged and member unreachable": {PhaseRemovingRole, func(d *drive) {
-			says(&d.w, 0, ours)
+		"only a foreign change staged": {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", nil, false},
+		"member unreachable":           {PhaseRemovingRole, func(d *driver) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
+		"removal staged and member unreachable": {PhaseRemovingRole, func(d *driver) {
+			editState(&d.w, 0, ours)
 			d.w.Members[1].Says = fact.Unknown[Says]("no answer")
 		}, "", []string{GateAnswers}, true},
-		"removal applied and member unreachable": {PhaseFlushingSource, func(d *drive) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
-		"all members unreachable": {PhaseRemovingRole, func(d *drive) {
+		"removal applied and member unreachable": {PhaseFlushingSource, func(d *driver) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
+		"all members unreachable": {PhaseRemovingRole, func(d *driver) {
 			for i := range d.w.Members {
 				d.w.Members[i].Says = fact.Unknown[Says]("no answer")
 			}
 		}, "", []string{GateAnswers}, true},
-		"removal applied": {PhaseFlushingSource, func(*drive) {}, GiveBack, nil, true},
-		"drain completed": {end, func(*drive) {}, GiveBack, nil, true},
-		"layout still syncing": {PhaseMovingMetadata, func(d *drive) {
-			everybody(&d.w, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
+		"removal applied": {PhaseFlushingSource, func(*driver) {}, GiveBack, nil, true},
+		"drain completed": {end, func(*driver) {}, GiveBack, nil, true},
+		"layout still syncing": {PhaseMovingMetadata, func(d *driver) {
+			editAll(&d.w, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
 		}, "", []string{GateSettled}, true},
-		"the destinations have not copied": {PhaseCopyingBlocks, func(*drive) {}, Launch, []string{GateCopied}, true},
-		"role assignment staged": {PhaseFlushingSource, func(d *drive) {
-			says(&d.w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
+		"the destinations have not copied": {PhaseCopyingBlocks, func(*driver) {}, Launch, []string{GateCopied}, true},
+		"role assignment staged": {PhaseFlushingSource, func(d *driver) {
+			editState(&d.w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
 		}, GiveBack, nil, true},
-		"foreign change staged after the removal": {PhaseFlushingSource, func(d *drive) { says(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
-		"role restored": {PhaseFlushingSource, func(d *drive) {
+		"foreign change staged after the removal": {PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
+		"role restored": {PhaseFlushingSource, func(d *driver) {
 			d.w.Order = nil
-			d.goes(0, PhaseCancelling, GiveBack)
-			everybody(&d.w, func(s *Says) {
+			d.expect(0, PhaseCancelling, GiveBack)
+			editAll(&d.w, func(s *Says) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 			})
-			d.w.Order = world().Order // a new request does not interrupt the cancellation
+			d.w.Order = newInput().Order // a new request does not interrupt the cancellation
 		}, "", nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := to(t, c.at)
+			d := advanceTo(t, c.at)
 			d.w.Order = nil
 			if c.change != nil {
 				c.change(d)
@@ -655,7 +655,7 @@ func TestCancel(t *testing.T) {
 			if !c.open {
 				step = ""
 			}
-			d.goes(time.Second, step, c.kind, c.gates...)
+			d.expect(time.Second, step, c.kind, c.gates...)
 			switch {
 			case c.open != (d.plan.Journal != nil):
 				t.Errorf("journal %+v", d.plan.Journal)
@@ -667,33 +667,33 @@ func TestCancel(t *testing.T) {
 }
 
 func TestNoCancelAfterDelete(t *testing.T) {
-	d := to(t, end)
+	d := advanceTo(t, end)
 	d.w.Order, d.w.Deleted = nil, true
-	d.goes(time.Second, PhaseFinalCheck, "")
+	d.expect(time.Second, PhaseFinalCheck, "")
 	if !d.plan.Proved {
 		t.Error("drain is no longer proved")
 	}
 }
 
-func TestAnotherNodeIsOrdered(t *testing.T) {
-	d := to(t, PhaseFlushingSource)
+func TestRequestForAnotherNodeCancels(t *testing.T) {
+	d := advanceTo(t, PhaseFlushingSource)
 	d.w.Order = &Order{Name: "g-2", ID: id(2)}
-	d.goes(time.Second, PhaseCancelling, GiveBack)
+	d.expect(time.Second, PhaseCancelling, GiveBack)
 }
 
-func TestFigures(t *testing.T) {
-	d := to(t, PhaseVerifyingDestinations)
-	d.goes(0, PhaseVerifyingDestinations, Launch, GateChecked)
+func TestProgress(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingDestinations)
+	d.expect(0, PhaseVerifyingDestinations, Launch, GateChecked)
 	rows, _ := d.plan.Figures.Rows.Get()
 	queue, _ := d.plan.Figures.Queue.Get()
 	files, listed := d.plan.Figures.Files.Get()
 	if rows != 0 || queue != 0 || files != 0 || !listed || d.plan.Figures.Destinations != 3 {
 		t.Errorf("%+v", d.plan.Figures)
 	}
-	d = to(t, PhaseCopyingBlocks)
-	d.goes(0, PhaseCopyingBlocks, Launch, GateCopied)
-	says(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
-	d.goes(0, PhaseMovingMetadata, "", GateEmpty)
+	d = advanceTo(t, PhaseCopyingBlocks)
+	d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
+	editState(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
+	d.expect(0, PhaseMovingMetadata, "", GateEmpty)
 	rows, _ = d.plan.Figures.Rows.Get()
 	queue, _ = d.plan.Figures.Queue.Get()
 	if _, listed := d.plan.Figures.Files.Get(); rows != 4 || queue != 3 || listed || d.plan.Figures.Destinations != 3 {
@@ -702,30 +702,30 @@ func TestFigures(t *testing.T) {
 }
 
 // An idle source with rows gets a tables repair. A source that is already offloading does not.
-func TestForgottenRows(t *testing.T) {
-	d := to(t, PhaseMovingMetadata)
+func TestIdleSourceGetsTablesRepair(t *testing.T) {
+	d := advanceTo(t, PhaseMovingMetadata)
 	table := func(state adminapi.WorkerState, errors uint64) func(*Says) {
 		return func(s *Says) {
 			s.Workers = append(s.Workers[:2:2], adminapi.Worker{ID: 9, Name: "object" + adminapi.SyncWorker, State: state, ConsecutiveErrors: errors})
 		}
 	}
-	says(&d.w, source, table(adminapi.WorkerIdle, 0))
-	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
-	d.goes(offload-2*time.Second, PhaseMovingMetadata, "", GateEmpty)
-	d.goes(2*time.Second, PhaseMovingMetadata, Launch, GateEmpty)
+	editState(&d.w, source, table(adminapi.WorkerIdle, 0))
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.expect(offloadGrace-2*time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.expect(2*time.Second, PhaseMovingMetadata, Launch, GateEmpty)
 	if want := (Action{Kind: Launch, Node: id(source), Repair: adminapi.RepairTables}); !cmp.Equal(*d.plan.Action, want) {
 		t.Errorf("%+v, want %+v", *d.plan.Action, want)
 	}
 	for _, change := range []func(*Says){table(adminapi.WorkerBusy, 0), table(adminapi.WorkerIdle, 1)} {
-		says(&d.w, source, change)
-		d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
+		editState(&d.w, source, change)
+		d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	}
 	// A tables repair does not cover this table.
-	says(&d.w, source, func(s *Says) {
+	editState(&d.w, source, func(s *Says) {
 		table(adminapi.WorkerIdle, 0)(s)
 		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "bucket_object_counter": {Items: 1}})
 	})
-	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	if want := "g-3 still has rows in table bucket_object_counter; Garage offloads these rows every ten minutes"; d.plan.Gates[0].Why != want {
 		t.Errorf("%q, want %q", d.plan.Gates[0].Why, want)
 	}

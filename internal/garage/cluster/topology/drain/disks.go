@@ -19,11 +19,11 @@ type Found struct {
 }
 
 // maxCorrupted keeps the summary within the 4096-byte limit of a termination message.
-const mostCorrupted = 16
+const maxCorrupted = 16
 
 var (
-	block     = regexp.MustCompile(`^[0-9a-f]{64}(\.zst)?$`)
-	corrupted = regexp.MustCompile(`^[0-9a-f]{64}(\.zst)?\.corrupted$`)
+	blockFile     = regexp.MustCompile(`^[0-9a-f]{64}(\.zst)?$`)
+	corruptedFile = regexp.MustCompile(`^[0-9a-f]{64}(\.zst)?\.corrupted$`)
 )
 
 // ScanDirectories counts the block files under the directories. If anything is unreadable it returns an error instead
@@ -52,9 +52,9 @@ func Look(ctx context.Context, directories []string) (Found, error) {
 
 func (f *Found) count(name string) {
 	switch {
-	case block.MatchString(name):
+	case blockFile.MatchString(name):
 		f.Blocks++
-	case corrupted.MatchString(name) && len(f.Corrupted) < mostCorrupted:
+	case corruptedFile.MatchString(name) && len(f.Corrupted) < maxCorrupted:
 		f.Corrupted = append(f.Corrupted, name)
 	}
 }
@@ -70,9 +70,9 @@ func Told(token, message string) Listing {
 
 // Encode returns the summary as JSON, for use as a termination message.
 func (f Found) Say() string {
-	said, err := json.Marshal(f)
+	encoded, err := json.Marshal(f)
 	if err != nil { // cannot happen for a number and strings
 		panic(err)
 	}
-	return string(said)
+	return string(encoded)
 }

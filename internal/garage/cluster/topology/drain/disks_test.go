@@ -10,7 +10,7 @@ import (
 )
 
 // A scan finds blocks at any depth, survives encoding, and fails on an unreadable directory.
-func TestLook(t *testing.T) {
+func TestScanDirectories(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	hash := strings.Repeat("0a", 32)
 	for _, file := range []string{
@@ -37,7 +37,7 @@ func TestLook(t *testing.T) {
 			t.Errorf("scan of %s succeeded, want an error", directory)
 		}
 	}
-	if told := Told("t", "panic"); told.Failed == "" {
-		t.Errorf("invalid output parsed as %+v", told)
+	if reported := Told("t", "panic"); reported.Failed == "" {
+		t.Errorf("invalid output parsed as %+v", reported)
 	}
 }

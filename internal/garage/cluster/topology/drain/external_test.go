@@ -9,63 +9,63 @@ import (
 )
 
 // externalDrain advances the drain of an external node to FlushingSource.
-func outside(t *testing.T) *drive {
+func externalDrain(t *testing.T) *driver {
 	t.Helper()
-	d := &drive{T: t, w: world(), now: start}
+	d := &driver{T: t, w: newInput(), now: start}
 	d.w.AssumeConsistent, d.w.Directories = true, fact.Unknown[[]string]("it has no Pod")
 	d.w.Members[source].External, d.w.Members[source].Life = true, "elsewhere"
-	says(&d.w, source, func(s *Says) { s.Layout, s.History = adminapi.Layout{}, adminapi.LayoutHistory{} })
-	d.goes(0, PhaseRemovingRole, "")
-	d.goes(0, PhaseRemovingRole, Remove)
+	editState(&d.w, source, func(s *Says) { s.Layout, s.History = adminapi.Layout{}, adminapi.LayoutHistory{} })
+	d.expect(0, PhaseRemovingRole, "")
+	d.expect(0, PhaseRemovingRole, Remove)
 	for i := range source {
-		says(&d.w, i, applied)
+		editState(&d.w, i, applied)
 	}
-	d.goes(time.Second, PhaseMovingMetadata, "", GateEmpty)
-	says(&d.w, source, empty)
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	editState(&d.w, source, empty)
 	for i := range source {
-		d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
-		says(&d.w, i, repaired(3))
+		d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+		editState(&d.w, i, repaired(3))
 	}
-	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
-	d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays)
-	d.goes(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
+	d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(idleGrace, PhaseWaitingForBlockGC, "", GateDelays)
+	d.expect(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
 	if d.plan.Action.Node != id(source) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
-	says(&d.w, source, repaired(3))
-	d.goes(time.Second, PhaseFlushingSource, "", GateQueue)
+	editState(&d.w, source, repaired(3))
+	d.expect(time.Second, PhaseFlushingSource, "", GateQueue)
 	return d
 }
 
 // An external source is drained without disk scans, and only with AssumeConsistent.
-func TestSourceElsewhere(t *testing.T) {
-	d := outside(t)
-	says(&d.w, source, flush)
+func TestExternalSource(t *testing.T) {
+	d := externalDrain(t)
+	editState(&d.w, source, flush)
 	for i := range source {
-		d.goes(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
-		says(&d.w, i, repaired(4))
+		d.expect(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
+		editState(&d.w, i, repaired(4))
 	}
-	d.goes(time.Second, PhaseVerifyingDestinations, "", GateChecked)
-	d.goes(lull, PhaseFinalCheck, Complete)
+	d.expect(time.Second, PhaseVerifyingDestinations, "", GateChecked)
+	d.expect(idleGrace, PhaseFinalCheck, Complete)
 
 	d.w.AssumeConsistent = false
-	d.goes(time.Second, PhaseRemovingRole, "", GatePeers)
+	d.expect(time.Second, PhaseRemovingRole, "", GatePeers)
 	d.w.AssumeConsistent = true
 	d.w.Members[source].Says = fact.Unknown[Says]("no member sees it")
-	d.goes(time.Second, PhaseRemovingRole, "", GateShown)
+	d.expect(time.Second, PhaseRemovingRole, "", GateShown)
 }
 
 // A missing repair worker reveals that an external source restarted. Its drain can be cancelled like any other.
-func TestSourceElsewhereBeginsAnew(t *testing.T) {
-	d := outside(t)
-	says(&d.w, source, flush)
-	says(&d.w, source, func(s *Says) { s.Workers = s.Workers[:2] })
-	d.goes(time.Second, PhaseFlushingSource, Launch, GateQueue)
+func TestExternalSourceRestart(t *testing.T) {
+	d := externalDrain(t)
+	editState(&d.w, source, flush)
+	editState(&d.w, source, func(s *Says) { s.Workers = s.Workers[:2] })
+	d.expect(time.Second, PhaseFlushingSource, Launch, GateQueue)
 	d.w.Order = nil
-	d.goes(time.Second, PhaseCancelling, GiveBack)
+	d.expect(time.Second, PhaseCancelling, GiveBack)
 }
 
-func TestOthersBegin(t *testing.T) {
+func TestBlockedRequestDoesNotBlockOthers(t *testing.T) {
 	directories := fact.Known([]string{"/data"})
 	for name, c := range map[string]struct {
 		change func(*World)
@@ -84,7 +84,7 @@ func TestOthersBegin(t *testing.T) {
 		}, "g-1"},
 		"none can start": {func(w *World) { w.Mode = "degraded" }, ""},
 	} {
-		w := world()
+		w := newInput()
 		idle := fact.Known("")
 		w.Others = []Other{{Order{Name: "g-2", ID: id(2)}, directories, idle}, {Order{Name: "g-1", ID: id(1)}, directories, idle}}
 		c.change(&w)

@@ -13,22 +13,22 @@ import (
 const GateRoom = "RoomForData"
 
 // defaultBlockSize is Garage's default, in bytes.
-const ownBlockSize = 1 << 20
+const defaultBlockSize = 1 << 20
 
 // checkFreeSpace blocks if the source's data may not fit on the destinations. Full disks would stall writes, and
 // cancelling would not help because it needs the same copies. The estimate is the lower of two upper bounds: the used
 // space of the source's file system, and its block count times the block size.
-func cramped(p *proof) (string, bool) {
-	says, answers := p.saysSource()
+func checkFreeSpace(p *proof) (string, bool) {
+	state, responded := p.sourceState()
 	free := uint64(0)
 	most, known := uint64(0), false
-	for _, role := range p.at.Roles {
+	for _, role := range p.latest.Roles {
 		if _, stores := role.Capacity.Storage(); !stores {
 			continue
 		}
-		space, told := spaceOf(says.Status, role.ID)
+		space, reported := spaceOf(state.Status, role.ID)
 		switch {
-		case !told:
+		case !reported:
 			return "", false // not reported before Garage 2.4, or by a node that has just started
 		case role.ID == p.j.ID:
 			most, known = space.Total-min(space.Available, space.Total), true
@@ -36,21 +36,21 @@ func cramped(p *proof) (string, bool) {
 			free += space.Available
 		}
 	}
-	blocks, counted := says.Statistics.Blocks.Get()
+	blocks, counted := state.Statistics.Blocks.Get()
 	size := p.BlockSize
 	if size == 0 {
-		size = ownBlockSize
+		size = defaultBlockSize
 	}
 	if counted {
 		most = min(most, blocks.RCEntries*size)
 	}
 	return fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free. Expand their volumes or delete objects. If the estimate is too high, remove the role "+
 		"from inside its Pod and the drain will continue: /garage layout remove %.16s; /garage layout apply --version %d",
-		p.j.Name, about(most), about(free), p.j.ID, p.at.Version+1), answers && known && most > free
+		p.j.Name, approximateSize(most), approximateSize(free), p.j.ID, p.latest.Version+1), responded && known && most > free
 }
 
 // approximateSize rounds down by at most an eighth, so that the message does not change with every write.
-func about(bytes uint64) string {
+func approximateSize(bytes uint64) string {
 	spare := max(bits.Len64(bytes)-4, 0)
 	return resource.NewQuantity(int64(bytes>>spare<<spare), resource.BinarySI).String()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-func TestRoom(t *testing.T) {
+func TestPreflightNeedsFreeSpace(t *testing.T) {
 	const mib = 1 << 20
 	for name, c := range map[string]struct {
 		total, available uint64 // of the source
@@ -23,9 +23,9 @@ func TestRoom(t *testing.T) {
 		"larger block size":                  {100 * mib, 10 * mib, 20 * mib, 60, 2 * mib, false, "g-3 may hold about 88Mi, but the other nodes have only about 60Mi free"},
 		"disk sizes unknown":                 {100 * mib, 10 * mib, 20 * mib, 1000, 0, true, ""},
 	} {
-		w := world()
+		w := newInput()
 		w.BlockSize = c.size
-		everybody(&w, func(s *Says) {
+		editAll(&w, func(s *Says) {
 			s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{RCEntries: c.blocks})
 			for i := range s.Status.Nodes {
 				s.Status.Nodes[i].Data = fact.Known(adminapi.Space{Available: c.free, Total: 100 * mib})

@@ -18,7 +18,7 @@ import (
 
 // ToStatus converts a plan's journal and progress to status.storageDrain. Measurements that are currently unknown keep
 // their previous values.
-func ToStatus(plan *Plan, was v1beta2.StorageDrain) v1beta2.StorageDrain {
+func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 	j := plan.Journal
 	if j == nil {
 		return v1beta2.StorageDrain{}
@@ -31,8 +31,8 @@ func ToStatus(plan *Plan, was v1beta2.StorageDrain) v1beta2.StorageDrain {
 		SettledAt: timeToStatus(j.SettledAt), QuietSince: timeToStatus(j.EmptyAt), CompletedAt: timeToStatus(j.CompletedAt),
 		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source), Recount: repairToStatus(j.Recount),
 		Listing: scanToStatus(j.Listed), LastListing: scanToStatus(j.Last),
-		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Figures.Rows, was.Rows), QueueLength: roundUpToPowerOfTen(plan.Figures.Queue, was.QueueLength),
-		Blocks: roundUpToPowerOfTen(plan.Figures.Files, was.Blocks), DestinationsLeft: new(int32(min(plan.Figures.Destinations, math.MaxInt32))),
+		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Figures.Rows, previous.Rows), QueueLength: roundUpToPowerOfTen(plan.Figures.Queue, previous.QueueLength),
+		Blocks: roundUpToPowerOfTen(plan.Figures.Files, previous.Blocks), DestinationsLeft: new(int32(min(plan.Figures.Destinations, math.MaxInt32))),
 		EarliestEnd: timeToStatus(plan.Earliest),
 	}
 	if j.Cancelled {
@@ -55,10 +55,10 @@ func timeToStatus(t time.Time) *metav1.Time {
 }
 
 // roundUpToPowerOfTen coarsens a count so that the status rarely changes. An unknown count keeps its previous value.
-func roundUpToPowerOfTen(figure fact.Fact[uint64], was *int64) *int64 {
-	n, known := figure.Get()
+func roundUpToPowerOfTen(count fact.Fact[uint64], previous *int64) *int64 {
+	n, known := count.Get()
 	if !known {
-		return was
+		return previous
 	}
 	bound := int64(0)
 	if n > 0 {
@@ -104,26 +104,26 @@ func scanToStatus(l *Listed) v1beta2.DrainListing {
 
 // JournalFromStatus reads the journal from status.storageDrain. It returns nil if no drain is running. It ignores the
 // stored phase, because Decide derives the phase from the evidence.
-func JournalFromStatus(said v1beta2.StorageDrain) *Journal {
-	if said.GarageNodeName == "" {
+func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
+	if stored.GarageNodeName == "" {
 		return nil
 	}
-	capacity := ptr.Deref(said.Role.Capacity, resource.Quantity{})
+	capacity := ptr.Deref(stored.Role.Capacity, resource.Quantity{})
 	j := &Journal{
-		Name: said.GarageNodeName, ID: adminapi.NodeID(said.GarageNodeID),
-		Role:    adminapi.Role{Zone: said.Role.Zone, Tags: said.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value()))},
-		Version: uint64(said.LayoutVersion), Hash: said.TargetHash, Refused: said.Refused, StartedAt: timeFromStatus(said.StartedAt),
-		Cancelled: ptr.Deref(said.Cancelled, false), Seen: uint64(said.SeenLayoutVersion), Roles: said.RoleHash,
-		SettledAt: timeFromStatus(said.SettledAt), EmptyAt: timeFromStatus(said.QuietSince), CompletedAt: timeFromStatus(said.CompletedAt),
-		Source: repairFromStatus(said.SourceRepair), Recount: repairFromStatus(said.Recount), Listed: scanFromStatus(said.Listing), Last: scanFromStatus(said.LastListing),
+		Name: stored.GarageNodeName, ID: adminapi.NodeID(stored.GarageNodeID),
+		Role:    adminapi.Role{Zone: stored.Role.Zone, Tags: stored.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value()))},
+		Version: uint64(stored.LayoutVersion), Hash: stored.TargetHash, Refused: stored.Refused, StartedAt: timeFromStatus(stored.StartedAt),
+		Cancelled: ptr.Deref(stored.Cancelled, false), Seen: uint64(stored.SeenLayoutVersion), Roles: stored.RoleHash,
+		SettledAt: timeFromStatus(stored.SettledAt), EmptyAt: timeFromStatus(stored.QuietSince), CompletedAt: timeFromStatus(stored.CompletedAt),
+		Source: repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount), Listed: scanFromStatus(stored.Listing), Last: scanFromStatus(stored.LastListing),
 	}
-	for i := range said.Copies {
-		j.Copies = append(j.Copies, *repairFromStatus(said.Copies[i]))
+	for i := range stored.Copies {
+		j.Copies = append(j.Copies, *repairFromStatus(stored.Copies[i]))
 	}
-	for i := range said.Checks {
-		j.Checks = append(j.Checks, *repairFromStatus(said.Checks[i]))
+	for i := range stored.Checks {
+		j.Checks = append(j.Checks, *repairFromStatus(stored.Checks[i]))
 	}
-	for _, paced := range said.Paced {
+	for _, paced := range stored.Paced {
 		j.Paced = append(j.Paced, Paced{Node: adminapi.NodeID(paced.NodeID), Was: uint64(paced.ResyncTranquility)})
 	}
 	return j
@@ -136,40 +136,40 @@ func timeFromStatus(t *metav1.Time) time.Time {
 	return t.Time
 }
 
-func repairFromStatus(said v1beta2.DrainRepair) *Repair {
-	if said.NodeID == "" {
+func repairFromStatus(stored v1beta2.DrainRepair) *Repair {
+	if stored.NodeID == "" {
 		return nil
 	}
 	r := &Repair{
-		Node: adminapi.NodeID(said.NodeID), Life: said.Life, At: timeFromStatus(said.StartedAt), Baseline: uint64(ptr.Deref(said.Baseline, 0)),
-		Worker: uint64(said.Worker), DoneAt: timeFromStatus(said.DoneAt),
+		Node: adminapi.NodeID(stored.NodeID), Life: stored.Life, At: timeFromStatus(stored.StartedAt), Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
+		Worker: uint64(stored.Worker), DoneAt: timeFromStatus(stored.DoneAt),
 	}
-	for _, id := range said.Idle {
+	for _, id := range stored.Idle {
 		r.Idle = append(r.Idle, uint64(id))
 	}
 	return r
 }
 
-func scanFromStatus(said v1beta2.DrainListing) *Listed {
-	if said.Token == "" {
+func scanFromStatus(stored v1beta2.DrainListing) *Listed {
+	if stored.Token == "" {
 		return nil
 	}
-	return &Listed{Token: said.Token, Life: said.Life, At: timeFromStatus(said.OrderedAt), Empty: ptr.Deref(said.Empty, false)}
+	return &Listed{Token: stored.Token, Life: stored.Life, At: timeFromStatus(stored.OrderedAt), Empty: ptr.Deref(stored.Empty, false)}
 }
 
 // NodeProof returns the status.drainProof of a GarageNode. A proof is issued only while every phase passes, and is kept
 // for as long as the journal records the same completion.
 func NodeProof(plan *Plan, node *v1beta1.GarageNode, id adminapi.NodeID) v1beta1.DrainProof {
-	was := node.Status.DrainProof
+	previous := node.Status.DrainProof
 	if plan == nil {
-		return was // this reconcile did not evaluate the drain
+		return previous // this reconcile did not evaluate the drain
 	}
 	j := plan.Journal
 	switch {
 	case j == nil || j.Name != node.Name || j.ID != id || j.CompletedAt.IsZero():
 		return v1beta1.DrainProof{}
-	case was.CompletedAt.Equal(timeToStatus(j.CompletedAt)):
-		return was
+	case previous.CompletedAt.Equal(timeToStatus(j.CompletedAt)):
+		return previous
 	case !plan.Proved:
 		return v1beta1.DrainProof{}
 	}
@@ -185,8 +185,8 @@ func ProvedNodeID(cluster *v1beta2.GarageCluster, node v1beta1.GarageNodeStatus)
 	if cluster == nil {
 		return ""
 	}
-	said, proof := cluster.Status.StorageDrain, node.DrainProof
-	if said.CompletedAt.IsZero() || said.GarageNodeID != proof.NodeID || !said.CompletedAt.Equal(proof.CompletedAt) {
+	stored, proof := cluster.Status.StorageDrain, node.DrainProof
+	if stored.CompletedAt.IsZero() || stored.GarageNodeID != proof.NodeID || !stored.CompletedAt.Equal(proof.CompletedAt) {
 		return ""
 	}
 	return adminapi.NodeID(proof.NodeID)

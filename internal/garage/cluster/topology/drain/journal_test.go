@@ -34,20 +34,20 @@ func fullJournal() *Journal {
 	}
 }
 
-func TestJournalOfADrainComesBack(t *testing.T) {
+func TestJournalRoundTrip(t *testing.T) {
 	cancelled := fullJournal()
 	open := fullJournal()
 	open.Cancelled, open.CompletedAt, open.SettledAt = false, time.Time{}, time.Time{}
 	open.Copies, open.Checks, open.Paced, open.Source, open.Recount, open.Listed, open.Last = nil, nil, nil, nil, nil, nil, nil
 	for label, want := range map[string]*Journal{"none": nil, "all fields": cancelled, "just started": open} {
-		said := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
-		if diff := cmp.Diff(want, JournalFromStatus(said), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
+		stored := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
+		if diff := cmp.Diff(want, JournalFromStatus(stored), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
 			t.Errorf("%s (-written +read):\n%s", label, diff)
 		}
 	}
 }
 
-func TestClassOfAFigure(t *testing.T) {
+func TestRoundUpToPowerOfTen(t *testing.T) {
 	for n, want := range map[uint64]int64{0: 0, 1: 1, 2: 10, 10: 10, 11: 100, 12345: 100000, math.MaxUint64: 1000000000000000000} {
 		if got := roundUpToPowerOfTen(fact.Known(n), nil); *got != want {
 			t.Errorf("%d rounds to %d, want %d", n, *got, want)
@@ -58,9 +58,9 @@ func TestClassOfAFigure(t *testing.T) {
 	}
 }
 
-func TestProof(t *testing.T) {
+func TestProofMustMatchJournal(t *testing.T) {
 	then, later := metav1.NewTime(start), metav1.NewTime(start.Add(time.Hour))
-	said := func(id string, at *metav1.Time) *v1beta2.GarageCluster {
+	stored := func(id string, at *metav1.Time) *v1beta2.GarageCluster {
 		return &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeID: id, CompletedAt: at}}}
 	}
 	node := v1beta1.GarageNodeStatus{DrainProof: v1beta1.DrainProof{NodeID: "a", CompletedAt: &then}}
@@ -69,13 +69,13 @@ func TestProof(t *testing.T) {
 		node    v1beta1.GarageNodeStatus
 		want    adminapi.NodeID
 	}{
-		"matching":                  {said("a", &then), node, "a"},
+		"matching":                  {stored("a", &then), node, "a"},
 		"no GarageCluster":          {nil, node, ""},
-		"no journal":                {said("", nil), node, ""},
-		"different node":            {said("b", &then), node, ""},
-		"drain incomplete":          {said("a", nil), node, ""},
-		"different completion time": {said("a", &later), node, ""},
-		"no proof":                  {said("a", &then), v1beta1.GarageNodeStatus{}, ""},
+		"no journal":                {stored("", nil), node, ""},
+		"different node":            {stored("b", &then), node, ""},
+		"drain incomplete":          {stored("a", nil), node, ""},
+		"different completion time": {stored("a", &later), node, ""},
+		"no proof":                  {stored("a", &then), v1beta1.GarageNodeStatus{}, ""},
 	} {
 		if got := ProvedNodeID(c.cluster, c.node); got != c.want {
 			t.Errorf("%s: %q", label, got)
@@ -85,7 +85,7 @@ func TestProof(t *testing.T) {
 
 // The stored phase is for display only. The drain resumes from the recorded evidence whatever the field contains.
 func TestStoredPhaseCannotSkipAhead(t *testing.T) {
-	d := to(t, PhaseMovingMetadata)
+	d := advanceTo(t, PhaseMovingMetadata)
 	want := Decide(d.w, d.now)
 	for _, phase := range []string{"", "FromAnotherRelease", string(PhaseFinalCheck)} {
 		stored := ToStatus(&want, v1beta2.StorageDrain{})

@@ -24,15 +24,15 @@ func TestSourceIsGone(t *testing.T) {
 		"with a member that is lost": {PhaseFlushingSource, func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []Kind{Abandon}, ""},
 		"while cancelling":           {PhaseFlushingSource, func(w *World) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
 		"with its removal staged": {PhaseRemovingRole, func(w *World) {
-			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
+			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 		}, []Kind{Withdraw, Abandon}, ""},
 		"with an unthrottled node": {PhaseFlushingSource, func(w *World) {
 			w.Journal.Paced = []Paced{{id(0), 2}, {id(source), 2}}
-			says(w, 0, rests(0))
+			editState(w, 0, tranquility(0))
 		}, []Kind{Pace, Abandon}, ""},
 		"with unknown tranquility": {PhaseFlushingSource, func(w *World) {
 			w.Journal.Paced = []Paced{{id(0), 2}}
-			says(w, 0, silentWorkers)
+			editState(w, 0, unknownTranquility)
 		}, []Kind{""}, GateRests},
 		"with all members unreachable": {PhaseRemovingRole, func(w *World) {
 			for i := range w.Members {
@@ -41,30 +41,30 @@ func TestSourceIsGone(t *testing.T) {
 		}, []Kind{""}, GateAnswers},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := to(t, c.at)
+			d := advanceTo(t, c.at)
 			journal := *d.w.Journal
 			d.w.Journal, d.w.Gone, d.w.Order, d.w.Members = &journal, true, nil, d.w.Members[:source]
 			c.change(&d.w)
 			for _, kind := range c.want {
 				if c.gate == "" {
-					d.goes(time.Second, PhaseSourceGone, kind)
+					d.expect(time.Second, PhaseSourceGone, kind)
 				} else {
-					d.goes(time.Second, PhaseSourceGone, kind, c.gate)
+					d.expect(time.Second, PhaseSourceGone, kind, c.gate)
 				}
-				says(&d.w, 0, func(s *Says) { s.Layout.Staged = nil })
+				editState(&d.w, 0, func(s *Says) { s.Layout.Staged = nil })
 				if kind == Pace {
-					says(&d.w, 0, rests(2))
+					editState(&d.w, 0, tranquility(2))
 				}
 			}
 		})
 	}
 }
 
-func silence(i int) func(*World) {
+func unreachable(i int) func(*World) {
 	return func(w *World) { w.Members[i].Says = fact.Unknown[Says]("no answer") }
 }
 
-func TestWhatAPersonCanDo(t *testing.T) {
+func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 	const apply = "; /garage layout apply --version 3; /garage layout skip-dead-nodes --version 3"
 	const claims = "; then delete the PVCs of g-1 before it can restart, or deleted objects will reappear"
 	revert := ". To discard all staged changes, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true"
@@ -73,23 +73,23 @@ func TestWhatAPersonCanDo(t *testing.T) {
 		change func(*World)
 		want   string
 	}{
-		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *World) { w.Factor = 2; silence(1)(w) },
+		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *World) { w.Factor = 2; unreachable(1)(w) },
 			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *World) { w.Journal.Role.Tags = []string{"t", "a b"}; silence(1)(w) },
+		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *World) { w.Journal.Role.Tags = []string{"t", "a b"}; unreachable(1)(w) },
 			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims},
-		"a member is lost while cancelling": {PhaseFlushingSource, func(w *World) { w.Order, w.Factor = nil, 2; silence(1)(w) },
+		"a member is lost while cancelling": {PhaseFlushingSource, func(w *World) { w.Order, w.Factor = nil, 2; unreachable(1)(w) },
 			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"source unreachable":                 {PhaseFlushingSource, silence(source), "g-3: no answer"},
-		"nothing has been applied":           {PhaseRemovingRole, silence(1), "g-1: no answer"},
-		"foreign staging after the removal":  {PhaseFlushingSource, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert},
-		"foreign staging before the removal": {PhaseRemovingRole, func(w *World) { says(w, 1, stagedForeign) }, "g-1 has staged layout changes that the operator did not make" + revert},
+		"source unreachable":                 {PhaseFlushingSource, unreachable(source), "g-3: no answer"},
+		"nothing has been applied":           {PhaseRemovingRole, unreachable(1), "g-1: no answer"},
+		"foreign staging after the removal":  {PhaseFlushingSource, func(w *World) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert},
+		"foreign staging before the removal": {PhaseRemovingRole, func(w *World) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes that the operator did not make" + revert},
 		"cancelled with the removal staged": {PhaseRemovingRole, func(w *World) {
-			says(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
+			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 			w.Order = nil
-			silence(1)(w)
+			unreachable(1)(w)
 		}, "g-1: no answer. If g-1 is permanently lost, discard the staged changes from any Garage Pod: /garage layout revert --yes"},
 	} {
-		d := to(t, c.at)
+		d := advanceTo(t, c.at)
 		c.change(&d.w)
 		d.decide()
 		if len(d.plan.Gates) != 1 || d.plan.Gates[0].Why != c.want {
@@ -104,25 +104,25 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 		s.Layout.Roles = append(s.Layout.Roles[:1:1], s.Layout.Roles[2:]...)
 	}
-	d := to(t, PhaseFlushingSource)
+	d := advanceTo(t, PhaseFlushingSource)
 	d.w.Factor = 2
-	everybody(&d.w, without)
-	silence(1)(&d.w)
-	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+	editAll(&d.w, without)
+	unreachable(1)(&d.w)
+	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	if d.plan.Journal.Seen != 3 {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 
-	d = to(t, PhaseFlushingSource) // this time the source replaces the lost member
-	everybody(&d.w, func(s *Says) {
+	d = advanceTo(t, PhaseFlushingSource) // this time the source replaces the lost member
+	editAll(&d.w, func(s *Says) {
 		without(s)
 		s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 	})
-	silence(1)(&d.w)
+	unreachable(1)(&d.w)
 	d.decide()
 	if why := d.plan.Gates[0].Why; d.plan.Step != PhaseRemovingRole || !strings.HasPrefix(why, "2 storage nodes would be left") {
 		t.Errorf("%+v", d.plan)
 	}
 	d.w.Order = nil
-	d.goes(time.Second, "", "")
+	d.expect(time.Second, "", "")
 }

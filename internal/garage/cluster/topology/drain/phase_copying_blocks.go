@@ -16,21 +16,21 @@ const GateCopied = "DestinationsCopied"
 
 const (
 	// idleGrace is how long after a repair an idle resync worker is ignored: it may not have noticed its new work yet.
-	lull = 5 * time.Second
+	idleGrace = 5 * time.Second
 	// retryDelay is the minimum time between the start of a failed repair or scan and the next attempt.
-	again = time.Minute
+	retryDelay = time.Minute
 )
 
 // copyBlocks makes every destination fetch its missing blocks while the source still has them.
-func copied(p *proof) sight {
+func copyBlocks(p *proof) stepResult {
 	return p.repairAll(GateCopied, &p.j.Copies, func(*Member) string { return "" })
 }
 
 // repairAll runs a block repair on every destination. deferReason returns why a member's repair must not start yet, or
 // "" if it may.
-func (p *proof) repairAll(gate string, records *[]Repair, first func(*Member) string) sight {
+func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Member) string) stepResult {
 	var (
-		seen sight
+		seen stepResult
 		why  []string
 	)
 	destinations := p.destinations()
@@ -41,18 +41,18 @@ func (p *proof) repairAll(gate string, records *[]Repair, first func(*Member) st
 		i := slices.IndexFunc(*records, func(r Repair) bool { return r.Node == m.ID })
 		if i < 0 || (*records)[i].Life != m.Life {
 			*records = slices.DeleteFunc(*records, func(r Repair) bool { return r.Node == m.ID })
-			if not := first(m); not != "" {
-				why = append(why, not)
+			if reason := deferReason(m); reason != "" {
+				why = append(why, reason)
 				continue
 			}
 			i = len(*records)
 			*records = append(*records, Repair{Node: m.ID})
 		}
-		not, launch := p.follow(&(*records)[i], m, adminapi.RepairBlocks, true)
-		if !launch && not == "" {
+		reason, launch := p.trackRepair(&(*records)[i], m, adminapi.RepairBlocks, true)
+		if !launch && reason == "" {
 			continue
 		}
-		why = append(why, not)
+		why = append(why, reason)
 		if launch {
 			p.j.Last, p.j.CompletedAt = nil, time.Time{}
 		}
@@ -62,10 +62,10 @@ func (p *proof) repairAll(gate string, records *[]Repair, first func(*Member) st
 	}
 	*records = slices.DeleteFunc(*records, func(r Repair) bool { return r.At.IsZero() })
 	if len(why) > 0 {
-		seen.gates = []gates.Gate{{Name: gate, Why: reasons(why)}}
+		seen.gates = []gates.Gate{{Name: gate, Why: joinReasons(why)}}
 	}
 	if seen.action == nil {
-		seen.action = p.hurry(destinations, *records)
+		seen.action = p.unthrottle(destinations, *records)
 	}
 	return seen
 }
@@ -73,48 +73,48 @@ func (p *proof) repairAll(gate string, records *[]Repair, first func(*Member) st
 // trackRepair updates a repair record from the member's workers. It returns what the repair is waiting for and whether
 // to launch it. The record is persisted before the launch, so any repair worker with an ID above the baseline started
 // later. It does not matter who launched it, or how many times.
-func (p *proof) follow(r *Repair, m *Member, repair adminapi.Repair, rest bool) (why string, launch bool) {
-	says, known := m.Says.Get()
+func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needIdle bool) (why string, launch bool) {
+	state, known := m.Says.Get()
 	if !known {
 		return m.Name + ": " + m.Says.Why(), false
 	}
 	if r.At.IsZero() || r.Life != m.Life {
-		p.renew(r, m, says)
+		p.restartRepair(r, m, state)
 		return m.Name + " needs a repair", true
 	}
-	worker := adopt(r, says.Workers, repair)
+	worker := adopt(r, state.Workers, repair)
 	switch {
 	case worker == nil && r.Worker == 0:
 		return m.Name + " needs a repair", true
 	case worker == nil:
-		p.renew(r, m, says)
+		p.restartRepair(r, m, state)
 		return m.Name + " no longer lists its repair worker", true
 	case worker.State != adminapi.WorkerDone:
 		return m.Name + " is running a repair", false
 	case worker.Errors > 0 || worker.LastError != nil:
-		if p.now.Sub(r.At) < again {
+		if p.now.Sub(r.At) < retryDelay {
 			return m.Name + " reported errors during its repair", false
 		}
-		p.renew(r, m, says)
+		p.restartRepair(r, m, state)
 		return m.Name + " reported errors during its repair, which will be retried", true
 	}
-	return p.ended(r, m.Name, says, rest), false
+	return p.afterRepair(r, m.Name, state, needIdle), false
 }
 
-func (p *proof) renew(r *Repair, m *Member, says Says) {
-	*r = Repair{Node: m.ID, Life: m.Life, At: p.now, Baseline: highest(says.Workers)}
+func (p *proof) restartRepair(r *Repair, m *Member, state Says) {
+	*r = Repair{Node: m.ID, Life: m.Life, At: p.now, Baseline: highestWorkerID(state.Workers)}
 }
 
 // afterRepair returns what still blocks after a successful repair: block errors or, with needIdle, busy workers.
-func (p *proof) ended(r *Repair, name string, says Says, rest bool) string {
+func (p *proof) afterRepair(r *Repair, name string, state Says, needIdle bool) string {
 	if r.DoneAt.IsZero() {
 		r.DoneAt = p.now
 	}
-	if errors := errorsOf(name, says); len(errors) > 0 {
+	if errors := blockErrors(name, state); len(errors) > 0 {
 		return msgfmt.Reasons(errors)
 	}
-	if rest {
-		return p.resting(r, name, says)
+	if needIdle {
+		return p.awaitIdle(r, name, state)
 	}
 	return ""
 }
@@ -139,7 +139,7 @@ func adopt(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *admina
 	return found
 }
 
-func highest(workers []adminapi.Worker) (id uint64) {
+func highestWorkerID(workers []adminapi.Worker) (id uint64) {
 	for _, w := range workers {
 		id = max(id, w.ID)
 	}
@@ -148,10 +148,10 @@ func highest(workers []adminapi.Worker) (id uint64) {
 
 // awaitIdle blocks until each resync worker has been seen idle since the repair, which shows that it has processed the
 // blocks that the repair queued.
-func (p *proof) resting(r *Repair, name string, says Says) string {
+func (p *proof) awaitIdle(r *Repair, name string, state Says) string {
 	var busy []string
-	for _, w := range adminapi.ResyncWorkers(says.Workers) {
-		if w.State == adminapi.WorkerIdle && p.now.Sub(r.DoneAt) >= lull && !slices.Contains(r.Idle, w.ID) {
+	for _, w := range adminapi.ResyncWorkers(state.Workers) {
+		if w.State == adminapi.WorkerIdle && p.now.Sub(r.DoneAt) >= idleGrace && !slices.Contains(r.Idle, w.ID) {
 			r.Idle = append(r.Idle, w.ID)
 		}
 		if !slices.Contains(r.Idle, w.ID) {
@@ -177,11 +177,11 @@ func (j *Journal) Awaits(node adminapi.NodeID, workers []adminapi.Worker) bool {
 	})
 }
 
-const unchecked = " has blocks that failed to resync"
+const resyncFailed = " has blocks that failed to resync"
 
 // joinReasons joins the reasons and, if any concerns block errors, appends the recovery instructions once.
-func reasons(why []string) string {
-	if slices.ContainsFunc(why, func(one string) bool { return strings.Contains(one, unchecked) }) {
+func joinReasons(why []string) string {
+	if slices.ContainsFunc(why, func(one string) bool { return strings.Contains(one, resyncFailed) }) {
 		return msgfmt.Reasons(why) + ". Garage retries within about an hour; to retry now, run /garage block retry-now --all in that Pod. " +
 			"If no node has the block, find it with /garage block list-errors, list the affected objects with block info, and delete them with block purge"
 	}
@@ -189,16 +189,16 @@ func reasons(why []string) string {
 }
 
 // blockErrors returns the reasons why a member's block resync cannot be considered error-free.
-func errorsOf(name string, says Says) []string {
+func blockErrors(name string, state Says) []string {
 	var why []string
-	blocks, known := says.Statistics.Blocks.Get()
+	blocks, known := state.Statistics.Blocks.Get()
 	switch {
 	case !known:
-		why = append(why, name+": "+says.Statistics.Blocks.Why())
-	case blocks.ResyncErrors > 0 || len(says.BlockErrors) > 0:
-		why = append(why, name+unchecked)
+		why = append(why, name+": "+state.Statistics.Blocks.Why())
+	case blocks.ResyncErrors > 0 || len(state.BlockErrors) > 0:
+		why = append(why, name+resyncFailed)
 	}
-	workers := adminapi.ResyncWorkers(says.Workers)
+	workers := adminapi.ResyncWorkers(state.Workers)
 	if len(workers) == 0 {
 		why = append(why, name+" reported no resync workers")
 	}

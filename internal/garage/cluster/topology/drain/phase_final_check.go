@@ -16,32 +16,32 @@ const (
 
 // finalCheck passes when a second disk scan is empty, every member reports its disks, and the cluster is healthy. All
 // earlier steps have just passed on the same observation.
-func onceMore(p *proof) sight {
+func finalCheck(p *proof) stepResult {
 	var (
 		found Listing
-		seen  sight
+		seen  stepResult
 	)
-	if !p.elsewhere() {
-		found, seen = p.list(GateListedAgain, &p.j.Last)
+	if !p.sourceIsExternal() {
+		found, seen = p.scan(GateListedAgain, &p.j.Last)
 	}
 	if seen.passed() && found.Blocks > 0 {
-		p.forgetSource()
+		p.resetSource()
 		seen.gates = append(seen.gates, gates.Gate{Name: GateListedAgain, Why: "new block files appeared on " + p.j.Name})
 	}
-	if why := p.diskless(); why != "" {
+	if why := p.missingDisks(); why != "" {
 		seen.gates = append(seen.gates, gates.Gate{Name: GatePartitions, Why: why})
 	}
-	if why, holds := notWhole(p); holds {
+	if why, blocked := checkHealthy(p); blocked {
 		seen.gates = append(seen.gates, gates.Gate{Name: GateWhole, Why: why})
 	}
 	return seen
 }
 
-func (p *proof) diskless() string {
+func (p *proof) missingDisks() string {
 	var why []string
 	for _, m := range p.members() {
-		says, _ := m.Says.Get()
-		has := slices.ContainsFunc(says.Status.Nodes, func(n adminapi.NodeStatus) bool {
+		state, _ := m.Says.Get()
+		has := slices.ContainsFunc(state.Status.Nodes, func(n adminapi.NodeStatus) bool {
 			_, data := n.Data.Get()
 			_, metadata := n.Metadata.Get()
 			return n.ID == m.ID && data && metadata

@@ -10,34 +10,34 @@ const GateQueue = "SourceQueueEmpty"
 
 // flushSource repairs the source's blocks and passes when its resync queue is empty, including entries that are not yet
 // due. A restart of the source repeats the phase.
-func flushed(p *proof) sight {
-	hold := func(why string) sight { return sight{gates: []gates.Gate{{Name: GateQueue, Why: why}}} }
-	says, answers := p.saysSource()
-	if !answers {
-		return hold(p.sourceUnknown())
+func flushSource(p *proof) stepResult {
+	blockOn := func(why string) stepResult { return stepResult{gates: []gates.Gate{{Name: GateQueue, Why: why}}} }
+	state, responded := p.sourceState()
+	if !responded {
+		return blockOn(p.sourceUnknown())
 	}
 	if p.j.Source == nil || p.j.Source.Life != p.source.Life {
-		p.forgetSource()
+		p.resetSource()
 		p.j.Source = &Repair{}
 	}
 	record := *p.j.Source
-	why, launch := p.follow(&record, p.source, adminapi.RepairBlocks, false)
+	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlocks, false)
 	p.j.Source = &record
 	if launch {
-		p.forgetListings()
-		seen := hold(why)
+		p.resetScans()
+		seen := blockOn(why)
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlocks}
 		return seen
 	}
-	blocks, _ := says.Statistics.Blocks.Get() // if unknown, trackRepair has returned a reason
+	blocks, _ := state.Statistics.Blocks.Get() // if unknown, trackRepair has returned a reason
 	if why == "" && blocks.ResyncQueue > 0 {
-		p.forgetListings()
+		p.resetScans()
 		why = p.j.Name + " still has blocks in its resync queue"
 	}
 	if why == "" {
-		return sight{}
+		return stepResult{}
 	}
-	seen := hold(why)
-	seen.action = p.hurry([]*Member{p.source}, []Repair{record})
+	seen := blockOn(why)
+	seen.action = p.unthrottle([]*Member{p.source}, []Repair{record})
 	return seen
 }

@@ -16,34 +16,34 @@ const GateEmpty = "TablesEmpty"
 
 // verifyTablesEmpty passes when the source's tables and their queues are empty, and records since when. Seeing a row
 // resets that time and all later evidence. A failed read resets nothing.
-func emptied(p *proof) sight {
-	left, unknown := p.rows()
+func verifyTablesEmpty(p *proof) stepResult {
+	left, unknown := p.nonEmptyTables()
 	switch {
 	case unknown != "":
-		return sight{gates: []gates.Gate{{Name: GateEmpty, Why: unknown}}}
+		return stepResult{gates: []gates.Gate{{Name: GateEmpty, Why: unknown}}}
 	case len(left) > 0:
-		p.forgetRows()
-		return p.given(left)
+		p.resetSinceEmpty()
+		return p.awaitOffload(left)
 	case p.j.EmptyAt.IsZero():
 		p.j.EmptyAt = p.now
 	}
-	return sight{}
+	return stepResult{}
 }
 
 // offloadGrace is how long the source gets to start offloading rows after the layout settles.
-const offload = 30 * time.Second
+const offloadGrace = 30 * time.Second
 
 // awaitOffload blocks on the non-empty tables and prompts an idle source to offload them. Garage offloads when it
 // receives a new layout, and every ten minutes. Idle workers are not woken when the layout settles or when a row
 // arrives late. A tables repair wakes them, but does not cover every table.
-func (p *proof) given(left []string) sight {
+func (p *proof) awaitOffload(left []string) stepResult {
 	var why []string
 	for _, name := range left {
 		why = append(why, fmt.Sprintf("%s still has rows in table %s", p.j.Name, name))
 	}
-	seen := sight{gates: []gates.Gate{{Name: GateEmpty, Why: msgfmt.Reasons(why)}}}
-	says, _ := p.saysSource() // known, since it reported rows
-	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offload || adminapi.SendsRows(says.Workers) {
+	seen := stepResult{gates: []gates.Gate{{Name: GateEmpty, Why: msgfmt.Reasons(why)}}}
+	state, _ := p.sourceState() // known, since it reported rows
+	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offloadGrace || adminapi.SendsRows(state.Workers) {
 		return seen
 	}
 	if slices.ContainsFunc(left, adminapi.Repaired) {
@@ -55,14 +55,14 @@ func (p *proof) given(left []string) sight {
 }
 
 // nonEmptyTables returns the source's non-empty tables, or the reason why they are unknown.
-func (p *proof) rows() (left []string, unknown string) {
-	says, answers := p.saysSource()
-	if !answers {
+func (p *proof) nonEmptyTables() (left []string, unknown string) {
+	state, responded := p.sourceState()
+	if !responded {
 		return nil, p.sourceUnknown()
 	}
-	tables, known := says.Statistics.Tables.Get()
+	tables, known := state.Statistics.Tables.Get()
 	if !known {
-		return nil, p.j.Name + ": " + says.Statistics.Tables.Why()
+		return nil, p.j.Name + ": " + state.Statistics.Tables.Why()
 	}
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
 		if t := tables[name]; t.Items+t.Queued() > 0 {
@@ -75,7 +75,7 @@ func (p *proof) rows() (left []string, unknown string) {
 	return left, ""
 }
 
-func (p *proof) saysSource() (Says, bool) {
+func (p *proof) sourceState() (Says, bool) {
 	if p.source == nil {
 		return Says{}, false
 	}

@@ -31,30 +31,30 @@ const (
 )
 
 // preflightChecks must pass before a drain starts, and again before the removal is applied.
-var refusals = []gates.Check[*proof]{
-	{Name: GateAnswers, Holds: silent},
-	{Name: GateMode, Holds: inconsistent},
-	{Name: GatePeers, Holds: unverified},
-	{Name: GateBusy, Holds: func(p *proof) (string, bool) { return holdsUnlessEmpty(p.Busy.Get, p.Busy.Why) }},
-	{Name: GateVersions, Holds: versions},
-	{Name: GateEngine, Holds: engine},
-	{Name: GateSurvivors, Holds: survivors},
-	{Name: GateRoom, Holds: cramped},
+var preflightChecks = []gates.Check[*proof]{
+	{Name: GateAnswers, Holds: checkReachable},
+	{Name: GateMode, Holds: checkMode},
+	{Name: GatePeers, Holds: checkPeers},
+	{Name: GateBusy, Holds: func(p *proof) (string, bool) { return blocksUnlessEmpty(p.Busy.Get, p.Busy.Why) }},
+	{Name: GateVersions, Holds: checkVersions},
+	{Name: GateEngine, Holds: checkEngine},
+	{Name: GateSurvivors, Holds: checkSurvivors},
+	{Name: GateRoom, Holds: checkFreeSpace},
 	{Name: GateDirectories, Holds: func(p *proof) (string, bool) {
 		directories, known := p.Directories.Get()
-		return p.Directories.Why(), !p.elsewhere() && (!known || len(directories) == 0)
+		return p.Directories.Why(), !p.sourceIsExternal() && (!known || len(directories) == 0)
 	}},
-	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return foreign(p, removal(p.j.ID)) }},
-	{Name: GateSettled, Holds: moving},
-	{Name: GateErrors, Holds: unclean},
-	{Name: GateWhole, Holds: notWhole},
+	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return checkForeignStaging(p, removal(p.j.ID)) }},
+	{Name: GateSettled, Holds: checkSettled},
+	{Name: GateErrors, Holds: checkBlockErrors},
+	{Name: GateWhole, Holds: checkHealthy},
 }
 
 // begin decides when there is no journal. It restores a lost role first, and otherwise starts the first requested drain
 // that passes preflight.
 func begin(w World, now time.Time) Plan {
 	if w.Lost != nil {
-		return regain(w, now)
+		return restoreLostRole(w, now)
 	}
 	if w.Order == nil {
 		return Plan{}
@@ -72,62 +72,62 @@ func begin(w World, now time.Time) Plan {
 	return plan
 }
 
-func beginWith(w World, of Order, now time.Time) Plan {
-	p := first(w, of, now)
-	plan := Plan{Step: PhasePreflight, Gates: gates.Closed(p, refusals), Wake: poll}
+func beginWith(w World, target Order, now time.Time) Plan {
+	p := startProof(w, target, now)
+	plan := Plan{Step: PhasePreflight, Gates: gates.Closed(p, preflightChecks), Wake: pollInterval}
 	if len(plan.Gates) == 0 {
-		plan.Step, plan.Journal, plan.Wake = PhaseRemovingRole, p.j, soon
+		plan.Step, plan.Journal, plan.Wake = PhaseRemovingRole, p.j, requeueAfterAction
 	}
 	return plan
 }
 
-func first(w World, of Order, now time.Time) *proof {
-	w.Journal = &Journal{Name: of.Name, ID: of.ID, Role: of.Role, Hash: layout.Hash(removal(of.ID)), StartedAt: now}
+func startProof(w World, target Order, now time.Time) *proof {
+	w.Journal = &Journal{Name: target.Name, ID: target.ID, Role: target.Role, Hash: layout.Hash(removal(target.ID)), StartedAt: now}
 	p := newProof(w, now)
-	p.base()
+	p.rebase()
 	return p
 }
 
 // rebase points the journal at the current layout. If the source's role is already gone, through a manual change or a
 // drain whose journal was lost, the proof starts from that layout.
-func (p *proof) base() {
-	p.j.Version = p.at.Version
-	for _, role := range p.at.Roles {
+func (p *proof) rebase() {
+	p.j.Version = p.latest.Version
+	for _, role := range p.latest.Roles {
 		if role.ID == p.j.ID {
-			p.j.Role, p.j.Version = role.Role, p.at.Version+1
+			p.j.Role, p.j.Version = role.Role, p.latest.Version+1
 		}
 	}
 }
 
-func silent(p *proof) (string, bool) {
+func checkReachable(p *proof) (string, bool) {
 	var (
-		why     []string
-		forGood string
+		why  []string
+		hint string
 	)
 	if p.source == nil && !p.Gone {
 		why = append(why, fmt.Sprintf("cannot query the Garage process of %s", p.j.Name))
 	}
 	for _, m := range p.members() {
 		if _, known := m.Says.Get(); !known {
-			why, forGood = append(why, m.Name+": "+m.Says.Why()), cmp.Or(forGood, p.forGood(m))
+			why, hint = append(why, m.Name+": "+m.Says.Why()), cmp.Or(hint, p.lostMemberHint(m))
 		}
 	}
-	if len(why) == 0 && p.teller == "" {
+	if len(why) == 0 && p.writer == "" {
 		why = append(why, "no other member has a role")
 	}
-	return msgfmt.Reasons(why) + forGood, len(why) > 0
+	return msgfmt.Reasons(why) + hint, len(why) > 0
 }
 
 // lostMemberHint returns recovery instructions for an unreachable member. It returns "" if the drain has changed
 // nothing and can be cancelled without that member.
-func (p *proof) forGood(m *Member) string {
+func (p *proof) lostMemberHint(m *Member) string {
 	lost := fmt.Sprintf(". If %s is permanently lost, ", m.Name)
 	switch {
-	case p.at.Version == 0 || m.ID == p.j.ID:
+	case p.latest.Version == 0 || m.ID == p.j.ID:
 		return ""
-	case !adminapi.HasRole(p.at.Roles, p.j.ID):
-		return lost + p.withoutIt(m)
-	case !p.wanted() && p.oursIsStaged():
+	case !adminapi.HasRole(p.latest.Roles, p.j.ID):
+		return lost + p.manualRemovalHint(m)
+	case !p.stillRequested() && p.removalIsStaged():
 		return lost + "discard the staged changes from any Garage Pod: /garage layout revert --yes"
 	}
 	return ""
@@ -137,36 +137,36 @@ func (p *proof) forGood(m *Member) string {
 // too few nodes would remain, Garage accepts only a layout in which the source replaces that member. The previous
 // layout version keeps waiting for the dead node and, below replication factor 3, for its data. The hint uses the
 // Garage CLI because the skip-dead-nodes annotation is rejected while the node's PVCs exist.
-func (p *proof) withoutIt(m *Member) string {
-	order := fmt.Sprintf("remove %.16s", m.ID)
-	if bytes, _ := p.j.Role.Capacity.Storage(); layout.StoringWithout(p.at.Roles, m.ID) < p.Factor && !p.Gone {
-		order = fmt.Sprintf("assign %.16s --replace %.16s -z %s -c %d", p.j.ID, m.ID, p.j.Role.Zone, bytes)
+func (p *proof) manualRemovalHint(m *Member) string {
+	command := fmt.Sprintf("remove %.16s", m.ID)
+	if bytes, _ := p.j.Role.Capacity.Storage(); layout.StoringWithout(p.latest.Roles, m.ID) < p.Factor && !p.Gone {
+		command = fmt.Sprintf("assign %.16s --replace %.16s -z %s -c %d", p.j.ID, m.ID, p.j.Role.Zone, bytes)
 		for _, tag := range p.j.Role.Tags {
-			order += fmt.Sprintf(" -t %q", tag)
+			command += fmt.Sprintf(" -t %q", tag)
 		}
 	}
-	next := p.at.Version + 1
-	said := fmt.Sprintf("remove its role from any Garage Pod: /garage layout %s; /garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
-		order, next, next)
+	next := p.latest.Version + 1
+	hint := fmt.Sprintf("remove its role from any Garage Pod: /garage layout %s; /garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
+		command, next, next)
 	if p.Factor < 3 {
-		said += " --allow-missing-data"
+		hint += " --allow-missing-data"
 	}
-	return said + fmt.Sprintf("; then delete the PVCs of %s before it can restart, or deleted objects will reappear", m.Name)
+	return hint + fmt.Sprintf("; then delete the PVCs of %s before it can restart, or deleted objects will reappear", m.Name)
 }
 
-func inconsistent(p *proof) (string, bool) {
+func checkMode(p *proof) (string, bool) {
 	return fmt.Sprintf("the consistency mode is %q, but a drain can only be verified in mode \"consistent\"", p.Mode), p.Mode != "consistent"
 }
 
 // checkPeers blocks while the layout includes a node that the operator cannot query, unless AssumeConsistent is set.
-func unverified(p *proof) (string, bool) {
+func checkPeers(p *proof) (string, bool) {
 	var names []string
-	for _, role := range p.at.Roles {
+	for _, role := range p.latest.Roles {
 		if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.ID == role.ID && !m.External }) {
 			names = append(names, fmt.Sprintf("node %.16s", role.ID))
 		}
 	}
-	if p.elsewhere() && !adminapi.HasRole(p.at.Roles, p.j.ID) {
+	if p.sourceIsExternal() && !adminapi.HasRole(p.latest.Roles, p.j.ID) {
 		names = append(names, p.j.Name)
 	}
 	return msgfmt.Names(names) + " cannot be queried directly; confirm that it runs in consistent mode, then set spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent",
@@ -174,50 +174,50 @@ func unverified(p *proof) (string, bool) {
 }
 
 // minVersion is the first Garage release that reports table row counts.
-var leastVersion = adminapi.Version{Major: 2, Minor: 3}
+var minVersion = adminapi.Version{Major: 2, Minor: 3}
 
 // checkVersions blocks unless all members run the same minor version, at least minVersion.
-func versions(p *proof) (string, bool) {
+func checkVersions(p *proof) (string, bool) {
 	var why []string
 	first, minor := "", adminapi.Version{}
 	for _, m := range p.members() {
-		says, answers := m.Says.Get()
-		version, known := says.Info.Version.Get()
-		of := adminapi.Version{Major: version.Major, Minor: version.Minor}
+		state, responded := m.Says.Get()
+		version, known := state.Info.Version.Get()
+		target := adminapi.Version{Major: version.Major, Minor: version.Minor}
 		switch {
-		case !answers:
+		case !responded:
 			continue // reported by GateAnswers
 		case !known:
-			why = append(why, m.Name+": "+says.Info.Version.Why())
+			why = append(why, m.Name+": "+state.Info.Version.Why())
 			continue
-		case version.Compare(leastVersion) < 0:
+		case version.Compare(minVersion) < 0:
 			why = append(why, fmt.Sprintf("%s runs Garage %s, but a drain needs the row counts of 2.3 or later", m.Name, version))
 		}
 		if first == "" {
-			first, minor = m.Name, of
+			first, minor = m.Name, target
 		}
-		if of != minor {
+		if target != minor {
 			why = append(why, fmt.Sprintf("%s runs Garage %s, but %s runs a different minor version", m.Name, version, first))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-func engine(p *proof) (string, bool) {
+func checkEngine(p *proof) (string, bool) {
 	if p.source == nil {
 		return "", false // reported by GateAnswers
 	}
-	says, answers := p.source.Says.Get()
-	name := strings.ToLower(says.Info.DBEngine)
+	state, responded := p.source.Says.Get()
+	name := strings.ToLower(state.Info.DBEngine)
 	exact := strings.HasPrefix(name, "lmdb") || strings.HasPrefix(name, "sqlite")
-	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite", p.j.Name, says.Info.DBEngine), answers && !exact
+	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite", p.j.Name, state.Info.DBEngine), responded && !exact
 }
 
 // checkSurvivors blocks if fewer storage nodes than the replication factor would remain. Garage's layout preview checks
 // the number of zones.
-func survivors(p *proof) (string, bool) {
+func checkSurvivors(p *proof) (string, bool) {
 	storage, source := 0, false
-	for _, role := range p.at.Roles {
+	for _, role := range p.latest.Roles {
 		_, positive := role.Capacity.Storage()
 		switch {
 		case !positive:
@@ -228,62 +228,62 @@ func survivors(p *proof) (string, bool) {
 		}
 	}
 	switch {
-	case !source && adminapi.HasRole(p.at.Roles, p.j.ID):
+	case !source && adminapi.HasRole(p.latest.Roles, p.j.ID):
 		return p.j.Name + " has no storage capacity in the layout", true
-	case p.at.Version > 0 && p.j.Role.Zone == "":
+	case p.latest.Version > 0 && p.j.Role.Zone == "":
 		return p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown", true
 	}
 	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor), storage < max(p.Factor, 1)
 }
 
 // checkForeignStaging blocks while any member has staged something other than change.
-func foreign(p *proof, change adminapi.LayoutChange) (string, bool) {
+func checkForeignStaging(p *proof, change adminapi.LayoutChange) (string, bool) {
 	var why []string
 	for i := range p.Members {
-		says, known := p.Members[i].Says.Get()
-		what := staged(says.Layout)
-		if known && !nothing(what) && layout.Hash(what) != layout.Hash(change) {
+		state, known := p.Members[i].Says.Get()
+		what := staged(state.Layout)
+		if known && !isEmptyChange(what) && layout.Hash(what) != layout.Hash(change) {
 			why = append(why, p.Members[i].Name+" has staged layout changes that the operator did not make")
 		}
 	}
-	return msgfmt.Reasons(why) + toRevert, len(why) > 0
+	return msgfmt.Reasons(why) + revertHint, len(why) > 0
 }
 
-const toRevert = ". To discard all staged changes, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout + "=true"
+const revertHint = ". To discard all staged changes, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout + "=true"
 
-func nothing(change adminapi.LayoutChange) bool {
+func isEmptyChange(change adminapi.LayoutChange) bool {
 	return len(change.Roles) == 0 && change.Redundancy == nil
 }
 
-func moving(p *proof) (string, bool) {
+func checkSettled(p *proof) (string, bool) {
 	var why []string
-	for _, m := range p.views() {
-		says, known := m.Says.Get()
+	for _, m := range p.managedMembers() {
+		state, known := m.Says.Get()
 		switch {
 		case !known:
-		case says.Layout.Version != p.at.Version || !layout.SameRoles(says.Layout, p.at):
-			why = append(why, fmt.Sprintf("%s reports a layout that differs from version %d", m.Name, p.at.Version))
-		case !layout.Settled(says.History):
-			why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", m.Name, p.at.Version))
+		case state.Layout.Version != p.latest.Version || !layout.SameRoles(state.Layout, p.latest):
+			why = append(why, fmt.Sprintf("%s reports a layout that differs from version %d", m.Name, p.latest.Version))
+		case !layout.Settled(state.History):
+			why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", m.Name, p.latest.Version))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-func unclean(p *proof) (string, bool) {
+func checkBlockErrors(p *proof) (string, bool) {
 	var why []string
 	for _, m := range p.members() {
-		if says, known := m.Says.Get(); known {
-			why = append(why, errorsOf(m.Name, says)...)
+		if state, known := m.Says.Get(); known {
+			why = append(why, blockErrors(m.Name, state)...)
 		}
 	}
-	return reasons(why), len(why) > 0
+	return joinReasons(why), len(why) > 0
 }
 
-func notWhole(p *proof) (string, bool) { return holdsUnlessEmpty(p.Lacks.Get, p.Lacks.Why) }
+func checkHealthy(p *proof) (string, bool) { return blocksUnlessEmpty(p.Lacks.Get, p.Lacks.Why) }
 
 // blocksUnlessEmpty blocks if a fact is unknown or contains a reason to block.
-func holdsUnlessEmpty(get func() (string, bool), why func() string) (string, bool) {
+func blocksUnlessEmpty(get func() (string, bool), why func() string) (string, bool) {
 	if is, known := get(); known {
 		return is, is != ""
 	}

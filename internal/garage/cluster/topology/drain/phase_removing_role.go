@@ -19,22 +19,22 @@ const (
 // hasRole reports whether the source has a role in the newest layout. It ignores layouts no newer than the journalled
 // one, which come from members that lag behind.
 func (p *proof) hasRole() bool {
-	return p.at.Version > p.j.Seen && adminapi.HasRole(p.at.Roles, p.j.ID)
+	return p.latest.Version > p.j.Seen && adminapi.HasRole(p.latest.Roles, p.j.ID)
 }
 
 // remove plans the removal of the source's role, or reports that it is already applied. The preflight checks apply
 // until then. If the source regained a role in a later version, the drain starts over.
 func (p *proof) remove() (plan Plan, applied bool) {
-	if p.at.Version > 0 && !p.hasRole() && p.at.Version >= p.j.Version {
+	if p.latest.Version > 0 && !p.hasRole() && p.latest.Version >= p.j.Version {
 		return Plan{}, true
 	}
 	plan.Step = PhaseRemovingRole
-	if p.at.Version >= p.j.Version || p.j.Seen > 0 {
-		p.forget()
-		p.base()
+	if p.latest.Version >= p.j.Version || p.j.Seen > 0 {
+		p.resetEvidence()
+		p.rebase()
 		p.j.Refused = ""
 	}
-	plan.Gates = gates.Closed(p, refusals)
+	plan.Gates = gates.Closed(p, preflightChecks)
 	if p.source != nil && p.source.Serves {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateServes, Why: p.j.Name + " is still in the S3 Service"})
 	}
@@ -42,50 +42,50 @@ func (p *proof) remove() (plan Plan, applied bool) {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateRefused, Why: p.j.Refused})
 	}
 	if len(plan.Gates) == 0 {
-		plan.Action = &Action{Kind: Remove, Node: p.teller, Change: removal(p.j.ID), Version: p.j.Version, Hash: p.j.Hash}
+		plan.Action = &Action{Kind: Remove, Node: p.writer, Change: removal(p.j.ID), Version: p.j.Version, Hash: p.j.Hash}
 	}
 	return p.finish(plan), false
 }
 
 // ongoingChecks are the preflight checks that a user can invalidate during a drain.
-var stillSo = []gates.Check[*proof]{{Name: GateMode, Holds: inconsistent}, {Name: GatePeers, Holds: unverified}}
+var ongoingChecks = []gates.Check[*proof]{{Name: GateMode, Holds: checkMode}, {Name: GatePeers, Holds: checkPeers}}
 
 // verifyRoleRemoved passes when every member reports the same layout, without the source and with nothing staged.
-func shown(p *proof) sight {
-	if why, holds := p.unshown(); holds {
-		return sight{gates: []gates.Gate{{Name: GateShown, Why: why}}}
+func verifyRoleRemoved(p *proof) stepResult {
+	if why, blocked := p.checkRemovalVisible(); blocked {
+		return stepResult{gates: []gates.Gate{{Name: GateShown, Why: why}}}
 	}
-	if closed := gates.Closed(p, stillSo); len(closed) > 0 {
-		return sight{gates: closed}
+	if closed := gates.Closed(p, ongoingChecks); len(closed) > 0 {
+		return stepResult{gates: closed}
 	}
-	if roles := hashOf(p.at); p.at.Version != p.j.Seen || roles != p.j.Roles {
-		p.forget()
+	if roles := hashOf(p.latest); p.latest.Version != p.j.Seen || roles != p.j.Roles {
+		p.resetEvidence()
 		p.j.Refused = ""
-		p.j.Seen, p.j.Roles = p.at.Version, roles
+		p.j.Seen, p.j.Roles = p.latest.Version, roles
 	}
-	return sight{}
+	return stepResult{}
 }
 
-func (p *proof) unshown() (string, bool) {
-	if why, holds := silent(p); holds {
+func (p *proof) checkRemovalVisible() (string, bool) {
+	if why, blocked := checkReachable(p); blocked {
 		return why, true
 	}
 	var (
 		why  []string
 		hint string
 	)
-	if adminapi.HasRole(p.at.Roles, p.j.ID) {
-		why = append(why, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.at.Version))
+	if adminapi.HasRole(p.latest.Roles, p.j.ID) {
+		why = append(why, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.latest.Version))
 	}
-	for _, m := range p.views() {
-		says, _ := m.Says.Get() // known, or checkReachable would have blocked
+	for _, m := range p.managedMembers() {
+		state, _ := m.Says.Get() // known, or checkReachable would have blocked
 		switch {
-		case says.Layout.Version != p.at.Version:
-			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name, says.Layout.Version, p.at.Version))
-		case !layout.SameRoles(says.Layout, p.at):
-			why = append(why, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.at.Version))
-		case !nothing(staged(says.Layout)):
-			why, hint = append(why, m.Name+" has staged layout changes"), toRevert
+		case state.Layout.Version != p.latest.Version:
+			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name, state.Layout.Version, p.latest.Version))
+		case !layout.SameRoles(state.Layout, p.latest):
+			why = append(why, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.latest.Version))
+		case !isEmptyChange(staged(state.Layout)):
+			why, hint = append(why, m.Name+" has staged layout changes"), revertHint
 		}
 	}
 	return msgfmt.Reasons(why) + hint, len(why) > 0

@@ -12,25 +12,25 @@ const GateOneVersion = "OneLayoutVersion"
 
 // verifyLayoutSettled passes when every member reports a single active layout version. It is not enough that all nodes
 // have synced, because reads can still go to the source until the old version is retired.
-func oneVersion(p *proof) sight {
+func verifyLayoutSettled(p *proof) stepResult {
 	var why []string
-	for _, m := range p.views() {
-		says, known := m.Says.Get()
+	for _, m := range p.managedMembers() {
+		state, known := m.Says.Get()
 		switch {
 		case !known:
 			why = append(why, m.Name+": "+m.Says.Why())
-		case !says.History.Settled():
-			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name, p.at.Version))
+		case !state.History.Settled():
+			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name, p.latest.Version))
 			if !p.j.SettledAt.IsZero() { // retired versions never return, so the layout history was replaced
-				p.forget()
+				p.resetEvidence()
 			}
 		}
 	}
 	if len(why) > 0 {
-		return sight{gates: []gates.Gate{{Name: GateOneVersion, Why: msgfmt.Reasons(why)}}}
+		return stepResult{gates: []gates.Gate{{Name: GateOneVersion, Why: msgfmt.Reasons(why)}}}
 	}
 	if p.j.SettledAt.IsZero() {
 		p.j.SettledAt = p.now
 	}
-	return sight{}
+	return stepResult{}
 }

@@ -10,13 +10,13 @@ const GateChecked = "DestinationsChecked"
 
 // repairGap is the minimum time between a destination's two repairs. A resync worker that misses a wake-up can stay
 // idle this long while work is due.
-const between = 10 * time.Minute
+const repairGap = 10 * time.Minute
 
 // verifyDestinations repairs every destination a second time, with no restart since its first repair.
-func checked(p *proof) sight {
+func verifyDestinations(p *proof) stepResult {
 	return p.repairAll(GateChecked, &p.j.Checks, func(m *Member) string {
 		i := slices.IndexFunc(p.j.Copies, func(r Repair) bool { return r.Node == m.ID })
-		if i >= 0 && p.now.Sub(p.j.Copies[i].DoneAt) < between {
+		if i >= 0 && p.now.Sub(p.j.Copies[i].DoneAt) < repairGap {
 			return m.Name + " gets its second repair ten minutes after the first"
 		}
 		return ""

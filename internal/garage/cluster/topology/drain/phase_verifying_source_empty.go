@@ -16,83 +16,83 @@ const (
 )
 
 // rescanInterval is the time between disk scans while GateFiles blocks.
-const look = 10 * time.Minute
+const rescanInterval = 10 * time.Minute
 
 // verifySourceEmpty passes when no data directory that the source has ever used contains a block file. If files remain,
 // it recounts the block references once and restarts the deletion delay. An external source cannot be scanned, so its
 // drain relies on FlushingSource alone.
-func listed(p *proof) sight {
-	if p.elsewhere() {
-		return sight{}
+func verifySourceEmpty(p *proof) stepResult {
+	if p.sourceIsExternal() {
+		return stepResult{}
 	}
-	found, seen := p.list(GateListed, &p.j.Listed)
+	found, seen := p.scan(GateListed, &p.j.Listed)
 	switch {
 	case !seen.passed() || found.Blocks == 0:
 		return seen
 	case p.j.Recount != nil && !p.j.Recount.DoneAt.IsZero():
 		why := fmt.Sprintf("%s has unreferenced block files; inspect them and move them out of its data directories", p.j.Name)
-		if p.now.Sub(p.j.Listed.At) >= look {
+		if p.now.Sub(p.j.Listed.At) >= rescanInterval {
 			p.j.Listed = nil // rescan on the next reconcile, in case the user has moved the files
 		}
-		return sight{gates: []gates.Gate{{Name: GateFiles, Why: why}}}
+		return stepResult{gates: []gates.Gate{{Name: GateFiles, Why: why}}}
 	}
 	return p.recount()
 }
 
 // scan requests a disk scan and returns its result once available. A scan counts only if the source responds and has
 // not restarted since the request.
-func (p *proof) list(gate string, order **Listed) (Listing, sight) {
-	hold := func(why string) sight { return sight{gates: []gates.Gate{{Name: gate, Why: why}}} }
-	if _, answers := p.saysSource(); !answers {
-		return Listing{}, hold(p.sourceUnknown())
+func (p *proof) scan(gate string, record **Listed) (Listing, stepResult) {
+	blockOn := func(why string) stepResult { return stepResult{gates: []gates.Gate{{Name: gate, Why: why}}} }
+	if _, responded := p.sourceState(); !responded {
+		return Listing{}, blockOn(p.sourceUnknown())
 	}
-	if *order == nil || (*order).Life != p.source.Life {
-		*order = p.order()
+	if *record == nil || (*record).Life != p.source.Life {
+		*record = p.newScanRecord()
 	}
-	if (*order).Empty {
-		return Listing{Token: (*order).Token}, sight{}
+	if (*record).Empty {
+		return Listing{Token: (*record).Token}, stepResult{}
 	}
 	listing, known := p.Listing.Get()
-	if known && listing.Token == (*order).Token {
+	if known && listing.Token == (*record).Token {
 		if listing.Failed == "" {
-			came := **order
-			came.Empty = listing.Blocks == 0
-			*order = &came
-			return listing, sight{}
+			updated := **record
+			updated.Empty = listing.Blocks == 0
+			*record = &updated
+			return listing, stepResult{}
 		}
-		if p.now.Sub((*order).At) < again {
-			return Listing{}, hold("the disk scan failed: " + listing.Failed)
+		if p.now.Sub((*record).At) < retryDelay {
+			return Listing{}, blockOn("the disk scan failed: " + listing.Failed)
 		}
-		*order = p.order()
+		*record = p.newScanRecord()
 	}
-	seen := hold("the disk scan of " + p.j.Name + " has not finished")
-	if p.Looking != (*order).Token {
-		seen.action = &Action{Kind: List, Node: p.j.ID, Token: (*order).Token}
+	seen := blockOn("the disk scan of " + p.j.Name + " has not finished")
+	if p.Looking != (*record).Token {
+		seen.action = &Action{Kind: List, Node: p.j.ID, Token: (*record).Token}
 	}
 	return Listing{}, seen
 }
 
 // newScanRecord uses a unique token, so that the result of an earlier scan cannot be mistaken for this one.
-func (p *proof) order() *Listed {
+func (p *proof) newScanRecord() *Listed {
 	return &Listed{Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Life: p.source.Life}
 }
 
 // recount runs a blockRc repair on the source, which recalculates its block reference counts.
-func (p *proof) recount() sight {
+func (p *proof) recount() stepResult {
 	record := Repair{}
 	if p.j.Recount != nil {
 		record = *p.j.Recount
 	}
-	why, launch := p.follow(&record, p.source, adminapi.RepairBlockRC, false)
+	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlockRC, false)
 	p.j.Recount = &record
-	seen := sight{gates: []gates.Gate{{Name: GateListed, Why: why}}}
+	seen := stepResult{gates: []gates.Gate{{Name: GateListed, Why: why}}}
 	switch {
 	case launch:
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlockRC}
 	case why == "":
 		seen.gates[0].Why = p.j.Name + " still has block files; their reference counts were recalculated"
 		p.j.EmptyAt = p.now
-		p.forgetSource()
+		p.resetSource()
 	}
 	return seen
 }

@@ -10,30 +10,30 @@ import (
 // GateDelays blocks the WaitingForBlockGC phase until Garage's delayed block checks on the source are due.
 const GateDelays = "DelaysPassed"
 
-func delayed(p *proof) sight {
+func waitForBlockGC(p *proof) stepResult {
 	if end := p.delayEnd(); p.now.Before(end) {
-		return sight{gates: []gates.Gate{{Name: GateDelays, Why: "Garage delays block deletion on the draining node until " + end.UTC().Format(time.TimeOnly) + " UTC"}}}
+		return stepResult{gates: []gates.Gate{{Name: GateDelays, Why: "Garage delays block deletion on the draining node until " + end.UTC().Format(time.TimeOnly) + " UTC"}}}
 	}
-	return sight{}
+	return stepResult{}
 }
 
 // delayEnd returns when all delayed work on the source is due: the deletion of blocks whose rows were offloaded, and
 // the check of the last block written to it.
 func (p *proof) delayEnd() time.Time {
 	end := p.j.EmptyAt.Add(resync.Deletion)
-	if written := p.j.SettledAt.Add(p.rpc()); written.After(end) {
+	if written := p.j.SettledAt.Add(p.writeCheckDelay()); written.After(end) {
 		end = written
 	}
 	return end.Add(resync.Margin)
 }
 
 // writeCheckDelay returns the longest delay between a write and Garage's check of the written block.
-func (p *proof) rpc() time.Duration {
+func (p *proof) writeCheckDelay() time.Duration {
 	longest := time.Duration(0)
 	for _, m := range p.Members {
 		longest = max(longest, resync.Written(m.RPCTimeout))
 	}
-	if len(p.at.Roles) > len(p.Members) {
+	if len(p.latest.Roles) > len(p.Members) {
 		longest = max(longest, resync.Written(0))
 	}
 	return longest

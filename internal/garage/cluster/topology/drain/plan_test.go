@@ -10,21 +10,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-func TestWhenToLookAgain(t *testing.T) {
+func TestRequeueInterval(t *testing.T) {
 	for _, c := range []struct {
 		at    Phase
 		after time.Duration
-		what  func(*drive) bool
+		what  func(*driver) bool
 		want  time.Duration
 	}{
-		{PhaseCopyingBlocks, time.Second, func(d *drive) bool { return d.plan.Action != nil }, 2 * time.Second},
-		{PhaseMovingMetadata, time.Second, func(d *drive) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second},
-		{PhaseWaitingForBlockGC, lull, func(d *drive) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 30 * time.Second},
-		{PhaseWaitingForBlockGC, 615 * time.Second, func(d *drive) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 22 * time.Second},
-		{PhaseWaitingForBlockGC, 635 * time.Second, func(d *drive) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 10 * time.Second},
-		{end, 0, func(d *drive) bool { return d.plan.Proved }, time.Minute},
+		{PhaseCopyingBlocks, time.Second, func(d *driver) bool { return d.plan.Action != nil }, 2 * time.Second},
+		{PhaseMovingMetadata, time.Second, func(d *driver) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second},
+		{PhaseWaitingForBlockGC, idleGrace, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 30 * time.Second},
+		{PhaseWaitingForBlockGC, 615 * time.Second, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 22 * time.Second},
+		{PhaseWaitingForBlockGC, 635 * time.Second, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 10 * time.Second},
+		{end, 0, func(d *driver) bool { return d.plan.Proved }, time.Minute},
 	} {
-		d := to(t, c.at)
+		d := advanceTo(t, c.at)
 		d.now = d.now.Add(c.after)
 		d.decide()
 		if !c.what(d) || d.plan.Wake != c.want {
@@ -34,39 +34,39 @@ func TestWhenToLookAgain(t *testing.T) {
 }
 
 func TestEarliestEnd(t *testing.T) {
-	d := to(t, PhaseRemovingRole)
+	d := advanceTo(t, PhaseRemovingRole)
 	d.decide()
 	if want := start.Add(610*time.Second + 30*time.Second); !d.plan.Earliest.Equal(want) {
 		t.Errorf("at the start: %s, want %s", d.plan.Earliest, want)
 	}
-	d = to(t, PhaseMovingMetadata)
-	d.goes(time.Minute, PhaseMovingMetadata, "", GateEmpty)
+	d = advanceTo(t, PhaseMovingMetadata)
+	d.expect(time.Minute, PhaseMovingMetadata, "", GateEmpty)
 	if want := start.Add(610*time.Second + 30*time.Second); d.plan.Journal.SettledAt.IsZero() || !d.plan.Earliest.Equal(want) {
 		t.Errorf("with rows left: %s, want %s", d.plan.Earliest, want)
 	}
-	says(&d.w, source, empty)
-	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+	editState(&d.w, source, empty)
+	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	if want := d.now.Add(610*time.Second + 30*time.Second); !d.plan.Earliest.Equal(want) {
 		t.Errorf("with none left: %s, want %s", d.plan.Earliest, want)
 	}
 }
 
-func TestNewest(t *testing.T) {
+func TestNewestLayout(t *testing.T) {
 	silent := func(m *Member) { m.Says = fact.Unknown[Says]("no answer") }
 	staging := func(m *Member) {
-		told, _ := m.Says.Get()
-		told.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))}
-		m.Says = fact.Known(told)
+		reported, _ := m.Says.Get()
+		reported.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))}
+		m.Says = fact.Known(reported)
 	}
 	roleless := func(m *Member) {
-		told, _ := m.Says.Get()
-		told.Layout.Roles = slices.DeleteFunc(slices.Clone(told.Layout.Roles), func(r adminapi.NodeRole) bool { return r.ID == id(0) })
-		m.Says = fact.Known(told)
+		reported, _ := m.Says.Get()
+		reported.Layout.Roles = slices.DeleteFunc(slices.Clone(reported.Layout.Roles), func(r adminapi.NodeRole) bool { return r.ID == id(0) })
+		m.Says = fact.Known(reported)
 	}
 	newer := func(m *Member) {
-		told, _ := m.Says.Get()
-		told.Layout.Version = 2
-		m.Says = fact.Known(told)
+		reported, _ := m.Says.Get()
+		reported.Layout.Version = 2
+		m.Says = fact.Known(reported)
 	}
 	for name, c := range map[string]struct {
 		change  func([]Member)
@@ -89,9 +89,9 @@ func TestNewest(t *testing.T) {
 			if c.change != nil {
 				c.change(members)
 			}
-			at, teller := newest(members, c.without)
-			if teller != c.teller || len(at.Staged) != c.staged {
-				t.Errorf("writer %s, layout %+v; want %s, %d staged", teller, at, c.teller, c.staged)
+			at, writer := newestLayout(members, c.without)
+			if writer != c.teller || len(at.Staged) != c.staged {
+				t.Errorf("writer %s, layout %+v; want %s, %d staged", writer, at, c.teller, c.staged)
 			}
 		})
 	}
@@ -99,32 +99,32 @@ func TestNewest(t *testing.T) {
 
 // A drain does not wait for an unreachable node that has no role yet.
 func TestNodesWithoutARoleDoNotCount(t *testing.T) {
-	d := to(t, PhaseMovingMetadata)
+	d := advanceTo(t, PhaseMovingMetadata)
 	joining := member(8)
 	joining.Says = fact.Unknown[Says]("no answer")
 	d.w.Members = append(d.w.Members, joining)
-	says(&d.w, source, empty)
-	d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+	editState(&d.w, source, empty)
+	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 }
 
 // With AssumeConsistent, an external destination is neither queried nor repaired.
-func TestNodesOutsideAreNotAsked(t *testing.T) {
-	d := to(t, PhaseMovingMetadata)
+func TestExternalDestinationsAreSkipped(t *testing.T) {
+	d := advanceTo(t, PhaseMovingMetadata)
 	d.w.AssumeConsistent = true
 	d.w.Members[2].External, d.w.Members[2].Says = true, fact.Unknown[Says]("it is not asked")
-	says(&d.w, source, empty)
+	editState(&d.w, source, empty)
 	for i := range 2 {
-		d.goes(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
-		says(&d.w, i, repaired(3))
+		d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+		editState(&d.w, i, repaired(3))
 	}
-	d.goes(time.Second, PhaseCopyingBlocks, "", GateCopied)
-	d.goes(lull, PhaseWaitingForBlockGC, "", GateDelays)
+	d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(idleGrace, PhaseWaitingForBlockGC, "", GateDelays)
 }
 
-func TestReasons(t *testing.T) {
+func TestBlockErrorHintAppearsOnce(t *testing.T) {
 	const hint = "retry-now"
-	for want, why := range map[int][]string{0: {"a repairs"}, 1: {"a" + unchecked, "b" + unchecked, "c repairs"}} {
-		if got := reasons(why); strings.Count(got, hint) != want {
+	for want, why := range map[int][]string{0: {"a repairs"}, 1: {"a" + resyncFailed, "b" + resyncFailed, "c repairs"}} {
+		if got := joinReasons(why); strings.Count(got, hint) != want {
 			t.Errorf("%q should contain %q %d times", got, hint, want)
 		}
 	}

@@ -12,23 +12,23 @@ type Figures struct {
 	Destinations int
 }
 
-func (p *proof) figures() Figures {
+func (p *proof) progress() Figures {
 	var f Figures
-	says, answers := p.saysSource()
-	if !answers {
+	state, responded := p.sourceState()
+	if !responded {
 		f.Rows, f.Queue = fact.Unknown[uint64](p.sourceUnknown()), fact.Unknown[uint64](p.sourceUnknown())
 	}
-	if tables, known := says.Statistics.Tables.Get(); known {
+	if tables, known := state.Statistics.Tables.Get(); known {
 		rows := uint64(0)
 		for _, t := range tables {
 			rows += t.Items
 		}
 		f.Rows = fact.Known(rows)
 	}
-	if blocks, known := says.Statistics.Blocks.Get(); known {
+	if blocks, known := state.Statistics.Blocks.Get(); known {
 		f.Queue = fact.Known(blocks.ResyncQueue)
 	}
-	if listing, known := p.Listing.Get(); known && listing.Failed == "" && named(listing.Token, p.j.Listed, p.j.Last) {
+	if listing, known := p.Listing.Get(); known && listing.Failed == "" && hasToken(listing.Token, p.j.Listed, p.j.Last) {
 		f.Files, f.Corrupted = fact.Known(uint64(listing.Blocks)), listing.Corrupted
 	}
 	records := p.j.Copies
@@ -44,9 +44,9 @@ func (p *proof) figures() Figures {
 	return f
 }
 
-func named(token string, orders ...*Listed) bool {
-	for _, order := range orders {
-		if order != nil && order.Token == token {
+func hasToken(token string, records ...*Listed) bool {
+	for _, record := range records {
+		if record != nil && record.Token == token {
 			return true
 		}
 	}

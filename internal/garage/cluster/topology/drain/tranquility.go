@@ -17,20 +17,20 @@ const GateRests = "TranquilityRestored"
 // written block, so under heavy writes a throttled worker is never seen idle, which the drain requires. The pause is
 // also a multiple of recent resync times: after timeouts against an unreachable node, a worker pauses for seconds per
 // block, and keeps doing so for minutes.
-const patience = time.Minute
+const unthrottleAfter = time.Minute
 
 // unthrottle returns an action that sets resync-tranquility to 0 on the first lagging node, or nil. It journals the
 // previous value. It does nothing after completion, because the source and the journal may be deleted at any moment.
-func (p *proof) hurry(nodes []*Member, records []Repair) *Action {
+func (p *proof) unthrottle(nodes []*Member, records []Repair) *Action {
 	if !p.j.CompletedAt.IsZero() {
 		return nil
 	}
 	for i := range records {
 		at := slices.IndexFunc(nodes, func(m *Member) bool { return m.ID == records[i].Node })
-		says, _ := nodes[at].Says.Get()
-		if rests, known := says.Tranquility.Get(); known && rests > 0 && p.tired(&records[i], says) {
-			p.paces(records[i].Node, rests)
-			return &Action{Kind: Pace, Node: records[i].Node, Was: rests}
+		state, _ := nodes[at].Says.Get()
+		if setting, known := state.Tranquility.Get(); known && setting > 0 && p.isLagging(&records[i], state) {
+			p.recordTranquility(records[i].Node, setting)
+			return &Action{Kind: Pace, Node: records[i].Node, Was: setting}
 		}
 	}
 	return nil
@@ -38,65 +38,65 @@ func (p *proof) hurry(nodes []*Member, records []Repair) *Action {
 
 // isLagging reports whether a worker is still busy well after the repair and the node still blocks the drain. A node
 // that idles until a failed block's next retry is not lagging, since unthrottling would not help.
-func (p *proof) tired(r *Repair, says Says) bool {
-	if r.DoneAt.IsZero() || p.now.Sub(r.DoneAt) < patience {
+func (p *proof) isLagging(r *Repair, state Says) bool {
+	if r.DoneAt.IsZero() || p.now.Sub(r.DoneAt) < unthrottleAfter {
 		return false
 	}
-	workers := adminapi.ResyncWorkers(says.Workers)
+	workers := adminapi.ResyncWorkers(state.Workers)
 	return slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }) &&
-		(len(errorsOf("", says)) > 0 || slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }))
+		(len(blockErrors("", state)) > 0 || slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }))
 }
 
 // recordTranquility journals the value to restore. A value that the user set during the drain replaces the old one.
-func (p *proof) paces(node adminapi.NodeID, rests uint64) {
+func (p *proof) recordTranquility(node adminapi.NodeID, setting uint64) {
 	for i := range p.j.Paced {
 		if p.j.Paced[i].Node == node {
-			p.j.Paced[i].Was = rests
+			p.j.Paced[i].Was = setting
 			return
 		}
 	}
-	p.j.Paced = append(p.j.Paced, Paced{Node: node, Was: rests})
+	p.j.Paced = append(p.j.Paced, Paced{Node: node, Was: setting})
 }
 
 // restoreTranquility restores the next node's resync-tranquility, and blocks while a node's value is unknown. It keeps
 // a non-zero value, which the user must have set. It skips nodes that are deleted, or unreachable and without a role.
-func (p *proof) slow() sight {
+func (p *proof) restoreTranquility() stepResult {
 	var (
 		open []Paced
 		why  []string
 	)
 	for i, paced := range p.j.Paced {
-		rests, not := p.rests(paced.Node)
-		tranquility, known := rests.Get()
+		setting, reason := p.tranquilityOf(paced.Node)
+		tranquility, known := setting.Get()
 		switch {
 		case known && tranquility == 0:
 			p.j.Paced = append(open, p.j.Paced[i:]...)
-			return sight{action: &Action{Kind: Pace, Node: paced.Node, Tranquility: paced.Was}}
-		case not != "":
-			open, why = append(open, paced), append(why, not)
+			return stepResult{action: &Action{Kind: Pace, Node: paced.Node, Tranquility: paced.Was}}
+		case reason != "":
+			open, why = append(open, paced), append(why, reason)
 		}
 	}
 	p.j.Paced = open
 	if len(why) == 0 {
-		return sight{}
+		return stepResult{}
 	}
-	return sight{gates: []gates.Gate{{Name: GateRests, Why: msgfmt.Reasons(why)}}}
+	return stepResult{gates: []gates.Gate{{Name: GateRests, Why: msgfmt.Reasons(why)}}}
 }
 
 // tranquilityOf returns a node's resync-tranquility, and a reason to block if the value is unknown but expected.
-func (p *proof) rests(node adminapi.NodeID) (rests fact.Fact[uint64], not string) {
+func (p *proof) tranquilityOf(node adminapi.NodeID) (setting fact.Fact[uint64], reason string) {
 	i := slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == node })
 	if i < 0 {
-		return rests, ""
+		return setting, ""
 	}
 	m := &p.Members[i]
-	says, answers := m.Says.Get()
-	_, known := says.Tranquility.Get()
+	state, responded := m.Says.Get()
+	_, known := state.Tranquility.Get()
 	switch {
-	case !answers && adminapi.HasRole(p.at.Roles, node):
-		not = m.Name + ": " + m.Says.Why() + p.forGood(m)
-	case answers && !known:
-		not = m.Name + ": " + says.Tranquility.Why()
+	case !responded && adminapi.HasRole(p.latest.Roles, node):
+		reason = m.Name + ": " + m.Says.Why() + p.lostMemberHint(m)
+	case responded && !known:
+		reason = m.Name + ": " + state.Tranquility.Why()
 	}
-	return says.Tranquility, not
+	return state.Tranquility, reason
 }

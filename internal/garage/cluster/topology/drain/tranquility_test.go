@@ -10,67 +10,67 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-func rests(tranquility uint64) func(*Says) {
+func tranquility(tranquility uint64) func(*Says) {
 	return func(s *Says) { s.Tranquility = fact.Known(tranquility) }
 }
 
 // laggingDrain returns a drain whose first destination stays busy after its repair.
-func follows(t *testing.T) *drive {
+func laggingDrain(t *testing.T) *driver {
 	t.Helper()
-	d := to(t, PhaseCopyingBlocks)
-	everybody(&d.w, rests(2))
-	says(&d.w, 0, busy)
+	d := advanceTo(t, PhaseCopyingBlocks)
+	editAll(&d.w, tranquility(2))
+	editState(&d.w, 0, busy)
 	for i := range 3 {
-		d.goes(0, PhaseCopyingBlocks, Launch, GateCopied)
-		says(&d.w, i, repaired(3))
+		d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
+		editState(&d.w, i, repaired(3))
 	}
-	d.goes(0, PhaseCopyingBlocks, "", GateCopied)
-	d.goes(lull, PhaseCopyingBlocks, "", GateCopied)
-	d.now = d.now.Add(-lull)
+	d.expect(0, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(idleGrace, PhaseCopyingBlocks, "", GateCopied)
+	d.now = d.now.Add(-idleGrace)
 	return d
 }
 
 // A lagging destination is unthrottled until the drain ends.
 func TestBusyDestination(t *testing.T) {
-	d := follows(t)
-	d.goes(patience-1, PhaseCopyingBlocks, "", GateCopied)
-	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied)
+	d := laggingDrain(t)
+	d.expect(unthrottleAfter-1, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(1, PhaseCopyingBlocks, Pace, GateCopied)
 	want := []Paced{{Node: id(0), Was: 2}}
 	if d.plan.Action.Node != id(0) || d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v, %+v", d.plan.Action, d.plan.Journal.Paced)
 	}
-	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied) // an interrupted action is repeated
-	says(&d.w, 0, rests(0))
-	d.goes(1, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(1, PhaseCopyingBlocks, Pace, GateCopied) // an interrupted action is repeated
+	editState(&d.w, 0, tranquility(0))
+	d.expect(1, PhaseCopyingBlocks, "", GateCopied)
 	if !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v", d.plan.Journal.Paced)
 	}
-	says(&d.w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerIdle })
-	d.goes(1, PhaseWaitingForBlockGC, "", GateDelays)
+	editState(&d.w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerIdle })
+	d.expect(1, PhaseWaitingForBlockGC, "", GateDelays)
 
 	d.w.Order = nil // cancel
-	d.goes(1, PhaseCancelling, GiveBack)
-	everybody(&d.w, func(s *Says) {
-		s.Layout = member(0).says().Layout
+	d.expect(1, PhaseCancelling, GiveBack)
+	editAll(&d.w, func(s *Says) {
+		s.Layout = member(0).state().Layout
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 	})
-	d.goes(1, PhaseCancelling, Pace)
+	d.expect(1, PhaseCancelling, Pace)
 	if d.plan.Action.Node != id(0) || d.plan.Action.Tranquility != 2 {
 		t.Fatalf("%+v", d.plan.Action)
 	}
-	says(&d.w, 0, rests(2))
+	editState(&d.w, 0, tranquility(2))
 	if d.decide(); d.plan.Journal != nil {
 		t.Errorf("drain did not end: %+v", d.plan)
 	}
 }
 
-func (m Member) says() Says {
-	says, _ := m.Says.Get()
-	return says
+func (m Member) state() Says {
+	state, _ := m.Says.Get()
+	return state
 }
 
 // Tranquility is restored before completion, unless the user has changed it.
-func TestRestsComeBack(t *testing.T) {
+func TestTranquilityIsRestored(t *testing.T) {
 	for name, c := range map[string]struct {
 		paced []Paced
 		now   []uint64 // current tranquility of each destination
@@ -82,25 +82,25 @@ func TestRestsComeBack(t *testing.T) {
 		"node deleted":           {[]Paced{{id(9), 2}}, []uint64{0, 0, 0}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := to(t, PhaseFinalCheck)
+			d := advanceTo(t, PhaseFinalCheck)
 			for i, n := range c.now {
-				says(&d.w, i, rests(n))
+				editState(&d.w, i, tranquility(n))
 			}
 			d.w.Journal.Paced = c.paced
-			d.goes(0, PhaseFinalCheck, List, GateListedAgain)
+			d.expect(0, PhaseFinalCheck, List, GateListedAgain)
 			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
 			for _, want := range c.told {
-				d.goes(1, PhaseFinalCheck, Pace)
+				d.expect(1, PhaseFinalCheck, Pace)
 				if !cmp.Equal(*d.plan.Action, want) {
 					t.Fatalf("%+v, want %+v", *d.plan.Action, want)
 				}
 				for i := range 3 {
 					if id(i) == want.Node {
-						says(&d.w, i, rests(want.Tranquility))
+						editState(&d.w, i, tranquility(want.Tranquility))
 					}
 				}
 			}
-			d.goes(1, PhaseFinalCheck, Complete)
+			d.expect(1, PhaseFinalCheck, Complete)
 			if d.plan.Journal.Paced != nil {
 				t.Errorf("%+v", d.plan.Journal.Paced)
 			}
@@ -108,43 +108,43 @@ func TestRestsComeBack(t *testing.T) {
 	}
 }
 
-func silentWorkers(s *Says) { s.Tranquility = fact.Unknown[uint64]("no answer") }
+func unknownTranquility(s *Says) { s.Tranquility = fact.Unknown[uint64]("no answer") }
 
 // An unknown tranquility blocks the end of the drain, but not the restoration on other nodes.
-func TestUnknownRestsAreWaitedFor(t *testing.T) {
-	d := to(t, PhaseFinalCheck)
-	everybody(&d.w, rests(0))
-	says(&d.w, 0, silentWorkers)
+func TestUnknownTranquilityBlocks(t *testing.T) {
+	d := advanceTo(t, PhaseFinalCheck)
+	editAll(&d.w, tranquility(0))
+	editState(&d.w, 0, unknownTranquility)
 	d.w.Journal.Paced = []Paced{{id(0), 2}, {id(2), 5}}
-	d.goes(0, PhaseFinalCheck, List, GateListedAgain)
+	d.expect(0, PhaseFinalCheck, List, GateListedAgain)
 	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-	d.goes(1, PhaseFinalCheck, Pace)
+	d.expect(1, PhaseFinalCheck, Pace)
 	if d.plan.Action.Node != id(2) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
-	says(&d.w, 2, rests(5))
+	editState(&d.w, 2, tranquility(5))
 	for range 2 {
-		d.goes(1, PhaseFinalCheck, "", GateRests)
+		d.expect(1, PhaseFinalCheck, "", GateRests)
 	}
 	if want := []Paced{{id(0), 2}}; !cmp.Equal(d.plan.Journal.Paced, want) || d.plan.Proved {
 		t.Fatalf("%+v", d.plan.Journal.Paced)
 	}
-	says(&d.w, 0, rests(0))
-	d.goes(1, PhaseFinalCheck, Pace)
-	says(&d.w, 0, rests(2))
-	d.goes(1, PhaseFinalCheck, Complete)
+	editState(&d.w, 0, tranquility(0))
+	d.expect(1, PhaseFinalCheck, Pace)
+	editState(&d.w, 0, tranquility(2))
+	d.expect(1, PhaseFinalCheck, Complete)
 
 	for name, c := range map[string]struct {
 		change func(*World)
 		waits  bool
 	}{
-		"value unknown":                {func(w *World) { says(w, 0, silentWorkers) }, true},
+		"value unknown":                {func(w *World) { editState(w, 0, unknownTranquility) }, true},
 		"unreachable":                  {func(w *World) { w.Members[0].Says = fact.Unknown[Says]("no answer") }, true},
-		"unreachable without a role":   {func(w *World) { everybody(w, roleless); w.Members[0].Says = fact.Unknown[Says]("no answer") }, false},
-		"value unknown without a role": {func(w *World) { everybody(w, roleless); says(w, 0, silentWorkers) }, true},
+		"unreachable without a role":   {func(w *World) { editAll(w, roleless); w.Members[0].Says = fact.Unknown[Says]("no answer") }, false},
+		"value unknown without a role": {func(w *World) { editAll(w, roleless); editState(w, 0, unknownTranquility) }, true},
 		"GarageNode deleted":           {func(w *World) { w.Members = w.Members[1:] }, false},
 	} {
-		d := to(t, PhaseRemovingRole)
+		d := advanceTo(t, PhaseRemovingRole)
 		d.w.Order, d.w.Journal.Paced = nil, []Paced{{id(0), 2}}
 		c.change(&d.w)
 		if d.decide(); (d.plan.Journal != nil) != c.waits || c.waits && (d.plan.Gates[0].Name != GateRests || len(d.plan.Journal.Paced) != 1) {
@@ -157,7 +157,7 @@ func TestUnknownRestsAreWaitedFor(t *testing.T) {
 func roleless(s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }
 
 // A node is unthrottled only if throttling is what delays it. Launching a repair takes priority.
-func TestWhoIsHurried(t *testing.T) {
+func TestUnthrottleConditions(t *testing.T) {
 	idle := func(s *Says) { s.Workers[0].State = adminapi.WorkerIdle }
 	bad := func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }
 	for name, c := range map[string]struct {
@@ -165,27 +165,27 @@ func TestWhoIsHurried(t *testing.T) {
 		want   Kind
 	}{
 		"busy worker":                   {func(*World) {}, Pace},
-		"a block has an error":          {func(w *World) { says(w, 0, bad) }, Pace},
-		"a worker fails":                {func(w *World) { says(w, 0, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, Pace},
-		"throttled worker":              {func(w *World) { says(w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled }) }, Pace},
-		"idle until a block is retried": {func(w *World) { says(w, 0, idle); says(w, 0, bad) }, ""},
+		"a block has an error":          {func(w *World) { editState(w, 0, bad) }, Pace},
+		"a worker fails":                {func(w *World) { editState(w, 0, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, Pace},
+		"throttled worker":              {func(w *World) { editState(w, 0, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled }) }, Pace},
+		"idle until a block is retried": {func(w *World) { editState(w, 0, idle); editState(w, 0, bad) }, ""},
 		"another node is throttled with an error": {func(w *World) {
-			says(w, 0, idle)
-			says(w, 1, bad)
-			says(w, 1, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled })
+			editState(w, 0, idle)
+			editState(w, 1, bad)
+			editState(w, 1, func(s *Says) { s.Workers[0].State = adminapi.WorkerThrottled })
 		}, Pace},
 		"another node restarted":        {func(w *World) { w.Members[2].Life = "pod-2/1" }, Launch},
 		"unreachable":                   {func(w *World) { w.Members[0].Says = fact.Unknown[Says]("no answer") }, ""},
-		"all workers idle":              {func(w *World) { says(w, 0, idle) }, ""},
-		"a finished node is busy again": {func(w *World) { says(w, 0, idle); says(w, 1, busy) }, ""},
+		"all workers idle":              {func(w *World) { editState(w, 0, idle) }, ""},
+		"a finished node is busy again": {func(w *World) { editState(w, 0, idle); editState(w, 1, busy) }, ""},
 		"repair still running": {func(w *World) {
 			w.Journal.Copies[0].DoneAt = time.Time{}
-			says(w, 0, func(s *Says) { s.Workers[2].State = adminapi.WorkerBusy })
+			editState(w, 0, func(s *Says) { s.Workers[2].State = adminapi.WorkerBusy })
 		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := follows(t)
-			d.now = d.now.Add(patience)
+			d := laggingDrain(t)
+			d.now = d.now.Add(unthrottleAfter)
 			c.change(&d.w)
 			d.decide()
 			got := Kind("")
@@ -199,53 +199,53 @@ func TestWhoIsHurried(t *testing.T) {
 	}
 }
 
-func TestAllAreHurried(t *testing.T) {
-	d := follows(t)
-	says(&d.w, 2, func(s *Says) {
+func TestAllLaggingNodesAreUnthrottled(t *testing.T) {
+	d := laggingDrain(t)
+	editState(&d.w, 2, func(s *Says) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1))})
 	})
 	for _, i := range []int{0, 2} {
-		d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
+		d.expect(unthrottleAfter, PhaseCopyingBlocks, Pace, GateCopied)
 		if d.plan.Action.Node != id(i) {
 			t.Fatalf("%+v", d.plan.Action)
 		}
-		says(&d.w, i, rests(0))
+		editState(&d.w, i, tranquility(0))
 	}
-	d.goes(patience, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(unthrottleAfter, PhaseCopyingBlocks, "", GateCopied)
 	if want := []Paced{{id(0), 2}, {id(2), 2}}; !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Errorf("%+v", d.plan.Journal.Paced)
 	}
 }
 
 // After completion the journal can disappear at any time, so a changed value might never be restored.
-func TestNobodyIsHurriedAfterTheProof(t *testing.T) {
-	d := to(t, end)
-	everybody(&d.w, rests(2))
-	says(&d.w, 0, func(s *Says) {
+func TestNoUnthrottlingAfterCompletion(t *testing.T) {
+	d := advanceTo(t, end)
+	editAll(&d.w, tranquility(2))
+	editState(&d.w, 0, func(s *Says) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1))})
 	})
-	d.goes(time.Hour, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(time.Hour, PhaseCopyingBlocks, "", GateCopied)
 	if d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Paced != nil {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 }
 
-func TestAnotherChoiceIsGivenBack(t *testing.T) {
-	d := follows(t)
-	d.goes(patience, PhaseCopyingBlocks, Pace, GateCopied)
-	everybody(&d.w, rests(7))
-	d.goes(1, PhaseCopyingBlocks, Pace, GateCopied)
+func TestUserTranquilityIsJournalled(t *testing.T) {
+	d := laggingDrain(t)
+	d.expect(unthrottleAfter, PhaseCopyingBlocks, Pace, GateCopied)
+	editAll(&d.w, tranquility(7))
+	d.expect(1, PhaseCopyingBlocks, Pace, GateCopied)
 	if want := []Paced{{Node: id(0), Was: 7}}; !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Errorf("%+v", d.plan.Journal.Paced)
 	}
 }
 
-func TestNothingToPace(t *testing.T) {
-	for name, rests := range map[string]fact.Fact[uint64]{"none": fact.Known(uint64(0)), "not known": fact.Unknown[uint64]("absent")} {
+func TestZeroOrUnknownTranquilityIsKept(t *testing.T) {
+	for name, setting := range map[string]fact.Fact[uint64]{"none": fact.Known(uint64(0)), "not known": fact.Unknown[uint64]("absent")} {
 		t.Run(name, func(t *testing.T) {
-			d := follows(t)
-			says(&d.w, 0, func(s *Says) { s.Tranquility = rests })
-			d.goes(patience, PhaseCopyingBlocks, "", GateCopied)
+			d := laggingDrain(t)
+			editState(&d.w, 0, func(s *Says) { s.Tranquility = setting })
+			d.expect(unthrottleAfter, PhaseCopyingBlocks, "", GateCopied)
 			if d.plan.Journal.Paced != nil {
 				t.Errorf("%+v", d.plan.Journal.Paced)
 			}
@@ -255,27 +255,27 @@ func TestNothingToPace(t *testing.T) {
 
 // A lagging source is unthrottled and restored in the same way as a destination.
 func TestBusySource(t *testing.T) {
-	d := to(t, PhaseFlushingSource)
-	everybody(&d.w, rests(2))
-	says(&d.w, source, busy)
-	d.goes(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
-	says(&d.w, source, repaired(3))
-	d.goes(1, PhaseFlushingSource, "", GateQueue)
-	d.goes(patience, PhaseFlushingSource, Pace, GateQueue)
+	d := advanceTo(t, PhaseFlushingSource)
+	editAll(&d.w, tranquility(2))
+	editState(&d.w, source, busy)
+	d.expect(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
+	editState(&d.w, source, repaired(3))
+	d.expect(1, PhaseFlushingSource, "", GateQueue)
+	d.expect(unthrottleAfter, PhaseFlushingSource, Pace, GateQueue)
 	if want := []Paced{{id(source), 2}}; d.plan.Action.Node != id(source) || d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Paced, want) {
 		t.Fatalf("%+v, %+v", d.plan.Action, d.plan.Journal.Paced)
 	}
-	says(&d.w, source, rests(0))
-	d.goes(1, PhaseFlushingSource, "", GateQueue)
-	says(&d.w, source, flush)
-	d.goes(1, PhaseVerifyingSourceEmpty, List, GateListed)
+	editState(&d.w, source, tranquility(0))
+	d.expect(1, PhaseFlushingSource, "", GateQueue)
+	editState(&d.w, source, flush)
+	d.expect(1, PhaseVerifyingSourceEmpty, List, GateListed)
 	d.w.Order = nil
-	d.goes(1, PhaseCancelling, GiveBack)
-	everybody(&d.w, func(s *Says) {
-		s.Layout = member(0).says().Layout
+	d.expect(1, PhaseCancelling, GiveBack)
+	editAll(&d.w, func(s *Says) {
+		s.Layout = member(0).state().Layout
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 	})
-	d.goes(1, PhaseCancelling, Pace)
+	d.expect(1, PhaseCancelling, Pace)
 	if d.plan.Action.Node != id(source) || d.plan.Action.Tranquility != 2 {
 		t.Errorf("%+v", d.plan.Action)
 	}

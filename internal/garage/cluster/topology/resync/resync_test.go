@@ -1,0 +1,167 @@
+package resync
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func at(seconds int) time.Time {
+	return time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC).Add(time.Duration(seconds) * time.Second)
+}
+
+func table(state adminapi.WorkerState, queue uint64) adminapi.Worker {
+	return adminapi.Worker{Name: "object" + adminapi.SyncWorker, State: state, QueueLength: fact.Known(queue)}
+}
+
+func resyncWorker(id uint64, state adminapi.WorkerState, queue uint64) adminapi.Worker {
+	return adminapi.Worker{ID: id, Name: adminapi.ResyncWorker + "1", State: state, QueueLength: fact.Known(queue)}
+}
+
+// An observation is a node's state at a point in time, with the expected result.
+type observation struct {
+	at          int
+	incarnation string
+	state       Says
+	want        string
+}
+
+const (
+	idle       = adminapi.WorkerIdle
+	busy       = adminapi.WorkerBusy
+	throttled  = adminapi.WorkerThrottled
+	offloading = "a is offloading metadata or has just started"
+)
+
+func withWorkers(workers ...adminapi.Worker) Says { return Says{Workers: workers} }
+
+func TestDecide(t *testing.T) {
+	quiet, nothing := table(idle, 0), resyncWorker(1, idle, 0)
+	for name, observations := range map[string][]observation{
+		"nothing to move after the startup grace period": {
+			{0, "1", withWorkers(quiet, nothing), offloading}, {29, "1", withWorkers(quiet, nothing), offloading}, {30, "1", withWorkers(quiet, nothing), ""},
+		},
+		"blocks move ten minutes after the last row": {
+			{0, "1", withWorkers(table(busy, 0), nothing), offloading},
+			{1000, "1", withWorkers(table(busy, 0), nothing), offloading},
+			{1001, "1", withWorkers(table(idle, 1), nothing), offloading},
+			{1002, "1", withWorkers(quiet, resyncWorker(1, idle, 9)), "a may have blocks to move until 12:27:22"},
+			{1641, "1", withWorkers(table(busy, 0), resyncWorker(1, idle, 9)), "a may have blocks to move until 12:27:22"},
+			{1642, "1", withWorkers(quiet, resyncWorker(1, busy, 9)), "a is still resyncing blocks"},
+			{1643, "1", withWorkers(quiet, resyncWorker(1, throttled, 9)), "a is still resyncing blocks"},
+			{1644, "1", withWorkers(quiet, resyncWorker(1, idle, 9)), ""},
+			{1645, "2", withWorkers(), ""}, // a finished member stays finished
+		},
+		"one of two workers is always busy": {
+			{0, "1", withWorkers(quiet), offloading},
+			{30, "1", withWorkers(quiet, resyncWorker(1, idle, 9), resyncWorker(2, idle, 9)), "a may have blocks to move until 12:11:10"},
+			{700, "1", withWorkers(quiet, resyncWorker(1, idle, 9), resyncWorker(2, busy, 9)), "a is still resyncing blocks"},
+			{701, "1", withWorkers(quiet, resyncWorker(1, busy, 9), resyncWorker(2, idle, 9)), ""},
+		},
+		"queue empties early": {
+			{0, "1", withWorkers(quiet), offloading},
+			{30, "1", withWorkers(quiet, resyncWorker(1, idle, 9)), "a may have blocks to move until 12:11:10"},
+			{60, "1", withWorkers(quiet, nothing), ""},
+		},
+		"restart while offloading": {
+			{0, "1", withWorkers(table(busy, 0), nothing), offloading},
+			{60, "2", withWorkers(quiet, nothing), offloading},
+			{89, "2", withWorkers(quiet, nothing), offloading},
+			{90, "2", withWorkers(quiet, nothing), ""},
+		},
+		"failed block transfer": {
+			{0, "1", withWorkers(quiet), offloading},
+			{900, "1", Says{Workers: []adminapi.Worker{quiet, nothing}, Kept: 1}, "a failed to transfer blocks"},
+			{901, "1", withWorkers(quiet, nothing), ""},
+		},
+		"no resync workers": {{0, "1", withWorkers(quiet), offloading}, {30, "1", withWorkers(quiet), "a reported no resync workers"}},
+		"no table workers":  {{0, "1", withWorkers(nothing), offloading}, {30, "1", withWorkers(nothing), offloading}},
+	} {
+		progress := Rest{}
+		for _, l := range observations {
+			got := Why([]Member{{Name: "a", Life: l.incarnation, Says: fact.Known(l.state)}}, progress, at(l.at))
+			if !strings.HasPrefix(got, l.want) || l.want == "" && got != "" {
+				t.Errorf("%s, after %d s: %q, want %q", name, l.at, got, l.want)
+			}
+			if progress.Done("a") != (l.want == "") {
+				t.Errorf("%s, after %d s: done is %t", name, l.at, progress.Done("a"))
+			}
+		}
+	}
+}
+
+func TestRPCTimeoutExtendsDelay(t *testing.T) {
+	member := Member{Name: "a", Life: "1", RPCTimeout: 10 * time.Minute, Says: fact.Known(withWorkers(table(idle, 0), resyncWorker(1, busy, 9)))}
+	progress := Rest{}
+	for _, c := range []struct {
+		at   int
+		due  bool
+		want string
+	}{
+		{0, false, offloading}, {30, false, "a may have blocks to move until 12:21:00"}, {1259, false, "a may have blocks to move until 12:21:00"}, {1260, true, "a is still resyncing blocks"},
+	} {
+		if due := progress.Due(member, at(c.at)); due != c.due {
+			t.Errorf("after %d s: Due = %t", c.at, due)
+		}
+		if got := Why([]Member{member}, progress, at(c.at)); got != c.want {
+			t.Errorf("after %d s: %q, want %q", c.at, got, c.want)
+		}
+	}
+	if member.Life = "2"; progress.Due(member, at(1260)) {
+		t.Error("still due after a restart")
+	}
+}
+
+func TestDecideWithSeveralMembers(t *testing.T) {
+	progress := Rest{}
+	silent := fact.Unknown[Says]("no answer")
+	done := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
+	for i, c := range []struct {
+		a, b fact.Fact[Says]
+		want string
+	}{
+		{done, done, "a is offloading metadata or has just started; b is offloading metadata or has just started"},
+		{silent, done, "a did not report whether it has blocks to move: no answer"},
+		{silent, silent, "a did not report whether it has blocks to move: no answer"}, // b was done
+		{done, silent, ""},
+	} {
+		if got := Why([]Member{{Name: "a", Says: c.a}, {Name: "b", Says: c.b}}, progress, at(60*i)); got != c.want {
+			t.Errorf("%q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestFinishedMemberDoesNotHideOthers(t *testing.T) {
+	quiet := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
+	got := Why([]Member{{Name: "a", Says: quiet}, {Name: "b", Says: quiet}}, Rest{"a": {done: true}}, at(0))
+	if want := "b is offloading metadata or has just started"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestWriteCheckDelay(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{0: 10 * time.Minute, 10 * time.Second: 20 * time.Second} {
+		if got := Written(timeout); got != want {
+			t.Errorf("timeout %s: got %s, want %s", timeout, got, want)
+		}
+	}
+}
+
+func TestMemory(t *testing.T) {
+	var m Memory
+	m.Look("a", 2)["x"] = &memberProgress{done: true}
+	for _, c := range []struct {
+		store   string
+		version uint64
+		done    bool
+	}{{"a", 2, true}, {"b", 2, false}, {"a", 3, false}, {"a", 2, false}} {
+		if got := m.Look(types.UID(c.store), c.version); got.Done("x") != c.done {
+			t.Errorf("%+v: done is %t", c, got.Done("x"))
+		}
+	}
+}
