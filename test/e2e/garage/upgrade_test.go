@@ -35,7 +35,7 @@ func TestUpgradeRecoversFromBadImage(t *testing.T) {
 	f.Must(load.Mark(ctx, "a missing image"))
 	f.ApplyManifest("upgrade/missing-image.yaml")
 	untilMessage(f, v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut,
-		"garage-storage-0 is being replaced (1 of 3, each done 3s after it has caught up at the earliest), from dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0; waiting: its new Pod is not ready: container garage, ImagePullBackOff")
+		"garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff")
 	f.Must(load.EndWithEnough(ctx))
 
 	f.Must(load.Mark(ctx, "the next minor version"))
