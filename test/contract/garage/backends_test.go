@@ -22,11 +22,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-// backend makes clusters of one version.
+// backend creates real or fake clusters of one Garage version.
 type backend struct {
 	name, version string
 	make          func(*testing.T, setup) cluster
-	// groups says which groups of rows it can be held to: those that wait for blocks to go, and those that do not.
+	// slow enables the groups that wait for block deletion, and quick enables the others.
 	slow, quick bool
 }
 
@@ -76,7 +76,6 @@ type fake struct {
 
 func newFake(t *testing.T, version string, s setup) cluster {
 	t.Helper()
-	t.Helper()
 	clock := clocktesting.NewFakeClock(time.Date(2026, 11, 1, 8, 0, 0, 0, time.UTC))
 	c, err := garagefake.New(garagefake.Options{
 		Version: version, Nodes: s.nodes, ReplicationFactor: s.factor, Clock: clock, Degraded: s.degraded, DisableScrub: s.noScrub,
@@ -106,17 +105,16 @@ func (f fake) delays() (time.Duration, time.Duration) {
 func (f fake) now() time.Time       { return f.clock.Now() }
 func (f fake) wait(d time.Duration) { f.clock.Step(d) }
 
-// realCluster is processes.
+// realCluster runs Garage processes.
 type realCluster struct {
 	realgarage.Cluster
 	block time.Duration
 }
 
-// rpcTimeout makes nodes look after twice that time whether they have a new block.
+// rpcTimeout is short because nodes fetch a missing block after twice this time.
 const rpcTimeout = 5 * time.Second
 
 func newReal(t *testing.T, program realgarage.Program, s setup) cluster {
-	t.Helper()
 	t.Helper()
 	settings := map[string]any{"rpc_timeout_msec": rpcTimeout.Milliseconds(), "disable_scrub": s.noScrub}
 	if s.degraded {
@@ -178,7 +176,7 @@ func (r realCluster) id(i int) string {
 
 func (r realCluster) delays() (time.Duration, time.Duration) { return r.block, 2 * rpcTimeout }
 
-// store writes objects of one block each, which no other has, through each server in turn.
+// store writes objects with one unique block each, through each server in turn.
 func (r realCluster) store(t *testing.T, objects int) error {
 	t.Helper()
 	name := "contract-" + strings.ToLower(rand.Text())
@@ -187,7 +185,7 @@ func (r realCluster) store(t *testing.T, objects int) error {
 		return err
 	}
 	for i := range min(objects, len(r.Cluster)) {
-		if err := r.knows(t, i, bucket); err != nil {
+		if err := r.awaitBucketAccess(t, i, bucket); err != nil {
 			return err
 		}
 	}
@@ -200,10 +198,10 @@ func (r realCluster) store(t *testing.T, objects int) error {
 	return nil
 }
 
-// knows waits until a server has heard that the key may use the bucket.
-func (r realCluster) knows(t *testing.T, i int, bucket realgarage.Bucket) error {
+// awaitBucketAccess waits until the key's permissions have reached server i.
+func (r realCluster) awaitBucketAccess(t *testing.T, i int, bucket realgarage.Bucket) error {
 	t.Helper()
-	for end := r.now().Add(patience); ; r.wait(glance) {
+	for end := r.now().Add(waitTimeout); ; r.wait(pollInterval) {
 		_, err := bucket.List(t.Context(), r.Cluster[i])
 		if err == nil || r.now().After(end) {
 			return err

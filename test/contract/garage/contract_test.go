@@ -15,21 +15,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// row is one thing that Garage does.
+// row tests one behaviour of Garage.
 type row struct {
 	name string
-	// calls are the methods of the client that this row is the row of. They are made in it.
+	// calls lists the client methods that this row covers and must call.
 	calls string
-	// traps are the traps it springs, by their numbers in Garage server facts, 6 Traps for an operator.
-	traps []int
-	run   func(lab)
+	// pitfalls lists the covered entries of docs/design/garage-server.md by number.
+	pitfalls []int
+	run      func(fixture)
 }
 
-// group is rows about one cluster, in order. Each leaves it as the next one finds it.
+// group is a sequence of rows that share one cluster. Each row starts in the state that the previous one left.
 type group struct {
 	name  string
 	setup setup
-	// slow says that the rows wait for blocks to go.
+	// slow is true if the rows wait for block deletion.
 	slow bool
 	rows []row
 }
@@ -38,19 +38,19 @@ func table() []group {
 	return slices.Concat(freshRows(), settledRows(), processRows(), transitionRows(), drainRows())
 }
 
-// beyond has the traps that no row springs, and why.
-var beyond = map[int]string{
+// untested gives the reason for each pitfall that no row covers.
+var untested = map[int]string{
 	5:  "the client has no such calls",
-	10: "a second process with the same disk is no matter of this API",
-	12: "the paths of data are configuration",
-	13: "needs an error of a disk",
+	10: "duplicate processes are outside the Admin API",
+	12: "data paths are server configuration",
+	13: "needs a disk error",
 	15: "the replication factor is configuration",
 	16: "dynamic tokens and S3 are not used by the client",
-	22: "the network's names are configuration",
+	22: "RPC addresses are server configuration",
 	23: "the configuration is not read over this API",
 	25: "Fjall is not compiled into the servers under test",
-	27: "buckets and keys are not asked for by the client",
-	28: "the files of a node are not reached over this API",
+	27: "the client has no bucket or key calls",
+	28: "the Admin API has no access to a node's files",
 }
 
 func TestContract(t *testing.T) {
@@ -58,7 +58,7 @@ func TestContract(t *testing.T) {
 	counted := map[string]int{}
 	t.Cleanup(func() {
 		for _, name := range slices.Sorted(maps.Keys(counted)) {
-			t.Logf("proof: the contract on %s: %d rows", name, counted[name])
+			t.Logf("ran the contract on %s: %d rows", name, counted[name])
 		}
 	})
 	for _, b := range backends(t) {
@@ -70,7 +70,7 @@ func TestContract(t *testing.T) {
 				}
 				t.Run(g.name, func(t *testing.T) {
 					t.Parallel()
-					n := g.hold(t, b)
+					n := g.runOn(t, b)
 					mu.Lock()
 					defer mu.Unlock()
 					counted[b.name] += n
@@ -80,37 +80,37 @@ func TestContract(t *testing.T) {
 	}
 }
 
-// hold holds one backend to the rows of a group, and counts them.
-func (g group) hold(t *testing.T, b backend) (held int) {
+// runOn runs the group on a new cluster and returns the number of rows.
+func (g group) runOn(t *testing.T, b backend) (ran int) {
 	t.Helper()
 	c := b.make(t, g.setup)
-	l := lab{T: t, cluster: c, version: parseVersion(t, b.version), nodes: g.setup.nodes}
-	l.asked = &asked{by: c.transport(), endpoints: map[string]bool{}}
+	l := fixture{T: t, cluster: c, version: parseVersion(t, b.version), nodes: g.setup.nodes}
+	l.callLog = &callLog{by: c.transport(), endpoints: map[string]bool{}}
 	l.connected()
 	if g.setup.laidOut {
 		l.layOut()
 		l.check(c.store(t, g.setup.objects))
-		l.inTrees()
+		l.awaitMerkleTrees()
 	}
 	for _, r := range g.rows {
 		t.Run(r.name, func(t *testing.T) {
 			l := l
-			l.T, l.asked = t, &asked{by: c.transport(), endpoints: map[string]bool{}}
+			l.T, l.callLog = t, &callLog{by: c.transport(), endpoints: map[string]bool{}}
 			r.run(l)
 			for call := range strings.FieldsSeq(r.calls) {
-				if !l.asked.endpoints[call] {
+				if !l.callLog.endpoints[call] {
 					t.Errorf("%s is not called", call)
 				}
 			}
 		})
-		held++
+		ran++
 	}
-	return held
+	return ran
 }
 
-// TestTable wants a row for each call of the client, and one or a reason for each trap.
-func TestTable(t *testing.T) {
-	called, sprung, rows := map[string]bool{}, map[int]bool{}, 0
+// Every client method needs a row, and every pitfall needs either a row or an entry in untested.
+func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
+	called, covered, rows := map[string]bool{}, map[int]bool{}, 0
 	names := map[string]bool{}
 	for _, g := range table() {
 		for _, r := range g.rows {
@@ -118,8 +118,8 @@ func TestTable(t *testing.T) {
 			for call := range strings.FieldsSeq(r.calls) {
 				called[call] = true
 			}
-			for _, trap := range r.traps {
-				sprung[trap] = true
+			for _, pitfall := range r.pitfalls {
+				covered[pitfall] = true
 			}
 			if names[g.name+"/"+r.name] {
 				t.Errorf("two rows are called %s/%s", g.name, r.name)
@@ -132,13 +132,13 @@ func TestTable(t *testing.T) {
 		methods[method.Name] = true
 	}
 	if diff := cmp.Diff(methods, called); diff != "" {
-		t.Errorf("calls (-of the client +with a row):\n%s", diff)
+		t.Errorf("calls (-client methods +covered):\n%s", diff)
 	}
-	const traps = 28
-	for trap := 1; trap <= traps; trap++ {
-		if _, reason := beyond[trap]; sprung[trap] == reason {
-			t.Errorf("trap %d: sprung %t, and a reason why not %t", trap, sprung[trap], reason)
+	const pitfalls = 28
+	for pitfall := 1; pitfall <= pitfalls; pitfall++ {
+		if _, reason := untested[pitfall]; covered[pitfall] == reason {
+			t.Errorf("pitfall %d: covered=%t, listed as untested=%t; want exactly one", pitfall, covered[pitfall], reason)
 		}
 	}
-	t.Logf("proof: the contract has %d rows, springs %d of %d traps and makes %d calls", rows, len(sprung), traps, len(called))
+	t.Logf("the contract has %d rows and covers %d of %d pitfalls and %d calls", rows, len(covered), pitfalls, len(called))
 }

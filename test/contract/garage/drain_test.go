@@ -10,18 +10,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// drainRows follow nodes from the Apply that removes them until their blocks are gone.
+// drainRows follows a node from the removal of its role to the deletion of its blocks.
 func drainRows() []group {
 	return []group{
 		{name: "a drain begins", setup: setup{nodes: 4, laidOut: true, objects: 40}, rows: []row{
-			{name: "the layout settles while all blocks are there", run: removed},
-			{name: "a clean repair and idle workers prove nothing", traps: []int{2}, run: emptied},
+			{name: "the layout settles before any block is deleted", run: settlesWithBlocksLeft},
+			{name: "a clean repair and idle workers prove nothing", pitfalls: []int{2}, run: idleWithBlocksLeft},
 		}},
 		{name: "a drain", slow: true, setup: setup{nodes: 4, laidOut: true, objects: 40}, rows: []row{
-			{name: "the blocks go, and then the queue", run: gone},
+			{name: "the blocks are deleted and the queue empties", run: blocksAreDeleted},
 		}},
 		{name: "a drain whose destination is dead", slow: true, setup: setup{nodes: 3, factor: 2, laidOut: true, objects: 12}, rows: []row{
-			{name: "its blocks stay, and fail", run: drainWithoutDestination},
+			{name: "the source keeps its blocks and reports errors", run: drainWithoutDestination},
 		}},
 		{name: "a drain with a repair of its destination", slow: true, setup: setup{nodes: 2, factor: 1, laidOut: true, objects: 12}, rows: []row{
 			{name: "the destination copies while the source still has everything", run: destinationCopies},
@@ -30,7 +30,7 @@ func drainRows() []group {
 }
 
 // removeLast removes the last node.
-func (l lab) removeLast() (last int) {
+func (l fixture) removeLast() (last int) {
 	l.Helper()
 	last = l.nodes - 1
 	l.stage(0, adminapi.Remove(l.node(last)))
@@ -39,29 +39,28 @@ func (l lab) removeLast() (last int) {
 	return last
 }
 
-func (l lab) idle(i int) bool {
+func (l fixture) idle(i int) bool {
 	l.Helper()
 	worker := l.workers(i)[adminapi.ResyncWorker+"1"]
 	return worker.State == adminapi.WorkerIdle && worker.Errors == 0
 }
 
-// untilEmpty waits until a node that has lost its role has given all rows away by which it has blocks. Where another one did not answer it
-// in time, as on a busy machine, it compares with that one again after ten minutes, or when it is told to.
-func (l lab) untilEmpty(i int) {
+// untilEmpty waits until a removed node has offloaded its rows. After an RPC timeout on a busy host, Garage would wait
+// ten minutes to retry, so this triggers table repairs.
+func (l fixture) untilEmpty(i int) {
 	l.Helper()
-	told := l.now()
+	lastRepair := l.now()
 	l.within(5*time.Minute, "no row refers to a block", func() bool {
 		rows, _, known := l.rows(i)
-		if known && rows > 0 && l.now().Sub(told) > 15*time.Second {
+		if known && rows > 0 && l.now().Sub(lastRepair) > 15*time.Second {
 			must[adminapi.NodeID](l)(l.client(i).LaunchRepairOperation(l.Context(), adminapi.RepairTables))
-			told = l.now()
+			lastRepair = l.now()
 		}
 		return known && rows == 0
 	})
 }
 
-// removed has nobody wait for blocks.
-func removed(l lab) {
+func settlesWithBlocksLeft(l fixture) {
 	has := l.onDisk(3)
 	if has == 0 {
 		l.Fatal("the node has no blocks")
@@ -79,9 +78,9 @@ func removed(l lab) {
 	}
 }
 
-// emptied has everything that idle workers and a clean repair seem to prove, long before the first block goes: that takes ten
-// minutes. Before Garage 2.3 nobody says how many rows there are.
-func emptied(l lab) {
+// idleWithBlocksLeft shows a clean repair and an idle worker ten minutes before the first block is deleted. Row counts
+// are unavailable before Garage 2.3.
+func idleWithBlocksLeft(l fixture) {
 	has := l.onDisk(3)
 	_, _, counts := l.rows(3)
 	if counts {
@@ -97,7 +96,7 @@ func emptied(l lab) {
 	l.always(3*time.Second, "all blocks stay", func() bool { return l.onDisk(3) == has })
 }
 
-func gone(l lab) {
+func blocksAreDeleted(l fixture) {
 	if l.onDisk(3) == 0 {
 		l.Fatal("the node has no blocks")
 	}
@@ -106,7 +105,7 @@ func gone(l lab) {
 	l.untilEmpty(3)
 	empty := l.now()
 	block, pull := l.delays()
-	l.within(block+pull+30*time.Second, "the blocks go", func() bool { return l.onDisk(3) == 0 })
+	l.within(block+pull+30*time.Second, "the blocks are deleted", func() bool { return l.onDisk(3) == 0 })
 	l.Logf("the blocks were gone %s after the rows", l.now().Sub(empty).Round(time.Second))
 	l.within(block+pull, "the queue is empty", func() bool { _, queue, _ := l.rows(3); return queue == 0 })
 	if failed := must[adminapi.Answer[[]adminapi.BlockError]](l)(l.client(3).ListBlockErrors(l.Context())).Value; len(failed) > 0 {
@@ -119,8 +118,8 @@ func gone(l lab) {
 	}
 }
 
-// drainWithoutDestination kills one of two nodes that remain, after the metadata is there.
-func drainWithoutDestination(l lab) {
+// drainWithoutDestination kills one of the two remaining nodes after the metadata has moved.
+func drainWithoutDestination(l fixture) {
 	last := l.removeLast()
 	l.settled(l.all()...)
 	l.untilEmpty(last)
@@ -150,7 +149,7 @@ func drainWithoutDestination(l lab) {
 	}
 }
 
-func destinationCopies(l lab) {
+func destinationCopies(l fixture) {
 	has := l.onDisk(1)
 	if has == 0 || has == 12 {
 		l.Fatalf("the source has %d of 12 blocks", has)

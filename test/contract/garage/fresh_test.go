@@ -19,39 +19,39 @@ var (
 	before24 = adminapi.Version{Major: 2, Minor: 4}
 )
 
-// before says whether the cluster's version is older.
-func (l lab) before(v adminapi.Version) bool { return l.version.Compare(v) < 0 }
+// before reports whether the cluster's Garage version is older than v.
+func (l fixture) before(v adminapi.Version) bool { return l.version.Compare(v) < 0 }
 
-// freshRows are about nodes without a layout: four, with three copies of everything.
+// freshRows uses four nodes with replication factor 3 and no layout.
 func freshRows() []group {
 	return []group{{name: "before the first layout", setup: setup{nodes: 4}, rows: []row{
-		{name: "a node answers for itself, with its version", calls: "GetNodeInfo", traps: []int{26}, run: nodesAnswerForThemselves},
-		{name: "since 2.4 a node says where it is, and how full", calls: "GetNodeInfo", run: nodesSayMore},
-		{name: "what a version does not say is unknown", calls: "GetNodeStatistics", run: unknownByVersion},
+		{name: "a node reports its own ID and version", calls: "GetNodeInfo", pitfalls: []int{26}, run: nodesAnswerForThemselves},
+		{name: "since 2.4 a node reports its address and disk space", calls: "GetNodeInfo", run: extendedNodeInfo},
+		{name: "statistics missing from a version are unknown", calls: "GetNodeStatistics", run: unknownByVersion},
 		{name: "the nodes know each other", calls: "GetClusterStatus", run: nodesKnowEachOther},
-		{name: "health without a layout depends on the version", calls: "GetClusterHealth", traps: []int{17, 18}, run: healthWithoutLayout},
-		{name: "layout 0 is empty and settled", calls: "GetClusterLayout GetClusterLayoutHistory", traps: []int{19}, run: layoutZero},
-		{name: "another token is denied, as is one with a dot", run: otherTokens},
+		{name: "health without a layout depends on the version", calls: "GetClusterHealth", pitfalls: []int{17, 18}, run: healthWithoutLayout},
+		{name: "layout 0 is empty and settled", calls: "GetClusterLayout GetClusterLayoutHistory", pitfalls: []int{19}, run: layoutZero},
+		{name: "wrong tokens and tokens with a dot are denied", run: otherTokens},
 		{name: "other paths and methods are bad requests", run: otherRequests},
-		{name: "too few nodes are refused with 500, and by a preview with 200", calls: "PreviewClusterLayoutChanges ApplyClusterLayout", traps: []int{21}, run: tooFewNodes},
-		{name: "staged changes of several writers add up", calls: "UpdateClusterLayout", traps: []int{6}, run: stagingAddsUp},
-		{name: "reverting drops what others staged", calls: "RevertClusterLayout", traps: []int{9}, run: revertingIsGlobal},
-		{name: "a role without a capacity is a gateway", traps: []int{1}, run: roleWithoutCapacity},
-		{name: "a role for a node that nobody knows is taken", run: roleForNobody},
+		{name: "too few nodes are refused with 500, and by a preview with 200", calls: "PreviewClusterLayoutChanges ApplyClusterLayout", pitfalls: []int{21}, run: tooFewNodes},
+		{name: "staged changes of several writers add up", calls: "UpdateClusterLayout", pitfalls: []int{6}, run: stagingAddsUp},
+		{name: "reverting drops what others staged", calls: "RevertClusterLayout", pitfalls: []int{9}, run: revertingIsGlobal},
+		{name: "a role without a capacity is a gateway", pitfalls: []int{1}, run: roleWithoutCapacity},
+		{name: "a role for an unknown node is accepted", run: roleForUnknownNode},
 		{name: "bad changes are bad requests, and stage nothing", run: badChanges},
-		{name: "removing what is not there", run: phantomRemoval},
+		{name: "removing a missing role stays staged before 2.4", run: phantomRemoval},
 		{name: "too few zones are refused", run: tooFewZones},
-		{name: "a gateway's zone counts for the maximum", traps: []int{20}, run: gatewayZoneCounts},
+		{name: "a gateway's zone counts for the maximum", pitfalls: []int{20}, run: gatewayZoneCounts},
 		{name: "a preview computes what Apply makes, and changes nothing", calls: "PreviewClusterLayoutChanges", run: previewThenApply},
-		{name: "with a layout everybody calls the cluster healthy", calls: "GetClusterHealth", run: healthy},
+		{name: "every node reports healthy after the first layout", calls: "GetClusterHealth", run: healthy},
 	}}}
 }
 
-func nodesAnswerForThemselves(l lab) {
+func nodesAnswerForThemselves(l fixture) {
 	for i := range l.nodes {
 		answer := must[adminapi.Answer[adminapi.NodeInfo]](l)(l.client(i).GetNodeInfo(l.Context()))
 		if answer.Node != l.node(i) {
-			l.Errorf("node %d says %s, want %s", i, answer.Node, l.node(i))
+			l.Errorf("node %d reports ID %s, want %s", i, answer.Node, l.node(i))
 		}
 		info := answer.Value
 		if version, known := info.Version.Get(); !known || version != l.version {
@@ -66,8 +66,7 @@ func nodesAnswerForThemselves(l lab) {
 	}
 }
 
-// nodesSayMore has what a node says of itself since Garage 2.4.
-func nodesSayMore(l lab) {
+func extendedNodeInfo(l fixture) {
 	info := must[adminapi.Answer[adminapi.NodeInfo]](l)(l.client(1).GetNodeInfo(l.Context())).Value
 	addr, hasAddr := info.Addr.Get()
 	draining, hasDraining := info.Draining.Get()
@@ -83,7 +82,7 @@ func nodesSayMore(l lab) {
 	}
 }
 
-func unknownByVersion(l lab) {
+func unknownByVersion(l fixture) {
 	value := must[adminapi.Answer[adminapi.NodeStatistics]](l)(l.client(0).GetNodeStatistics(l.Context())).Value
 	tables, known := value.Tables.Get()
 	blocks, alsoKnown := value.Blocks.Get()
@@ -100,7 +99,7 @@ func unknownByVersion(l lab) {
 	}
 }
 
-func nodesKnowEachOther(l lab) {
+func nodesKnowEachOther(l fixture) {
 	status := must[adminapi.ClusterStatus](l)(l.client(1).GetClusterStatus(l.Context()))
 	if status.LayoutVersion != 0 || len(status.Nodes) != l.nodes {
 		l.Errorf("layout %d and %d nodes", status.LayoutVersion, len(status.Nodes))
@@ -112,7 +111,7 @@ func nodesKnowEachOther(l lab) {
 			l.Errorf("node %d: %t, %+v", i, known, node)
 		}
 	}
-	l.eventually("the node has heard what the others are", func() bool {
+	l.eventually("the node has received its peers' status", func() bool {
 		node, _ := l.seen(1, l.node(2))
 		name, _ := node.GarageVersion.Get()
 		space, known := node.Data.Get()
@@ -120,7 +119,7 @@ func nodesKnowEachOther(l lab) {
 	})
 }
 
-func healthWithoutLayout(l lab) {
+func healthWithoutLayout(l fixture) {
 	want := adminapi.ClusterHealth{Status: adminapi.OutOfService, KnownNodes: 4, ConnectedNodes: 4}
 	if l.before(before21) {
 		want.Status, want.Partitions = adminapi.Healthy, 256
@@ -136,7 +135,7 @@ func healthWithoutLayout(l lab) {
 	}
 }
 
-func layoutZero(l lab) {
+func layoutZero(l fixture) {
 	layout := l.layout(0)
 	if layout.Version != 0 || len(layout.Roles) > 0 || len(layout.Staged) > 0 || layout.StagedRedundancy != nil || layout.Redundancy.AtLeast != 0 {
 		l.Errorf("%+v", layout)
@@ -148,11 +147,11 @@ func layoutZero(l lab) {
 	}
 }
 
-func otherTokens(l lab) {
+func otherTokens(l fixture) {
 	base, token := l.address(0)
 	_, err := l.clientWith(base, strings.Repeat("0", len(token))).GetNodeInfo(l.Context())
 	if e, ok := errors.AsType[*adminapi.Error](err); !ok || e.Class != adminapi.AccessDenied || e.MayHaveHappened() {
-		l.Errorf("got %v, want that access is denied", err)
+		l.Errorf("got %v, want AccessDenied", err)
 	}
 	for _, other := range []string{token + ".x", token[:8] + "." + token[8:], "x"} {
 		if status, reply := l.raw(0, http.MethodGet, "/v2/GetClusterStatus", other, ""); status != http.StatusForbidden || reply["code"] != "AccessDenied" {
@@ -161,10 +160,10 @@ func otherTokens(l lab) {
 	}
 }
 
-func otherRequests(l lab) {
+func otherRequests(l fixture) {
 	for path, method := range map[string]string{
 		"/v2/getClusterStatus": http.MethodGet, "/v2/GetClusterStatus": http.MethodPost, "/v2/ApplyClusterLayout": http.MethodGet,
-		"/v2/GetNodeInfo": http.MethodGet, // without saying of which node
+		"/v2/GetNodeInfo": http.MethodGet, // no node parameter
 	} {
 		if status, reply := l.raw(0, method, path, "", "{}"); status != http.StatusBadRequest || reply["code"] != "InvalidRequest" {
 			l.Errorf("%s %s: %d %v", method, path, status, reply)
@@ -172,7 +171,7 @@ func otherRequests(l lab) {
 	}
 }
 
-func tooFewNodes(l lab) {
+func tooFewNodes(l fixture) {
 	l.stage(0, adminapi.Assign(l.node(0), storage("z")), adminapi.Assign(l.node(1), storage("z")))
 	_, err := l.client(0).PreviewClusterLayoutChanges(l.Context())
 	l.refused(err, "smaller than the replication factor (3)")
@@ -192,8 +191,8 @@ func tooFewNodes(l lab) {
 	l.revert(0)
 }
 
-// revert drops what is staged, and waits until nobody has it.
-func (l lab) revert(i int) {
+// revert discards the staged changes and waits until all nodes agree.
+func (l fixture) revert(i int) {
 	l.Helper()
 	layout := must[adminapi.Layout](l)(l.client(i).RevertClusterLayout(l.Context()))
 	if len(layout.Staged) > 0 || layout.StagedRedundancy != nil {
@@ -202,7 +201,7 @@ func (l lab) revert(i int) {
 	l.agreed(layout.Version, l.all()...)
 }
 
-func (l lab) staged(i int) map[adminapi.NodeID]adminapi.RoleChange {
+func (l fixture) staged(i int) map[adminapi.NodeID]adminapi.RoleChange {
 	l.Helper()
 	changes := map[adminapi.NodeID]adminapi.RoleChange{}
 	for _, change := range l.layout(i).Staged {
@@ -211,17 +210,17 @@ func (l lab) staged(i int) map[adminapi.NodeID]adminapi.RoleChange {
 	return changes
 }
 
-func stagingAddsUp(l lab) {
+func stagingAddsUp(l fixture) {
 	first, second := adminapi.Assign(l.node(0), storage("z")), adminapi.Assign(l.node(1), storage("z"))
 	l.stage(0, first)
-	l.eventually("node 1 hears of it", func() bool { return len(l.staged(1)) == 1 })
+	l.eventually("node 1 receives the change", func() bool { return len(l.staged(1)) == 1 })
 	layout := l.stage(1, second)
 	if len(layout.Staged) != 2 {
 		l.Errorf("node 1 has %+v", layout.Staged)
 	}
 	want := map[adminapi.NodeID]adminapi.RoleChange{l.node(0): first, l.node(1): second}
 	for i := range l.nodes {
-		l.eventually("everybody has both", func() bool { return maps.EqualFunc(want, l.staged(i), adminapi.RoleChange.Equal) })
+		l.eventually("every node has both changes", func() bool { return maps.EqualFunc(want, l.staged(i), adminapi.RoleChange.Equal) })
 	}
 	third := adminapi.Assign(l.node(0), storage("y"))
 	l.stage(0, third)
@@ -230,14 +229,14 @@ func stagingAddsUp(l lab) {
 	}
 }
 
-func revertingIsGlobal(l lab) {
+func revertingIsGlobal(l fixture) {
 	if len(l.staged(2)) == 0 {
 		l.Fatal("nothing is staged by others")
 	}
 	l.revert(2)
 }
 
-func roleWithoutCapacity(l lab) {
+func roleWithoutCapacity(l fixture) {
 	status, reply := l.raw(0, http.MethodPost, "/v2/UpdateClusterLayout", "",
 		`{"roles":[{"id":"`+l.id(0)+`","zone":"z","tags":[]}]}`)
 	if status != http.StatusOK {
@@ -253,20 +252,20 @@ func roleWithoutCapacity(l lab) {
 	l.revert(0)
 }
 
-const nobody = adminapi.NodeID("0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef")
+const unknownNode = adminapi.NodeID("0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef")
 
-func roleForNobody(l lab) {
-	change := adminapi.Assign(nobody, storage("z"))
+func roleForUnknownNode(l fixture) {
+	change := adminapi.Assign(unknownNode, storage("z"))
 	if layout := l.stage(0, change); len(layout.Staged) != 1 || !layout.Staged[0].Equal(change) {
 		l.Errorf("%+v", layout.Staged)
 	}
-	if _, known := l.seen(0, nobody); known {
+	if _, known := l.seen(0, unknownNode); known {
 		l.Error("the node is known before it has a role")
 	}
 	l.revert(0)
 }
 
-func badChanges(l lab) {
+func badChanges(l fixture) {
 	for name, body := range map[string]string{
 		"a small capacity": `{"roles":[{"id":"` + l.id(0) + `","zone":"z","tags":[],"capacity":1023}]}`,
 		"no id":            `{"roles":[{"id":"abc","zone":"z","tags":[],"capacity":4096}]}`,
@@ -284,16 +283,16 @@ func badChanges(l lab) {
 }
 
 // phantomRemoval is a staged removal of a node without a role. Before Garage 2.4 it stays staged for ever.
-func phantomRemoval(l lab) {
-	l.stage(0, adminapi.Remove(nobody))
-	_, shown := l.staged(0)[nobody]
+func phantomRemoval(l fixture) {
+	l.stage(0, adminapi.Remove(unknownNode))
+	_, shown := l.staged(0)[unknownNode]
 	if shown != l.before(before24) {
 		l.Errorf("it shows as staged: %t", shown)
 	}
 	l.revert(0)
 }
 
-func (l lab) stageStorage(nodes ...int) {
+func (l fixture) stageStorage(nodes ...int) {
 	l.Helper()
 	var roles []adminapi.RoleChange
 	for _, i := range nodes {
@@ -302,7 +301,7 @@ func (l lab) stageStorage(nodes ...int) {
 	l.stage(0, roles...)
 }
 
-func tooFewZones(l lab) {
+func tooFewZones(l fixture) {
 	l.stageStorage(0, 1, 2)
 	two := adminapi.ZoneRedundancy{AtLeast: 2}
 	layout := must[adminapi.Layout](l)(l.client(0).UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Redundancy: &two}))
@@ -316,7 +315,7 @@ func tooFewZones(l lab) {
 	l.revert(0)
 }
 
-func gatewayZoneCounts(l lab) {
+func gatewayZoneCounts(l fixture) {
 	l.stageStorage(0, 1, 2)
 	l.stage(0, adminapi.Assign(l.node(3), adminapi.Role{Zone: "y", Capacity: adminapi.Gateway()}))
 	_, err := l.client(0).ApplyClusterLayout(l.Context(), 1)
@@ -324,7 +323,7 @@ func gatewayZoneCounts(l lab) {
 	l.revert(0)
 }
 
-func previewThenApply(l lab) {
+func previewThenApply(l fixture) {
 	l.stageStorage(0, 1, 2)
 	preview := must[adminapi.Computation](l)(l.client(0).PreviewClusterLayoutChanges(l.Context()))
 	if layout := l.layout(0); layout.Version != 0 || len(layout.Staged) != 3 {
@@ -338,8 +337,8 @@ func previewThenApply(l lab) {
 	}
 }
 
-// firstLayout wants three nodes, each with all partitions.
-func (l lab) firstLayout(name string, computed adminapi.Computation) {
+// firstLayout checks that three nodes each store all partitions.
+func (l fixture) firstLayout(name string, computed adminapi.Computation) {
 	l.Helper()
 	layout := computed.Layout
 	if _, known := computed.MovedPartitions.Get(); known {
@@ -357,10 +356,10 @@ func (l lab) firstLayout(name string, computed adminapi.Computation) {
 	}
 }
 
-func healthy(l lab) {
+func healthy(l fixture) {
 	want := adminapi.ClusterHealth{
 		Status: adminapi.Healthy, KnownNodes: 4, ConnectedNodes: 4, StorageNodes: 3, StorageNodesUp: 3,
 		Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256,
 	}
-	l.each("everybody calls the cluster healthy", l.all(), func(i int) bool { return l.health(i) == want })
+	l.each("every node reports healthy", l.all(), func(i int) bool { return l.health(i) == want })
 }

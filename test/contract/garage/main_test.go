@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// parallel is how many groups of rows run at a time: most of them wait for servers to forget a dead neighbour.
+// parallel is the number of concurrent groups. They mostly wait for servers to detect a dead peer.
 const parallel = "6"
 
 func TestMain(m *testing.M) {

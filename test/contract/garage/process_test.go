@@ -9,23 +9,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// processRows are about processes that end and start.
+// processRows covers nodes that stop and restart.
 func processRows() []group {
 	return []group{{name: "processes", setup: setup{nodes: 4, laidOut: true}, rows: []row{
-		{name: "a dead node does not answer, and nothing has happened", run: deadNode},
+		{name: "calls to a stopped node fail without effect", run: deadNode},
 		{
-			name:  "a node is asked and told through another one",
+			name:  "per-node calls are forwarded to a peer",
 			calls: "GetNodeInfo GetNodeStatistics ListWorkers GetWorkerVariable SetWorkerVariable LaunchRepairOperation ListBlockErrors", run: throughAnother,
 		},
-		{name: "a restart forgets repairs and counts workers anew", traps: []int{24}, run: restartForgets},
+		{name: "a restart resets repairs and worker IDs", pitfalls: []int{24}, run: restartForgets},
 		{name: "a restart keeps the variables of resync", run: restartKeepsVariables},
-		{name: "neighbours notice a death late", run: deathIsNoticed},
-		{name: "a node that starts does not know who is dead", run: unseenNode},
-		{name: "a node whose disk is empty is another node", traps: []int{11}, run: emptyDisk},
+		{name: "peers detect a dead node with a delay", run: deathIsNoticed},
+		{name: "a restarted node has no details of a dead peer", run: unseenNode},
+		{name: "an empty disk gives a node a new ID", pitfalls: []int{11}, run: emptyDisk},
 	}}}
 }
 
-func deadNode(l lab) {
+func deadNode(l fixture) {
 	l.check(l.stop(3))
 	for name, call := range map[string]func(*adminapi.Client) error{
 		"read":   func(c *adminapi.Client) error { _, err := c.GetNodeInfo(l.Context()); return err },
@@ -40,8 +40,8 @@ func deadNode(l lab) {
 	l.connected()
 }
 
-// throughAnother asks node 3 through node 0, and then when it is dead.
-func throughAnother(l lab) {
+// throughAnother calls node 3 through node 0, first while it runs and then after it stops.
+func throughAnother(l fixture) {
 	other := adminapi.Through(l.client(0), l.node(3))
 	blocks, err := other.ListBlockErrors(l.Context())
 	l.check(err)
@@ -58,13 +58,13 @@ func throughAnother(l lab) {
 	}
 	name, _ := adminapi.RepairBlocks.Worker()
 	l.eventually("its repair is listed by both", func() bool {
-		said := must[adminapi.Answer[[]adminapi.Worker]](l)(other.ListWorkers(l.Context()))
+		listed := must[adminapi.Answer[[]adminapi.Worker]](l)(other.ListWorkers(l.Context()))
 		_, there := l.workers(3)[name]
-		return there && said.Node == l.node(3) && slices.ContainsFunc(said.Value, func(w adminapi.Worker) bool { return w.Name == name })
+		return there && listed.Node == l.node(3) && slices.ContainsFunc(listed.Value, func(w adminapi.Worker) bool { return w.Name == name })
 	})
 	for i, want := range map[int]string{0: "2", 3: "5"} {
 		if got := must[adminapi.Answer[string]](l)(l.client(i).GetWorkerVariable(l.Context(), adminapi.ResyncTranquility)).Value; got != want {
-			l.Errorf("node %d rests %s times as long as it works, want %s", i, got, want)
+			l.Errorf("node %d has tranquility %s, want %s", i, got, want)
 		}
 	}
 	if got := must[adminapi.Answer[string]](l)(other.GetWorkerVariable(l.Context(), adminapi.ResyncTranquility)); got.Node != l.node(3) || got.Value != "5" {
@@ -72,12 +72,12 @@ func throughAnother(l lab) {
 	}
 	must[adminapi.NodeID](l)(other.SetWorkerVariable(l.Context(), adminapi.ResyncTranquility, "2"))
 	l.check(l.stop(3))
-	l.eventually("nobody answers for it", func() bool { _, err := other.GetNodeInfo(l.Context()); return err != nil })
+	l.eventually("forwarded calls fail", func() bool { _, err := other.GetNodeInfo(l.Context()); return err != nil })
 	l.startAgain(3)
 	l.connected()
 }
 
-func restartForgets(l lab) {
+func restartForgets(l fixture) {
 	before := l.repaired(2, adminapi.RepairBlocks)
 	l.restart(2)
 	l.eventually("the workers are there", func() bool { _, there := l.workers(2)[adminapi.ResyncWorker+"8"]; return there })
@@ -95,7 +95,7 @@ func restartForgets(l lab) {
 	l.connected()
 }
 
-func restartKeepsVariables(l lab) {
+func restartKeepsVariables(l fixture) {
 	must[adminapi.NodeID](l)(l.client(2).SetWorkerVariable(l.Context(), "resync-tranquility", "7"))
 	l.restart(2)
 	if got := must[adminapi.Answer[string]](l)(l.client(2).GetWorkerVariable(l.Context(), "resync-tranquility")).Value; got != "7" {
@@ -104,9 +104,9 @@ func restartKeepsVariables(l lab) {
 	l.connected()
 }
 
-// deathIsNoticed counts how often the neighbours call the cluster healthy although a node is dead.
-func deathIsNoticed(l lab) {
-	l.eventually("everybody calls the cluster healthy", func() bool { return l.health(0).Status == adminapi.Healthy })
+// deathIsNoticed also logs how often peers report healthy after a node has died.
+func deathIsNoticed(l fixture) {
+	l.eventually("the cluster is healthy", func() bool { return l.health(0).Status == adminapi.Healthy })
 	l.check(l.kill(3))
 	stale := 0
 	l.eventually("the neighbours notice", func() bool {
@@ -120,15 +120,15 @@ func deathIsNoticed(l lab) {
 		}
 		return noticed
 	})
-	l.Logf("%d times a neighbour of a dead node said healthy", stale)
+	l.Logf("peers of a dead node reported healthy %d times", stale)
 	node, _ := l.seen(0, l.node(3))
 	if _, known := node.LastSeenSecondsAgo.Get(); node.Up || node.Role == nil || !known {
 		l.Errorf("%+v", node)
 	}
 }
 
-// unseenNode finds node 3 dead.
-func unseenNode(l lab) {
+// unseenNode relies on the previous row having killed node 3.
+func unseenNode(l fixture) {
 	l.restart(0)
 	l.eventually("node 0 is connected", func() bool { return l.sees(0, l.node(1)) && l.sees(0, l.node(2)) })
 	node, known := l.seen(0, l.node(3))
@@ -141,10 +141,10 @@ func unseenNode(l lab) {
 	}
 	l.startAgain(3)
 	l.connected()
-	l.each("everybody calls the cluster healthy", l.all(), func(i int) bool { return l.health(i).Status == adminapi.Healthy })
+	l.each("every node reports healthy", l.all(), func(i int) bool { return l.health(i).Status == adminapi.Healthy })
 }
 
-func emptyDisk(l lab) {
+func emptyDisk(l fixture) {
 	old := l.node(3)
 	l.check(l.stop(3))
 	l.check(l.wipe(3))
@@ -158,7 +158,7 @@ func emptyDisk(l lab) {
 		was, _ := l.seen(0, old)
 		return known && is.Up && is.Role == nil && !was.Up && was.Role != nil
 	})
-	l.eventually("the new node takes the layout over", func() bool { return l.layout(3).Version == l.layout(0).Version })
+	l.eventually("the new node receives the layout", func() bool { return l.layout(3).Version == l.layout(0).Version })
 	if health := l.health(0); health.Status != adminapi.Degraded || health.StorageNodesUp != 3 || health.ConnectedNodes != 4 {
 		l.Errorf("%+v", health)
 	}

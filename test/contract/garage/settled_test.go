@@ -14,40 +14,40 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// settledRows are about nodes at rest.
+// settledRows covers clusters in steady state.
 func settledRows() []group {
 	return []group{
-		{name: "at rest", setup: setup{nodes: 3, laidOut: true, objects: 12}, rows: []row{
-			{name: "to connect to a connected node succeeds, and to nobody fails", calls: "ConnectClusterNodes", run: connecting},
-			{name: "a snapshot's success is null", calls: "CreateMetadataSnapshot", traps: []int{21}, run: snapshots},
+		{name: "steady state", setup: setup{nodes: 3, laidOut: true, objects: 12}, rows: []row{
+			{name: "connecting succeeds for connected nodes and fails for unknown ones", calls: "ConnectClusterNodes", run: connecting},
+			{name: "a snapshot's success is null", calls: "CreateMetadataSnapshot", pitfalls: []int{21}, run: snapshots},
 			{name: "seven of eight resync workers are disabled", calls: "ListWorkers", run: disabledWorkers},
-			{name: "a queue is not empty although its worker is idle", traps: []int{2}, run: idleIsNotEmpty},
-			{name: "variables are read and set, or refused with status 200", calls: "GetWorkerVariable SetWorkerVariable", traps: []int{21}, run: variables},
-			{name: "repairs start a worker of their name, which ends", calls: "LaunchRepairOperation", run: repairs},
+			{name: "a queue is not empty although its worker is idle", pitfalls: []int{2}, run: idleIsNotEmpty},
+			{name: "variables are read and set, or refused with status 200", calls: "GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables},
+			{name: "each repair starts a named worker that finishes", calls: "LaunchRepairOperation", run: repairs},
 			{name: "the other repairs start none", run: repairsWithoutWorker},
 			{name: "a throttled worker's state is an object", run: throttledWorker},
 			{name: "no block fails", calls: "ListBlockErrors", run: noBlockErrors},
-			{name: "dead nodes cannot be skipped at rest", calls: "ClusterLayoutSkipDeadNodes", run: skippingAtRest},
-			{name: "an Apply of nothing makes a version", traps: []int{8}, run: emptyApply},
-			{name: "a staged role that is as it was is not staged", run: unchangedRole},
-			{name: "another role without movement", run: otherTags},
+			{name: "skipping dead nodes is refused on a settled layout", calls: "ClusterLayoutSkipDeadNodes", run: skippingWhenSettled},
+			{name: "an empty Apply creates a version", pitfalls: []int{8}, run: emptyApply},
+			{name: "an unchanged role is not staged", run: unchangedRole},
+			{name: "a tag change reaches all nodes", run: otherTags},
 		}},
 		{name: "without scrub", setup: setup{nodes: 1, factor: 1, noScrub: true, laidOut: true, objects: 1}, rows: []row{
 			{name: "there is no scrub worker, and its commands are refused", run: withoutScrub},
 			{name: "a block that is lost fails, and is listed", calls: "ListBlockErrors", run: lostBlock},
 		}},
 		{name: "consistency mode degraded", setup: setup{nodes: 2, factor: 2, degraded: true, laidOut: true}, rows: []row{
-			{name: "nothing ever drains", traps: []int{14}, run: degradedHidesDraining},
+			{name: "nothing ever drains", pitfalls: []int{14}, run: degradedHidesDraining},
 		}},
 		{name: "one node", setup: setup{nodes: 1, factor: 1, laidOut: true}, rows: []row{
-			{name: "the second layout stays draining", traps: []int{19}, run: singleNodeNeverSettles},
+			{name: "the second layout stays draining", pitfalls: []int{19}, run: singleNodeNeverSettles},
 		}},
 	}
 }
 
-func connecting(l lab) {
+func connecting(l fixture) {
 	results := must[[]adminapi.Connection](l)(l.client(0).ConnectClusterNodes(l.Context(),
-		l.id(0)+"@"+l.rpc(0), l.id(1)+"@"+l.rpc(1), string(nobody)+"@127.0.0.1:1", "nonsense"))
+		l.id(0)+"@"+l.rpc(0), l.id(1)+"@"+l.rpc(1), string(unknownNode)+"@127.0.0.1:1", "nonsense"))
 	for i, want := range []bool{true, true, false, false} {
 		if results[i].Connected != want || want != (results[i].Problem == "") {
 			l.Errorf("node %d: %+v", i, results[i])
@@ -55,7 +55,7 @@ func connecting(l lab) {
 	}
 }
 
-func snapshots(l lab) {
+func snapshots(l fixture) {
 	if node := must[adminapi.NodeID](l)(l.client(1).CreateMetadataSnapshot(l.Context())); node != l.node(1) {
 		l.Errorf("node %s made it, want %s", node, l.node(1))
 	}
@@ -65,7 +65,7 @@ func snapshots(l lab) {
 	}
 }
 
-func disabledWorkers(l lab) {
+func disabledWorkers(l fixture) {
 	l.eventually("all workers are there", func() bool { _, there := l.workers(0)[adminapi.ResyncWorker+"8"]; return there })
 	for i := 1; i <= 8; i++ {
 		worker, there := l.workers(0)[fmt.Sprint(adminapi.ResyncWorker, i)]
@@ -80,9 +80,9 @@ func disabledWorkers(l lab) {
 	}
 }
 
-// idleIsNotEmpty has the checks of blocks that were just written, which are due later: in ten seconds, so that a busy
-// machine may look too late for one object and not for the next.
-func idleIsNotEmpty(l lab) {
+// idleIsNotEmpty relies on new blocks being queued for ten seconds later. It writes an object on every poll because a
+// busy host can miss that window.
+func idleIsNotEmpty(l fixture) {
 	l.eventually("the worker is idle and its queue is not empty", func() bool {
 		l.check(l.store(l.T, 1))
 		worker := l.workers(0)[adminapi.ResyncWorker+"1"]
@@ -92,14 +92,14 @@ func idleIsNotEmpty(l lab) {
 		length, _ := worker.QueueLength.Get()
 		return worker.State == adminapi.WorkerIdle && length > 0
 	})
-	l.eventually("the node's statistics have a queue, where they have any", func() bool {
+	l.eventually("the statistics, if available, show a queue", func() bool {
 		l.check(l.store(l.T, 1))
 		_, queue, known := l.rows(0)
 		return !known || queue > 0
 	})
 }
 
-func repairs(l lab) {
+func repairs(l fixture) {
 	for _, repair := range []adminapi.Repair{
 		adminapi.RepairBlocks, adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs,
 		adminapi.RepairBlockRC, adminapi.RepairRebalance,
@@ -110,7 +110,7 @@ func repairs(l lab) {
 	}
 }
 
-func repairsWithoutWorker(l lab) {
+func repairsWithoutWorker(l fixture) {
 	before := l.workers(0)
 	for _, repair := range []adminapi.Repair{
 		adminapi.RepairTables, adminapi.RepairAliases,
@@ -125,8 +125,8 @@ func repairsWithoutWorker(l lab) {
 	}
 }
 
-// throttledWorker has a resync worker go so easy that it is seen to.
-func throttledWorker(l lab) {
+// throttledWorker raises the tranquility until the throttled state lasts long enough to observe.
+func throttledWorker(l fixture) {
 	set := func(value string) {
 		must[adminapi.NodeID](l)(l.client(0).SetWorkerVariable(l.Context(), "resync-tranquility", value))
 	}
@@ -141,7 +141,7 @@ func throttledWorker(l lab) {
 	})
 }
 
-func variables(l lab) {
+func variables(l fixture) {
 	c := l.client(0)
 	get := func(name string) string {
 		answer := must[adminapi.Answer[string]](l)(c.GetWorkerVariable(l.Context(), name))
@@ -176,14 +176,14 @@ func variables(l lab) {
 	}
 }
 
-func noBlockErrors(l lab) {
+func noBlockErrors(l fixture) {
 	answer := must[adminapi.Answer[[]adminapi.BlockError]](l)(l.client(0).ListBlockErrors(l.Context()))
 	if answer.Node != l.node(0) || len(answer.Value) > 0 {
 		l.Errorf("%+v", answer)
 	}
 }
 
-func lostBlock(l lab) {
+func lostBlock(l fixture) {
 	l.check(l.loseBlock(0))
 	l.repaired(0, adminapi.RepairBlocks)
 	var failed []adminapi.BlockError
@@ -194,19 +194,19 @@ func lostBlock(l lab) {
 	if e := failed[0]; len(e.Hash) != 64 || e.References != 1 || e.Errors != 1 || e.NextTryIn.Seconds() > 60 || e.NextTryIn == 0 {
 		l.Errorf("%+v", e)
 	}
-	// The list of workers is as of the worker's last step, of which there may be none for a while.
+	// ListWorkers shows the state after the worker's last step, which can lag.
 	l.eventually("the worker counts it", func() bool {
 		errors, _ := l.workers(0)[adminapi.ResyncWorker+"1"].PersistentErrors.Get()
 		return errors == 1
 	})
 }
 
-func skippingAtRest(l lab) {
+func skippingWhenSettled(l fixture) {
 	_, err := l.client(0).ClusterLayoutSkipDeadNodes(l.Context(), adminapi.SkipDeadNodes{Version: 1})
 	l.refused(err, "only one live cluster layout version")
 }
 
-func emptyApply(l lab) {
+func emptyApply(l fixture) {
 	before := l.layout(0)
 	applied := l.apply(0)
 	if applied.Layout.Version != before.Version+1 || len(applied.Layout.Roles) != len(before.Roles) {
@@ -223,13 +223,13 @@ func emptyApply(l lab) {
 	}
 }
 
-func unchangedRole(l lab) {
+func unchangedRole(l fixture) {
 	if layout := l.stage(0, adminapi.Assign(l.node(1), storage("z"))); len(layout.Staged) != 0 {
 		l.Errorf("%+v", layout.Staged)
 	}
 }
 
-func otherTags(l lab) {
+func otherTags(l fixture) {
 	role := storage("z")
 	role.Tags = []string{"a", "b"}
 	l.stage(0, adminapi.Assign(l.node(1), role))
@@ -242,7 +242,7 @@ func otherTags(l lab) {
 	}
 }
 
-func withoutScrub(l lab) {
+func withoutScrub(l fixture) {
 	if worker, there := l.workers(0)["Block scrub worker"]; there {
 		l.Errorf("%+v", worker)
 	}
@@ -252,7 +252,7 @@ func withoutScrub(l lab) {
 	l.refused(err, "variable does not exist")
 }
 
-func degradedHidesDraining(l lab) {
+func degradedHidesDraining(l fixture) {
 	for range 2 {
 		version := l.apply(0).Layout.Version
 		if history := l.history(0); !history.Settled() || history.CurrentVersion != version {
@@ -262,16 +262,16 @@ func degradedHidesDraining(l lab) {
 	}
 }
 
-// singleNodeNeverSettles has the one node know that it is in step, and nobody tell it so. Only the next Apply does; or a restart,
-// where what it wrote down last was written when it was in step.
-func singleNodeNeverSettles(l lab) {
+// singleNodeNeverSettles shows that syncAck does not advance without peers. Only the next Apply advances it, or a
+// restart if the sync tracker had been saved.
+func singleNodeNeverSettles(l fixture) {
 	inStep := func(version uint64) adminapi.Tracker {
 		return adminapi.Tracker{Ack: version, Sync: version, SyncAck: version - 1}
 	}
 	stuck := func(version uint64) {
 		l.Helper()
 		want := inStep(version)
-		l.eventually("the node is in step", func() bool { return l.history(0).Trackers[l.node(0)] == want })
+		l.eventually("the node has synced", func() bool { return l.history(0).Trackers[l.node(0)] == want })
 		l.always(3*time.Second, "the older layout stays", func() bool {
 			history := l.history(0)
 			return history.Trackers[l.node(0)] == want && !history.Settled() &&
@@ -283,7 +283,7 @@ func singleNodeNeverSettles(l lab) {
 	l.apply(0)
 	stuck(2)
 	l.restart(0)
-	l.eventually("the node is in step again", func() bool {
+	l.eventually("the node has synced again", func() bool {
 		history := l.history(0)
 		return history.Settled() && history.CurrentVersion == 2 || history.Trackers[l.node(0)] == inStep(2)
 	})
@@ -292,13 +292,13 @@ func singleNodeNeverSettles(l lab) {
 }
 
 // restart stops a node, starts it, and waits until it answers.
-func (l lab) restart(i int) {
+func (l fixture) restart(i int) {
 	l.Helper()
 	l.check(l.stop(i))
 	l.startAgain(i)
 }
 
-func (l lab) startAgain(i int) {
+func (l fixture) startAgain(i int) {
 	l.Helper()
 	l.check(l.start(i))
 	l.eventually("the node answers", func() bool {

@@ -13,33 +13,33 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// transitionRows are about layouts that change while nodes are cut off or dead.
+// transitionRows covers layout changes while nodes are partitioned or dead.
 func transitionRows() []group {
 	return []group{
 		{name: "staging and Apply at the same time", setup: setup{nodes: 3, laidOut: true}, rows: []row{
-			{name: "an Apply is not known to a node that is cut off, and drops what is staged there", calls: "ApplyClusterLayout", traps: []int{6, 8}, run: stagingIsLost},
+			{name: "an Apply discards changes staged on a partitioned node", calls: "ApplyClusterLayout", pitfalls: []int{6, 8}, run: stagingIsLost},
 		}},
 		{name: "two Applies of one version", setup: setup{nodes: 3, laidOut: true}, rows: []row{
-			{name: "both succeed, and the nodes never agree again", traps: []int{7}, run: twoApplies},
+			{name: "both succeed, and the nodes never agree again", pitfalls: []int{7}, run: twoApplies},
 		}},
 		{name: "a gateway", setup: setup{nodes: 4, laidOut: true}, rows: []row{
 			{name: "a storage node that becomes a gateway counts, and stores nothing", run: becomesGateway},
-			{name: "a dead gateway holds up every change", traps: []int{20}, run: deadGateway},
+			{name: "a dead gateway blocks layout changes", pitfalls: []int{20}, run: deadGateway},
 		}},
 		{name: "a dead node", setup: setup{nodes: 4, laidOut: true}, rows: []row{
 			{name: "versions pile up, more than five of them", run: versionsPileUp},
-			{name: "skipping a dead node of the current layout is not enough", calls: "ClusterLayoutSkipDeadNodes", traps: []int{4}, run: skippingIsNotEnough},
-			{name: "without its role and skipped, the old versions retire although it never synced", traps: []int{3}, run: retiredWithoutSync},
-			{name: "missing data is declared by live nodes too", traps: []int{4}, run: missingData},
+			{name: "skipping a dead node of the current layout is not enough", calls: "ClusterLayoutSkipDeadNodes", pitfalls: []int{4}, run: skippingIsNotEnough},
+			{name: "old versions retire once the unsynced node is removed and skipped", pitfalls: []int{3}, run: retiredWithoutSync},
+			{name: "allowMissingData marks live nodes as synced", pitfalls: []int{4}, run: missingData},
 		}},
 		{name: "more than five versions", setup: setup{nodes: 3, factor: 1, laidOut: true}, rows: []row{
-			{name: "history forgets all but five", traps: []int{8}, run: fiveVersions},
+			{name: "history forgets all but five", pitfalls: []int{8}, run: fiveVersions},
 		}},
 	}
 }
 
-// apart cuts a node off, and waits until nobody is connected to it.
-func (l lab) apart(i int) {
+// isolate partitions node i and waits until all nodes have detected it.
+func (l fixture) isolate(i int) {
 	l.Helper()
 	l.cut(i)
 	l.each("the node is cut off", l.all(), func(j int) bool {
@@ -48,8 +48,8 @@ func (l lab) apart(i int) {
 	})
 }
 
-// together lets a node's connections through, and has it connect.
-func (l lab) together(i int) {
+// rejoin ends the partition and reconnects node i.
+func (l fixture) rejoin(i int) {
 	l.Helper()
 	l.heal(i)
 	for j := range l.nodes {
@@ -66,8 +66,8 @@ func (l lab) together(i int) {
 	l.connected()
 }
 
-func stagingIsLost(l lab) {
-	l.apart(2)
+func stagingIsLost(l fixture) {
+	l.isolate(2)
 	result := must[[]adminapi.Connection](l)(l.client(0).ConnectClusterNodes(l.Context(), l.id(2)+"@"+l.rpc(2)))
 	if result[0].Connected || result[0].Problem == "" {
 		l.Errorf("a node that is cut off: %+v", result[0])
@@ -83,7 +83,7 @@ func stagingIsLost(l lab) {
 	if history := l.history(0); history.Settled() || history.MinAck != version-1 {
 		l.Errorf("%+v", history)
 	}
-	l.together(2)
+	l.rejoin(2)
 	l.agreed(version, l.all()...)
 	for i := range l.nodes {
 		for _, role := range l.layout(i).Roles {
@@ -95,8 +95,8 @@ func stagingIsLost(l lab) {
 	l.settled(l.all()...)
 }
 
-func twoApplies(l lab) {
-	l.apart(2)
+func twoApplies(l fixture) {
+	l.isolate(2)
 	roles := map[int]adminapi.Role{0: storage("z"), 2: storage("z")}
 	for i, role := range roles {
 		role.Tags = []string{l.id(i)[:8]}
@@ -105,7 +105,7 @@ func twoApplies(l lab) {
 			l.Errorf("node %d makes version %d", i, version)
 		}
 	}
-	l.together(2)
+	l.rejoin(2)
 	tags := func(i int) []string {
 		for _, role := range l.layout(i).Roles {
 			if role.ID == l.node(1) {
@@ -115,12 +115,12 @@ func twoApplies(l lab) {
 		return nil
 	}
 	l.agreed(2, l.all()...) // on the number
-	l.always(2*time.Second, "each keeps its own", func() bool {
+	l.always(2*time.Second, "each side keeps its own layout", func() bool {
 		return slices.Equal(tags(0), []string{l.id(0)[:8]}) && slices.Equal(tags(1), tags(0)) && slices.Equal(tags(2), []string{l.id(2)[:8]})
 	})
 }
 
-func becomesGateway(l lab) {
+func becomesGateway(l fixture) {
 	l.stage(0, adminapi.Assign(l.node(3), adminapi.Role{Zone: "z", Capacity: adminapi.Gateway()}))
 	applied := l.apply(0)
 	if moved, known := applied.MovedPartitions.Get(); known == l.before(before24) || known && moved == 0 {
@@ -143,7 +143,7 @@ func becomesGateway(l lab) {
 	}
 }
 
-func deadGateway(l lab) {
+func deadGateway(l fixture) {
 	l.check(l.kill(3))
 	l.eventually("the death is noticed", func() bool { return !l.sees(0, l.node(3)) })
 	if health := l.health(0); health.Status != adminapi.Healthy || health.ConnectedNodes != 3 {
@@ -151,7 +151,7 @@ func deadGateway(l lab) {
 	}
 	version := l.apply(0).Layout.Version
 	l.agreed(version, 0, 1, 2)
-	l.always(3*time.Second, "the change is held up", func() bool {
+	l.always(3*time.Second, "the change is blocked", func() bool {
 		history := l.history(0)
 		return history.MinAck == version-1 && history.Trackers[l.node(3)].Ack == version-1
 	})
@@ -159,8 +159,8 @@ func deadGateway(l lab) {
 	l.settled(0, 1, 2, 3)
 }
 
-// versionsPileUp makes six versions after the death of a node that each of them needs.
-func versionsPileUp(l lab) {
+// versionsPileUp applies six versions while a node with a role is dead.
+func versionsPileUp(l fixture) {
 	l.check(l.kill(3))
 	l.each("the death is noticed", []int{0, 1, 2}, func(i int) bool { return !l.sees(i, l.node(3)) })
 	for range 6 {
@@ -178,7 +178,7 @@ func versionsPileUp(l lab) {
 	}
 }
 
-func skippingIsNotEnough(l lab) {
+func skippingIsNotEnough(l fixture) {
 	_, err := l.client(0).ClusterLayoutSkipDeadNodes(l.Context(), adminapi.SkipDeadNodes{Version: 8})
 	l.refused(err, "Invalid version")
 	_, err = l.client(0).ClusterLayoutSkipDeadNodes(l.Context(), adminapi.SkipDeadNodes{Version: 1})
@@ -188,7 +188,7 @@ func skippingIsNotEnough(l lab) {
 	if diff := cmp.Diff(want, skipped, cmpopts.EquateEmpty()); diff != "" {
 		l.Error(diff)
 	}
-	l.eventually("the live nodes are in step", func() bool {
+	l.eventually("the live nodes have synced", func() bool {
 		history := l.history(0)
 		return history.MinAck == 7 && history.Trackers[l.node(0)] == adminapi.Tracker{Ack: 7, Sync: 7, SyncAck: 7}
 	})
@@ -198,7 +198,7 @@ func skippingIsNotEnough(l lab) {
 	})
 }
 
-func retiredWithoutSync(l lab) {
+func retiredWithoutSync(l fixture) {
 	l.stage(0, adminapi.Remove(l.node(3)))
 	l.apply(0)
 	l.agreed(8, 0, 1, 2)
@@ -222,8 +222,8 @@ func retiredWithoutSync(l lab) {
 	l.settled(l.all()...)
 }
 
-// missingData kills a node that the next version needs, and declares that everybody has everything.
-func missingData(l lab) {
+// missingData kills a node with a role, then skips it with allowMissingData.
+func missingData(l fixture) {
 	l.stage(0, adminapi.Assign(l.node(3), storage("z")))
 	l.apply(0)
 	l.agreed(9, l.all()...)
@@ -243,7 +243,7 @@ func missingData(l lab) {
 	}
 }
 
-func fiveVersions(l lab) {
+func fiveVersions(l fixture) {
 	l.stage(0, adminapi.Remove(l.node(2)))
 	for version := uint64(2); version <= 8; version++ {
 		l.apply(0)

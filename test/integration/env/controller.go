@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
-// Run runs the controller that setup adds to a manager, until stop is called or the test ends. The manager has no ports.
+// Run starts a manager with the controller that setup adds, until stop is called or the test ends. Metrics and probes
+// are disabled.
 func Run(tb testing.TB, config *rest.Config, options manager.Options, setup func(ctrlmanager.Manager, controller.Options) error) (stop func()) {
 	tb.Helper()
 	options.Scheme, options.MetricsAddress, options.ProbeAddress = NewScheme(), "0", "0"
@@ -20,8 +21,8 @@ func Run(tb testing.TB, config *rest.Config, options manager.Options, setup func
 	if err != nil {
 		tb.Fatal(err)
 	}
-	unique := true // names of controllers, in one process: tests run several
-	if err := setup(mgr, controller.Options{MaxConcurrentReconciles: 8, RateLimiter: manager.RateLimiter(), SkipNameValidation: &unique}); err != nil {
+	skipNameValidation := true // tests run several controllers with the same name
+	if err := setup(mgr, controller.Options{MaxConcurrentReconciles: 8, RateLimiter: manager.RateLimiter(), SkipNameValidation: &skipNameValidation}); err != nil {
 		tb.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

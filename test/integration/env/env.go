@@ -1,9 +1,8 @@
-// Package env gives tests a real kube-apiserver and etcd with the repository's CRDs, one of each per test
-// process. The programs come from the folder in KUBEBUILDER_ASSETS; without it a test fails and says how to
-// get them.
+// Package env runs one kube-apiserver and etcd per test process, with the repository's CRDs installed.
+// KUBEBUILDER_ASSETS names the directory with the binaries.
 //
-// Nothing but the API server runs: no scheduler, no kubelet, no controller, no garbage collector. Admission
-// is the API server's own default, ServiceAccount and PodSecurity included.
+// There is no scheduler, kubelet, controller manager or garbage collector. The default admission plugins are enabled,
+// including ServiceAccount and PodSecurity.
 package env
 
 import (
@@ -35,10 +34,10 @@ import (
 
 const assetsVariable = "KUBEBUILDER_ASSETS"
 
-// Glance is between two looks of a test that waits for something: many tests look at a time, at few cores.
+// PollInterval is long because many tests poll in parallel on few cores.
 const Glance = 500 * time.Millisecond
 
-// Patient has a test wait for so long for whatever has to happen, with a Glance between two looks.
+// NewGomega returns assertions that poll at PollInterval and whose Eventually times out after wait.
 func Patient(tb testing.TB, wait time.Duration) *gomega.WithT {
 	tb.Helper()
 	g := gomega.NewWithT(tb)
@@ -50,11 +49,11 @@ func Patient(tb testing.TB, wait time.Duration) *gomega.WithT {
 
 // Env is the process's API server.
 type Env struct {
-	// Config reaches the API server as cluster administrator, without a client-side rate limit that matters.
+	// Config authenticates as cluster administrator, with a high client-side rate limit.
 	Config *rest.Config
-	// Client reads and writes there, uncached.
+	// Client is an uncached client for Config.
 	Client client.Client
-	// Scheme knows the built-in kinds and the repository's own.
+	// Scheme has the built-in kinds and Holdfast's kinds.
 	Scheme *runtime.Scheme
 
 	plane *envtest.Environment
@@ -64,11 +63,11 @@ var (
 	once       sync.Once
 	shared     *Env
 	errShared  error
-	stoppable  bool // Main is there to stop what Start starts
+	stoppable  bool // set by Main, which stops the API server
 	wrapperDir string
 )
 
-// Parallel is Main with so many tests at a time: those of a package that wait for servers and clocks, and hardly use the machine.
+// Parallel is like Main, but runs the given number of tests at once. Use it for tests that mostly wait.
 func Parallel(m *testing.M, tests int) {
 	flag.Parse()
 	if err := flag.Set("test.parallel", strconv.Itoa(tests)); err != nil {
@@ -77,8 +76,7 @@ func Parallel(m *testing.M, tests int) {
 	Main(m)
 }
 
-// Main runs the package's tests and then ends what Start has started. A package that uses Start has it as its
-// TestMain.
+// Main runs the tests and then stops the API server. A package that uses Start must call it from TestMain.
 func Main(m *testing.M) {
 	stoppable = true
 	log.SetLogger(logr.Discard())
@@ -88,17 +86,17 @@ func Main(m *testing.M) {
 		err = shared.plane.Stop()
 	}
 	if err := errors.Join(err, os.RemoveAll(wrapperDir)); err != nil {
-		fmt.Fprintln(os.Stderr, "ending the API server:", err)
+		fmt.Fprintln(os.Stderr, "stopping the API server:", err)
 		code = 1
 	}
 	os.Exit(code)
 }
 
-// Start gives the process's API server, which the first call starts.
+// Start returns the shared API server, starting it on the first call.
 func Start(tb testing.TB) *Env {
 	tb.Helper()
 	if !stoppable {
-		tb.Fatal("nothing would end the API server: let the package's TestMain call env.Main")
+		tb.Fatal("TestMain must call env.Main, which stops the API server")
 	}
 	once.Do(func() { shared, errShared = start() })
 	if errShared != nil {
@@ -110,8 +108,8 @@ func Start(tb testing.TB) *Env {
 func start() (*Env, error) {
 	assets := os.Getenv(assetsVariable)
 	if assets == "" {
-		return nil, errors.New(assetsVariable + " is not set: it names a folder with kube-apiserver and etcd; run the tests " +
-			"through make, or link there what these two folders hold: go -C tools/toolbox run ./cmd/toolbox kubernetes etcd")
+		return nil, errors.New(assetsVariable + " must name a directory with kube-apiserver and etcd. Run the tests " +
+			"with make test, or link the binaries from: go -C tools/toolbox run ./cmd/toolbox kubernetes etcd")
 	}
 	root, err := repository()
 	if err != nil {
@@ -120,7 +118,7 @@ func start() (*Env, error) {
 	e := &Env{Scheme: NewScheme(), plane: &envtest.Environment{
 		CRDDirectoryPaths:     []string{filepath.Join(root, "config", "crd")},
 		ErrorIfCRDPathMissing: true,
-		// Another package's servers may be at work beside it.
+		// Tests of other packages may be competing for the CPU.
 		ControlPlaneStartTimeout: 2 * time.Minute,
 	}}
 	e.plane.ControlPlane.Etcd = &envtest.Etcd{}
@@ -129,13 +127,13 @@ func start() (*Env, error) {
 		return nil, err
 	}
 	for name, path := range map[string]*string{"kube-apiserver": &api.Path, "etcd": &e.plane.ControlPlane.Etcd.Path} {
-		if *path, err = mortal(assets, name); err != nil {
+		if *path, err = writeWrapper(assets, name); err != nil {
 			return nil, err
 		}
 	}
 	// envtest turns the ServiceAccount plugin off; a real cluster has it on.
 	api.Configure().Disable("disable-admission-plugins")
-	// envtest's own range is used up by 254 Services.
+	// The default range allows only 254 Services.
 	api.Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
 	if e.Config, err = e.plane.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting the API server: %w", err), e.plane.Stop())
@@ -144,7 +142,8 @@ func start() (*Env, error) {
 	return e, err
 }
 
-// NewScheme knows the built-in kinds and the repository's own. A manager adds to its scheme, so each needs one to itself.
+// NewScheme returns a scheme with the built-in kinds and Holdfast's kinds. Managers modify their scheme, so they cannot
+// share one.
 func NewScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme),
@@ -154,9 +153,9 @@ func NewScheme() *runtime.Scheme {
 	return scheme
 }
 
-// mortal wraps a program so that it ends with this process however that ends: a test that runs into its time
-// limit dies without a word to the API server.
-func mortal(assets, name string) (string, error) {
+// writeWrapper writes a script that runs the binary and, if setpriv is available, kills it when this process exits. A
+// test that times out runs no cleanup.
+func writeWrapper(assets, name string) (string, error) {
 	program, err := filepath.Abs(filepath.Join(assets, name))
 	if err != nil {
 		return "", err
@@ -172,7 +171,7 @@ func mortal(assets, name string) (string, error) {
 	return wrapper, os.WriteFile(wrapper, []byte("#!/bin/sh\n"+run+" '"+program+"' \"$@\"\n"), 0o755)
 }
 
-// repository is the folder that holds the tested module.
+// repository returns the root directory of the repository.
 func repository() (string, error) {
 	dir, err := os.Getwd()
 	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -180,5 +179,5 @@ func repository() (string, error) {
 			return dir, nil
 		}
 	}
-	return "", errors.Join(errors.New("no folder above this one holds config/crd"), err)
+	return "", errors.Join(errors.New("no parent directory contains config/crd"), err)
 }

@@ -23,8 +23,8 @@ import (
 	sigsyaml "sigs.k8s.io/yaml"
 )
 
-// Namespace makes a namespace of the test's own, with the default ServiceAccount that a cluster's controllers
-// would put there. It enforces the restricted Pod security profile.
+// Namespace creates a namespace with a default ServiceAccount and returns its name. It enforces the restricted Pod
+// Security Standard.
 func (e *Env) Namespace(tb testing.TB) string {
 	tb.Helper()
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
@@ -42,8 +42,8 @@ func (e *Env) Namespace(tb testing.TB) string {
 
 var users atomic.Int64
 
-// UserWithRole is the way in of a new user who has exactly what the given Roles and ClusterRoles allow. Copies
-// of them are created for that user; a Role is bound in its own namespace, a ClusterRole everywhere.
+// UserWithRole returns the client configuration of a new user who is bound to copies of the given Roles and
+// ClusterRoles. ClusterRoles are bound cluster-wide.
 func (e *Env) UserWithRole(tb testing.TB, roles ...client.Object) *rest.Config {
 	tb.Helper()
 	user := fmt.Sprintf("user-%d", users.Add(1))
@@ -69,14 +69,13 @@ func (e *Env) UserWithRole(tb testing.TB, roles ...client.Object) *rest.Config {
 	}
 	added, err := e.plane.AddUser(envtest.User{Name: user}, &rest.Config{QPS: e.Config.QPS, Burst: e.Config.Burst})
 	if err != nil {
-		tb.Fatal("making a user:", err)
+		tb.Fatal("creating a user:", err)
 	}
 	return added.Config()
 }
 
-// ShippedRules are what the chart of that name lets its controller do in the namespaces that it looks after, and what it may
-// everywhere.
-func ShippedRules(tb testing.TB, chart string) (there, everywhere []rbacv1.PolicyRule) {
+// ShippedRules returns the RBAC rules that a chart grants in watched namespaces, and those it grants cluster-wide.
+func ShippedRules(tb testing.TB, chart string) (namespaced, clusterWide []rbacv1.PolicyRule) {
 	tb.Helper()
 	root, err := repository()
 	if err != nil {
@@ -96,15 +95,15 @@ func ShippedRules(tb testing.TB, chart string) (there, everywhere []rbacv1.Polic
 			tb.Fatalf("%s: %v", file, err)
 		}
 		if strings.HasSuffix(file, "-everywhere.yaml") {
-			everywhere = append(everywhere, rules...)
+			clusterWide = append(clusterWide, rules...)
 		} else {
-			there = append(there, rules...)
+			namespaced = append(namespaced, rules...)
 		}
 	}
-	return there, everywhere
+	return namespaced, clusterWide
 }
 
-// Samples are the objects of each file in config/samples, by the file's name.
+// Samples returns the objects in config/samples, keyed by file name.
 func Samples(tb testing.TB) map[string][]*unstructured.Unstructured {
 	tb.Helper()
 	root, err := repository()
@@ -176,7 +175,7 @@ func Decode(tb testing.TB, manifests []byte) []*unstructured.Unstructured {
 	}
 }
 
-// CRDs are the names of the files in config/crd.
+// CRDs returns the file names in config/crd.
 func CRDs(tb testing.TB) []string {
 	tb.Helper()
 	root, err := repository()
@@ -194,8 +193,8 @@ func CRDs(tb testing.TB) []string {
 	return names
 }
 
-// configured is the text of a file in that folder of config.
-func configured(tb testing.TB, folder, file string) []byte {
+// readConfig returns the contents of config/<folder>/<file>.
+func readConfig(tb testing.TB, folder, file string) []byte {
 	tb.Helper()
 	root, err := repository()
 	if err != nil {
@@ -208,17 +207,17 @@ func configured(tb testing.TB, folder, file string) []byte {
 	return content
 }
 
-// CRD is the file in config/crd of that name, decoded, and its size in bytes.
+// CRD returns the decoded file from config/crd and its size in bytes.
 func CRD(tb testing.TB, file string) (crd *unstructured.Unstructured, size int) {
 	tb.Helper()
-	content := configured(tb, "crd", file)
+	content := readConfig(tb, "crd", file)
 	return Decode(tb, content)[0], len(content)
 }
 
-// Policy puts a policy of config/admission in force in that namespace alone. The API server takes a moment for that.
+// Policy installs a policy from config/admission and binds it to one namespace. Enforcement starts after a short delay.
 func Policy(tb testing.TB, c client.Client, namespace, file string) {
 	tb.Helper()
-	content := configured(tb, "admission", file)
+	content := readConfig(tb, "admission", file)
 	for _, object := range Decode(tb, content) {
 		if object.GetKind() == "ValidatingAdmissionPolicyBinding" {
 			object.SetName(object.GetName() + "." + namespace)
@@ -228,7 +227,7 @@ func Policy(tb testing.TB, c client.Client, namespace, file string) {
 			}
 		}
 		if err := c.Create(tb.Context(), object); client.IgnoreAlreadyExists(err) != nil {
-			tb.Fatalf("putting %s in force: %v", file, err)
+			tb.Fatalf("installing %s: %v", file, err)
 		}
 	}
 }

@@ -14,18 +14,18 @@ type Requests struct {
 	by map[Request]int
 }
 
-// Request is what a request asks for.
+// Request identifies a class of API requests.
 type Request struct {
 	// Verb is get, list, watch, create, update, patch or delete.
 	Verb string
-	// Resource is the plural, such as pods; of what is not in a namespace it is the whole path.
+	// Resource is the plural name, such as pods. For cluster-scoped requests it is the URL path.
 	Resource string
 }
 
-// Writes says whether the request changes something.
+// Writes reports whether the verb modifies an object.
 func (r Request) Writes() bool { return !slices.Contains([]string{"get", "list", "watch"}, r.Verb) }
 
-// Through counts what is sent through it, and next carries it on.
+// Through returns a transport that counts requests and forwards them to next.
 func (r *Requests) Through(next http.RoundTripper) http.RoundTripper {
 	return roundTrip(func(request *http.Request) (*http.Response, error) {
 		what := requestOf(request)
@@ -44,7 +44,7 @@ type roundTrip func(*http.Request) (*http.Response, error)
 // RoundTrip implements http.RoundTripper.
 func (f roundTrip) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
-// Take gives what was counted since the last call.
+// Take returns the counts and resets them.
 func (r *Requests) Take() map[Request]int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,7 +67,7 @@ func requestOf(request *http.Request) Request {
 	switch {
 	case request.URL.Query().Get("watch") != "":
 		what.Verb = "watch"
-	case what.Verb == "get" && (at < 0 || at+3 == len(parts)): // nothing here reads a single object that is in no namespace
+	case what.Verb == "get" && (at < 0 || at+3 == len(parts)): // cluster-scoped reads are counted as lists
 		what.Verb = "list"
 	}
 	return what

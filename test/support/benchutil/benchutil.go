@@ -1,4 +1,4 @@
-// Package benchutil is what the benchmarks of both services have in common: how rounds are reported, and what a rollout is made of.
+// Package benchutil aggregates benchmark rounds and splits rollouts into phases, for both NATS and Garage.
 package benchutil
 
 import (
@@ -10,38 +10,37 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
-// Rounds is how often each figure is measured.
+// Rounds is the number of times each benchmark is repeated.
 const Rounds = 3
 
-// Report reports the median of what was measured in each round, and the worst.
+// Report reports the median and the maximum of the measurements.
 func Report(b *testing.B, unit string, measured []float64) {
 	b.Helper()
 	b.ReportMetric(Median(measured), unit)
 	b.ReportMetric(slices.Max(measured), unit+"-worst")
 }
 
-// Median is the middle one; of an even number, the larger of the two.
+// Median returns the middle value, or the larger of the two middle values.
 func Median(measured []float64) float64 {
 	return slices.Sorted(slices.Values(measured))[len(measured)/2]
 }
 
-// Rolled is a rollout as its processes saw it.
+// Rolled is the timeline of one rollout.
 type Rolled struct {
 	Begun, Ended time.Time
 	Servers      []Restarted
 }
 
-// Restarted is one server: signalled, exited, started again and back by its own word.
+// Restarted is the timeline of one server's restart. Back is when the server itself reported that it had recovered.
 type Restarted struct {
 	Name                             string
 	Signalled, Exited, Started, Back time.Time
-	// Out is when it was taken out of its Service before the signal, and Whole when all servers had seen it again. Either is zero
-	// where that is no part of a restart.
+	// Out is when the server was removed from its Service, and Healthy is when all its peers saw it again. Each is zero
+	// if the restart has no such phase.
 	Out, Whole time.Time
 }
 
-// Restarts are the servers that a kubelet has stopped and started, in the order in which they were stopped. When they were back is for
-// the caller to say.
+// Restarts extracts restarts from a kubelet's history, in the order of shutdown. The caller must set Back.
 func Restarts(history []kubelet.Event) []Restarted {
 	var servers []Restarted
 	for _, event := range history {
@@ -61,18 +60,18 @@ func Restarts(history []kubelet.Event) []Restarted {
 	return servers
 }
 
-// Ratio is how long it took from the change to the status that says it is done, over what the servers took one after the other: from the
-// signal to the end, and from the start until they were back, and seen by all where that is a part.
+// Ratio returns the total rollout time divided by the time that the servers spent stopping, starting and rejoining. A
+// ratio of 1 means no overhead.
 func (r Rolled) Ratio() float64 {
 	parts := r.Parts()
 	return r.Ended.Sub(r.Begun).Seconds() / (parts["exits"] + parts["starts"] + parts["settles"]).Seconds()
 }
 
-// Parts are what the whole is made of.
+// Parts returns the total time spent in each phase.
 func (r Rolled) Parts() map[string]time.Duration {
 	parts := map[string]time.Duration{}
 	idle := r.Begun
-	// until ends a part that began where the one before ended.
+	// until adds the time since the end of the previous phase to part.
 	until := func(part string, end time.Time) {
 		if !end.IsZero() {
 			parts[part] += end.Sub(idle)
@@ -95,7 +94,7 @@ func (r Rolled) Parts() map[string]time.Duration {
 	return parts
 }
 
-// Rollouts are those of several rounds.
+// Rollouts has one rollout per benchmark round.
 type Rollouts []Rolled
 
 // Report reports the ratios, and the median of each part.

@@ -7,62 +7,62 @@ import (
 	"strings"
 )
 
-// A Call is one request of the controller that leaves the process: a write to the API server, a read that no cache answers, or a
-// question to a server. It is the same call wherever it comes up again in the same step.
+// A Call is an outgoing request of the controller: an API server write, an uncached read, or a request to a managed
+// server. Repetitions within one step count as the same Call.
 type Call struct {
-	// Step is what the controller is at: a change, or the part of it that it has last written is under way.
+	// Step names the change under test and the part of it that the controller last journalled.
 	Step string
 	Verb string
-	// Object is the kind and name of what is written or read, or what a server is asked.
+	// Object is the resource and name, or the server endpoint.
 	Object string
 }
 
-// String is the call in the words of a crash run.
+// String describes the call for test output.
 func (c Call) String() string { return fmt.Sprintf("%s %s, step: %s", c.Verb, c.Object, c.Step) }
 
-// Effect says that somebody else may notice the call.
+// Effect reports whether the call can change state.
 func (c Call) Effect() bool { return c.Verb != http.MethodGet && c.Verb != Try }
 
-// An Ending is what becomes of a controller at a call.
+// An Ending is the kind of fault injected at a call.
 type Ending string
 
 const (
-	// Before it takes effect.
+	// Before crashes the controller before it sends the request.
 	Before Ending = "before"
-	// After it has had its effect, of which nobody hears.
+	// After crashes the controller after the request takes effect, but before it sees the response.
 	After Ending = "after"
-	// Sending leaves it on its way: it arrives later.
+	// Sending crashes the controller with the request in flight. The request arrives later.
 	Sending Ending = "at"
-	// Lost is no end: the call has had its effect, the reply is lost, and the controller lives on.
+	// Lost drops the response after the request takes effect. The controller keeps running.
 	Lost Ending = "lost"
 )
 
-// A Crash is the end of the controller at a call, or the loss of a reply.
+// A Crash is one fault at one call.
 type Crash struct {
 	Call
 	Ending
 }
 
-// String is the crash in the words of a crash run.
+// String describes the crash for test output.
 func (c Crash) String() string { return fmt.Sprintf("%-6s %s", c.Ending, c.Call) }
 
-// Try is the verb of a write that the API server is only asked about.
+// Try is the verb of a dry-run write.
 const Try = "TRY"
 
-// Events is the kind of those, as a path has it.
+// Events is the Object of every call that writes an event.
 const Events = "events"
 
-// ofCache says that a request is one of those that fill the caches, or that tell a client what kinds there are and where it may look.
-func ofCache(request *http.Request) bool {
-	asks := request.URL.Query()
+// isSetupRequest reports whether request belongs to an informer, to discovery or to an access review.
+func isSetupRequest(request *http.Request) bool {
+	query := request.URL.Query()
 	if strings.HasSuffix(request.URL.Path, "/selfsubjectaccessreviews") {
 		return true
 	}
 	return request.Method == http.MethodGet &&
-		(asks.Get("watch") != "" || asks.Get("resourceVersion") != "" || !strings.Contains(request.URL.Path, "/namespaces/"))
+		(query.Get("watch") != "" || query.Get("resourceVersion") != "" || !strings.Contains(request.URL.Path, "/namespaces/"))
 }
 
-// objectOf is the kind and name that a request is about. Events have names of their own each time.
+// objectOf returns the resource and name of a request. Event names are omitted because they are generated.
 func objectOf(request *http.Request) string {
 	parts := strings.Split(strings.Trim(request.URL.Path, "/"), "/")
 	for i, part := range parts {

@@ -11,22 +11,22 @@ import (
 	"sync"
 )
 
-// Options are what a Reaper is for.
+// Options configure an Injector.
 type Options struct {
-	// Change is what is brought about.
+	// Change names the change under test.
 	Change string
-	// Ends are the endings that are due at a call; part is the one that is under way, empty for none.
+	// Ends returns the faults to inject at a call. part is the current part of the change, if any.
 	Ends func(c Call, part string) []Ending
-	// Anytime says that a call may come up whatever is under way, such as one that is sent on the side; nil for events alone.
+	// Anytime reports whether a call is independent of the current part. By default only events are.
 	Anytime func(verb, object string) bool
-	// Part reads, from a status that is about to be written, which part of the change is under way. It says false for another
-	// object than the one that says that.
+	// Part extracts the current part of the change from the body of a status update. It returns false for unrelated
+	// objects.
 	Part func(object string, body []byte) (part string, ours bool)
-	// Named is what an object is called that has another name each time; nil where none has.
+	// Named maps generated object names to stable ones. It is optional.
 	Named func(object string) string
 }
 
-// A Reaper ends controllers, one after the other, at each call that none of them was ended at before.
+// An Injector crashes successive controllers, each at the first fault that has not been injected yet.
 type Reaper struct {
 	mu           sync.Mutex
 	ends         func(c Call, part string) []Ending
@@ -36,13 +36,13 @@ type Reaper struct {
 	fired        map[Crash]bool
 	calls        map[Call]bool
 	change, part string
-	// LetGo lets what is on its way go on, when it is closed.
+	// Release is closed by the test to deliver a request delayed by Sending.
 	LetGo chan struct{}
-	// Arrived has the status code of what was on its way.
+	// Arrived receives the HTTP status of the delayed request.
 	Arrived chan int
 }
 
-// New makes a Reaper.
+// New returns an Injector.
 func New(o Options) *Reaper {
 	if o.Anytime == nil {
 		o.Anytime = func(_, object string) bool { return object == Events }
@@ -56,21 +56,21 @@ func New(o Options) *Reaper {
 	}
 }
 
-// Begin names the change that is brought about from now on.
+// Begin sets the name of the change under test.
 func (r *Reaper) Begin(change string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.change = change
 }
 
-// Part is the part of the change that was under way last.
+// Part returns the most recently journalled part of the change.
 func (r *Reaper) Part() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.part
 }
 
-// Count says how many calls there were, how many crashes are due at them, lost replies among those, and how many have fired.
+// Count returns the number of distinct calls seen, of faults planned for them, and of faults injected.
 func (r *Reaper) Count() (calls, due, fired int) {
 	left := len(r.Left())
 	r.mu.Lock()
@@ -78,7 +78,7 @@ func (r *Reaper) Count() (calls, due, fired int) {
 	return len(r.calls), len(r.fired) + left, len(r.fired)
 }
 
-// Left are the crashes that are due at calls that there were, and have not fired.
+// Left returns the faults planned for observed calls that have not been injected yet.
 func (r *Reaper) Left() (found []Crash) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +93,7 @@ func (r *Reaper) Left() (found []Crash) {
 	return found
 }
 
-// Fired says how many crashes of one kind there were.
+// Fired returns the number of injected faults of one kind.
 func (r *Reaper) Fired(how Ending) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,14 +105,13 @@ func (r *Reaper) Fired(how Ending) (n int) {
 	return n
 }
 
-// Saw says that such a call was made.
+// Saw reports whether any controller made the call.
 func (r *Reaper) Saw(c Call) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.calls[c]
 }
 
-// step is what the controller is at.
 func (r *Reaper) step() string {
 	if r.part == "" {
 		return r.change
@@ -120,29 +119,30 @@ func (r *Reaper) step() string {
 	return r.change + " of " + r.part
 }
 
-// ErrDead is what a controller that has ended is told of whatever it asks for.
+// ErrDead is returned for every call of a crashed controller.
 var ErrDead = errors.New("the controller is dead")
 
-// errLost is what a controller is told whose call has had its effect.
+// errLost replaces the response of a call that took effect.
 var errLost = errors.New("the reply is lost")
 
-// A Victim is one controller in a Reaper's hands.
+// A Victim intercepts the calls of one controller instance.
 type Victim struct {
 	*Reaper
 	once sync.Once
-	died chan Crash // has one, when it has come to that
-	// Dead is closed when the controller has ended.
+	died chan Crash // receives the crash, at most once
+	// Dead is closed when the controller crashes.
 	Dead chan struct{}
-	// since are the calls after a loss, until one comes again: then it has gone on without the reply, and may lose another one.
+	// since has the calls made after a lost response. A repeated call shows that the controller has retried, and only
+	// then can another response be lost.
 	since map[Call]bool
 }
 
-// Victim makes the next controller.
+// Victim returns the interceptor for a new controller instance.
 func (r *Reaper) Victim() *Victim {
 	return &Victim{Reaper: r, died: make(chan Crash, 1), Dead: make(chan struct{})}
 }
 
-// at is told of each call. It says how the controller ends at it; empty where it does not.
+// at records a call and returns the fault to inject, or "".
 func (v *Victim) at(verb, object string) Ending {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -151,7 +151,7 @@ func (v *Victim) at(verb, object string) Ending {
 		c.Step = v.change
 	}
 	v.calls[c] = true
-	mayLose := v.goesOn(Call{Verb: verb, Object: object})
+	mayLose := v.recovered(Call{Verb: verb, Object: object})
 	for _, how := range v.ends(c, v.part) {
 		end := Crash{c, how}
 		if v.fired[end] || how == Lost && !mayLose {
@@ -176,8 +176,8 @@ func (v *Victim) at(verb, object string) Ending {
 	return ""
 }
 
-// goesOn notes a call, and says whether the controller has gone on after the last reply that it has lost.
-func (v *Victim) goesOn(c Call) bool {
+// recovered records a call and reports whether the controller has retried since the last lost response.
+func (v *Victim) recovered(c Call) bool {
 	if v.since[c] {
 		v.since = nil
 	}
@@ -188,11 +188,11 @@ func (v *Victim) goesOn(c Call) bool {
 	return false
 }
 
-// Ended is how the controller, which has been stopped, ended before that, if it did.
+// Ended returns the injected crash, if any. Call it after stopping the controller.
 func (v *Victim) Ended() (Crash, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.once.Do(func() {}) // what is still asked for it is no end of it
+	v.once.Do(func() {}) // late calls must not count as crashes
 	select {
 	case end := <-v.died:
 		return end, true
@@ -201,7 +201,7 @@ func (v *Victim) Ended() (Crash, bool) {
 	}
 }
 
-// IsDead says that it has ended.
+// IsDead reports whether the controller has crashed.
 func (v *Victim) IsDead() bool {
 	select {
 	case <-v.Dead:
@@ -211,8 +211,7 @@ func (v *Victim) IsDead() bool {
 	}
 }
 
-// begin is told of a call that is about to be made. It fails where the controller is dead, or dies before it, and says how it
-// dies otherwise.
+// begin returns ErrDead if the call must not be sent, and otherwise the fault to inject, if any.
 func (v *Victim) begin(verb, object string) (Ending, error) {
 	if v.IsDead() {
 		return "", ErrDead
@@ -224,7 +223,7 @@ func (v *Victim) begin(verb, object string) (Ending, error) {
 	return how, nil
 }
 
-// Do makes a call. What the controller dies after nobody hears of.
+// Do runs effect as a call, with fault injection. Use it for calls that do not use HTTP.
 func (v *Victim) Do(verb, object string, effect func() error) error {
 	how, err := v.begin(verb, object)
 	if err != nil {
@@ -246,10 +245,10 @@ type roundTripper func(*http.Request) (*http.Response, error)
 // RoundTrip implements http.RoundTripper.
 func (f roundTripper) RoundTrip(request *http.Request) (*http.Response, error) { return f(request) }
 
-// Through carries the requests to the API server over next.
+// Through wraps the transport to the API server.
 func (v *Victim) Through(next http.RoundTripper) http.RoundTripper {
 	return roundTripper(func(request *http.Request) (*http.Response, error) {
-		if ofCache(request) && !v.IsDead() {
+		if isSetupRequest(request) && !v.IsDead() {
 			return next.RoundTrip(request)
 		}
 		verb := request.Method
@@ -261,7 +260,7 @@ func (v *Victim) Through(next http.RoundTripper) http.RoundTripper {
 	})
 }
 
-// Asking carries requests to servers over next; object names what is asked of which.
+// WrapServerTransport wraps the transport to the managed servers. object returns the Call.Object of a request.
 func (v *Victim) Asking(next http.RoundTripper, object func(*http.Request) string) http.RoundTripper {
 	return roundTripper(func(request *http.Request) (*http.Response, error) {
 		return v.carry(next, request, request.Method, object(request))
@@ -290,7 +289,7 @@ func (v *Victim) carry(next http.RoundTripper, request *http.Request, verb, obje
 	return nil, ErrDead
 }
 
-// send has a request of a dead controller arrive when it is let go.
+// send delays a crashed controller's request until Release is closed.
 func (v *Victim) send(next http.RoundTripper, request *http.Request) error {
 	late := request.Clone(context.WithoutCancel(request.Context()))
 	body, err := request.GetBody()
@@ -310,7 +309,7 @@ func (v *Victim) send(next http.RoundTripper, request *http.Request) error {
 	return ErrDead
 }
 
-// journalled notes the part that a status is about to say is under way.
+// journalled updates the current part from an outgoing status update.
 func (v *Victim) journalled(request *http.Request) {
 	if request.Method != http.MethodPut || !strings.HasSuffix(request.URL.Path, "/status") || request.GetBody == nil {
 		return

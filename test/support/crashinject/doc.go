@@ -1,4 +1,4 @@
-// Package crashinject ends a real controller at each call that it makes: before the call takes effect, after it, when nobody hears of
-// that, or while it is on its way. What the controller has asked for afterwards never happens, as in a process that is gone.
-// Another controller goes on from there. Or it loses one reply after the other of a controller that lives. It knows no service: what a call is about is told by paths and by whoever makes it.
+// Package crashinject simulates a crash of a real controller before, during or after each of its outgoing calls. All
+// later calls of that controller fail, and a new controller resumes the work. It can also drop responses without a
+// crash. The package is independent of NATS and Garage.
 package crashinject

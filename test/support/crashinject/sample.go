@@ -9,8 +9,8 @@ import (
 // Every reports whether to inject every crash. Otherwise a test injects a sample.
 func Every() bool { return tier.Full() }
 
-// Number is a number that the call has in every run, by which a sample is taken.
+// Number returns a stable hash of the call, for deterministic sampling.
 func (c Call) Number() int { return int(crc32.ChecksumIEEE([]byte(c.String()))) }
 
-// One is the one of the endings that a sample has at the call.
+// One deterministically selects one of the given faults for this call.
 func (c Call) One(of []Ending) []Ending { return of[c.Number()%len(of):][:1] }

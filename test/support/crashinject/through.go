@@ -2,7 +2,7 @@ package crashinject
 
 import "fmt"
 
-// Through has controllers go on, one after the other, until one has done so without an end. It says how many ended.
+// RunAll runs controllers until one finishes without a crash, and returns the number of crashes.
 func (r *Reaper) Through(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (ended int) {
 	for {
 		if _, hasEnded := r.One(start, rest); !hasEnded {
@@ -12,8 +12,8 @@ func (r *Reaper) Through(start func(*Victim) (stop func()), rest func(dead <-cha
 	}
 }
 
-// One has one controller go on, which is ended at the first call at which none was ended before, and tells of that. start begins it, and rest
-// waits until it has nothing left to do, or is dead.
+// RunOne runs one controller and returns its crash, if any. start starts the controller, and rest must block until it
+// is idle or dead.
 func (r *Reaper) One(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (end Crash, hasEnded bool) {
 	v := r.Victim()
 	stop := start(v)

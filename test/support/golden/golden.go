@@ -1,4 +1,4 @@
-// Package golden compares what a renderer makes with files that a person has read.
+// Package golden compares rendered output with reviewed files in testdata.
 package golden
 
 import (
@@ -15,9 +15,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
-// Documents are objects as one would apply them by hand.
+// Documents returns the objects as a YAML stream, without their status.
 func Documents(tb testing.TB, objects ...client.Object) []byte {
 	tb.Helper()
 	var text bytes.Buffer
@@ -37,7 +37,7 @@ func Documents(tb testing.TB, objects ...client.Object) []byte {
 	return text.Bytes()
 }
 
-// Compare compares with a file in testdata, which the test's flag -update writes.
+// Compare fails the test if got differs from testdata/<file>. With -update it rewrites the file first.
 func Compare(tb testing.TB, file string, got []byte) {
 	tb.Helper()
 	path := filepath.Join("testdata", file)
@@ -51,6 +51,6 @@ func Compare(tb testing.TB, file string, got []byte) {
 		tb.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), string(got)); diff != "" {
-		tb.Errorf("differs from %s (-want +got), run with -update if that is meant:\n%s", path, diff)
+		tb.Errorf("differs from %s (-want +got); run with -update to accept:\n%s", path, diff)
 	}
 }

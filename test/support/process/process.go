@@ -1,4 +1,4 @@
-// Package process runs one server on this machine, for tests that must see what it really does.
+// Package process runs real servers as child processes of a test.
 package process
 
 import (
@@ -10,17 +10,16 @@ import (
 	"time"
 )
 
-// patience is how long a process may take to end.
-const patience = 30 * time.Second
+const stopTimeout = 30 * time.Second
 
-// Process is a server's: it can be ended and started again. The zero value runs nothing.
+// Process is a server process that can be stopped and restarted. The zero value is stopped.
 type Process struct {
 	name string
 	cmd  *exec.Cmd
 }
 
-// Start starts the process, and does not wait for it to answer. What it says is added to the file log, and errors call it
-// by name. It dies with the process that started it.
+// Start runs command without waiting for readiness and appends its output to the file log. name is used in errors. On
+// Linux, the process is killed when its parent exits.
 func (p *Process) Start(name, log string, command ...string) error {
 	file, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -37,17 +36,17 @@ func (p *Process) Start(name, log string, command ...string) error {
 	return nil
 }
 
-// Running says whether the process was started and not ended.
+// Running reports whether the process was started and has not been stopped or killed.
 func (p *Process) Running() bool { return p.cmd != nil }
 
-// Kill ends the process as a power loss would, and returns when it is gone. It does nothing when none runs.
+// Kill sends SIGKILL and waits for the process to exit. It does nothing if the process is stopped.
 func (p *Process) Kill() error { return p.end(syscall.SIGKILL) }
 
-// Stop ends the process cleanly, and returns when it is gone. It does nothing when none runs, and fails when the process
-// had to be killed after 30 s.
+// Stop sends SIGTERM and waits for the process to exit. After 30 s it kills the process and returns an error. It does
+// nothing if the process is stopped.
 func (p *Process) Stop() error { return p.end(syscall.SIGTERM) }
 
-// Freeze stops the process where it is: it answers nobody, and its connections stay open. Only Kill ends it then.
+// Freeze sends SIGSTOP, so the process hangs with its connections open. Use Kill to end it.
 func (p *Process) Freeze() error {
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("freeze %s: %w", p.name, err)
@@ -64,10 +63,10 @@ func (p *Process) end(signal os.Signal) error {
 	if err := cmd.Process.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("end %s: %w", p.name, err)
 	}
-	late := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
-	_ = cmd.Wait() // an error only says how it ended
+	late := time.AfterFunc(stopTimeout, func() { _ = cmd.Process.Kill() })
+	_ = cmd.Wait() // the exit status is irrelevant
 	if !late.Stop() {
-		return fmt.Errorf("%s did not end within %s and was killed", p.name, patience)
+		return fmt.Errorf("%s did not end within %s and was killed", p.name, stopTimeout)
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// config is the configuration of a server. Small blocks and maps keep a test's files small.
+// config returns the server's configuration. Small block and LMDB map sizes limit disk usage.
 func (s *Server) config(factor int, peers []string) map[string]any {
 	return map[string]any{
 		"metadata_dir":       s.MetadataDir,
@@ -20,7 +20,7 @@ func (s *Server) config(factor int, peers []string) map[string]any {
 		"rpc_secret":         secret,
 		"rpc_bind_addr":      fmt.Sprintf("%s:%d", s.address, rpcPort),
 		"rpc_public_addr":    s.RPC,
-		// So that the relay of another server sees who connects.
+		// Relays identify peers by their source address.
 		"rpc_bind_outgoing": true,
 		"bootstrap_peers":   peers,
 		"s3_api":            map[string]any{"s3_region": Region, "api_bind_addr": fmt.Sprintf("%s:%d", s.address, s3Port)},
@@ -40,7 +40,7 @@ func merge(config, settings map[string]any) {
 	}
 }
 
-// toml writes a configuration, tables last: what follows the head of a table belongs to it.
+// toml encodes config. Tables come last, because keys after a table header belong to that table.
 func toml(config map[string]any) []byte {
 	var text, tables bytes.Buffer
 	for _, key := range slices.Sorted(maps.Keys(config)) {
@@ -57,7 +57,7 @@ func toml(config map[string]any) []byte {
 	return append(text.Bytes(), tables.Bytes()...)
 }
 
-// value writes one value on one line: a text, a number, a truth, or a list of texts.
+// value encodes a string, number, boolean or list of strings.
 func value(v any) string {
 	switch v := v.(type) {
 	case string:

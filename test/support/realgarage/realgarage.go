@@ -1,8 +1,7 @@
-// Package realgarage runs real Garage processes on the loopback interface, for tests that must see what they really do.
+// Package realgarage runs real Garage processes on the loopback interface for tests.
 //
-// Each process has its own address, which depends on the test's process, so that several test programs run at the same
-// time, and its own folders. The nodes reach each other through a relay, so that one can be cut off while it goes on
-// running. A process that the test does not end dies with it.
+// Each server has its own directories and an address derived from the test's process ID, so test binaries can run in
+// parallel. RPC traffic passes through relays, which can simulate network partitions.
 package realgarage
 
 import (
@@ -29,17 +28,17 @@ const (
 	ShortDelayVariable = "HOLDFAST_GARAGE_SHORT_DELAY"
 )
 
-// Program is a Garage to run.
+// Program is a Garage binary.
 type Program struct {
 	// Version is its version, for instance "2.4.1".
 	Version string
-	// Path is where the program is.
+	// Path is the location of the binary.
 	Path string
-	// BlockDelay is how long it keeps a block that nothing refers to any more.
+	// BlockDelay is how long the server keeps an unreferenced block.
 	BlockDelay time.Duration
 }
 
-// Programs are those to run, the oldest first.
+// Programs returns the binaries listed in ProgramsVariable, oldest first.
 func Programs() ([]Program, error) {
 	list := os.Getenv(ProgramsVariable)
 	if list == "" {
@@ -59,8 +58,8 @@ func Programs() ([]Program, error) {
 	return programs, nil
 }
 
-// ShortDelay is a variant of Garage 2.4.1 for tests: it keeps a block that nothing refers to any more for 20 s instead of
-// 600 s, and hashes the token of the Admin API cheaply.
+// ShortDelay returns a test build of Garage 2.4.1. It keeps unreferenced blocks for 20 s instead of 600 s, and uses a
+// cheap hash for the admin token.
 func ShortDelay() (Program, error) {
 	path := os.Getenv(ShortDelayVariable)
 	if path == "" {
@@ -87,19 +86,19 @@ const (
 	Region = "garage"
 
 	secret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-	// patience bounds every wait for a process: they start within a second, and end within one.
-	patience = 30 * time.Second
-	glance   = 20 * time.Millisecond
+	// startTimeout is generous: a server normally starts within a second.
+	startTimeout = 30 * time.Second
+	pollInterval = 20 * time.Millisecond
 )
 
-// Options are what a cluster is made with.
+// Options configure a Cluster.
 type Options struct {
-	// Nodes is how many servers there are.
+	// Nodes is the number of servers.
 	Nodes int
-	// ReplicationFactor is 0 for 3.
+	// ReplicationFactor defaults to 3.
 	ReplicationFactor int
-	// Settings are further keys of the configuration of server number i, which replace those of the same name. The keys of a
-	// table are in a map of their own: {"rpc_timeout_msec": 5000, "admin": {"metrics_token": "…"}}. It may be nil.
+	// Settings optionally returns configuration overrides for server i. TOML tables are nested maps, as in {"admin":
+	// {"metrics_token": "…"}}.
 	Settings func(i int) map[string]any
 }
 
@@ -123,7 +122,7 @@ type Server struct {
 	relay   *relay
 }
 
-// Cluster is servers that know of each other. They have no layout yet.
+// Cluster is a set of servers that list each other as bootstrap peers. It starts without a layout.
 type Cluster []*Server
 
 // addresses counts the servers of this process.
@@ -160,22 +159,22 @@ func New(program Program, dir string, options Options) (Cluster, error) {
 	return servers, nil
 }
 
-// nextAddress is an address that no other server has.
+// nextAddress returns an unused loopback address.
 func nextAddress() string {
 	pid, n := os.Getpid(), addresses.Add(1)
 	return fmt.Sprintf("127.%d.%d.%d", 16+pid>>8%40, pid%256, n)
 }
 
-// identify gives the server an identity, so that it is known before it starts. Garage's key is the private key of Ed25519
-// with the public one behind it, as Go's is.
+// identify generates the node key, so that the ID is known before the first start. Garage uses the same Ed25519 key
+// format as Go.
 func (s *Server) identify() error {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return fmt.Errorf("make the identity of %s: %w", s.Name, err)
+		return fmt.Errorf("generate the node key of %s: %w", s.Name, err)
 	}
 	for _, dir := range []string{s.MetadataDir, s.DataDir} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return fmt.Errorf("make the folders of %s: %w", s.Name, err)
+			return fmt.Errorf("create the directories of %s: %w", s.Name, err)
 		}
 	}
 	if err := os.WriteFile(filepath.Join(s.MetadataDir, "node_key"), private, 0o600); err != nil {
@@ -184,7 +183,7 @@ func (s *Server) identify() error {
 	return os.WriteFile(filepath.Join(s.MetadataDir, "node_key.pub"), public, 0o600)
 }
 
-// ID is the identity of the node, as it is on its disk now.
+// ID reads the node ID from the metadata directory.
 func (s *Server) ID() (string, error) {
 	public, err := os.ReadFile(filepath.Join(s.MetadataDir, "node_key.pub"))
 	if err != nil {
@@ -193,12 +192,12 @@ func (s *Server) ID() (string, error) {
 	return hex.EncodeToString(public), nil
 }
 
-// Wipe empties the disks of a server that does not run. It starts with another identity then.
+// Wipe deletes a stopped server's data and metadata, so that it starts with a new node ID.
 func (s *Server) Wipe() error {
 	return errors.Join(os.RemoveAll(s.MetadataDir), os.RemoveAll(s.DataDir))
 }
 
-// Log is the path of what the server wrote.
+// Log returns the path of the server's log file.
 func (s *Server) Log() string { return filepath.Join(s.dir, "log") }
 
 // Start writes the configuration, starts the process and does not wait for it to answer.
@@ -219,14 +218,14 @@ func (s *Server) Start() error {
 
 // Await returns when the server answers its Admin API, or with an error when it does not within 30 s.
 func (s *Server) Await(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	tick := time.NewTicker(glance)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Admin+"/health", nil)
 		if err != nil {
-			return fmt.Errorf("ask %s: %w", s.Name, err)
+			return fmt.Errorf("probe %s: %w", s.Name, err)
 		}
 		if response, err := http.DefaultClient.Do(request); err == nil {
 			return response.Body.Close()
@@ -239,7 +238,7 @@ func (s *Server) Await(ctx context.Context) error {
 	}
 }
 
-// Cut breaks the connections between the server and all others, and lets no new ones through. Clients still reach it.
+// Cut partitions server i from its peers. Clients can still reach it.
 func (c Cluster) Cut(i int) {
 	for at, server := range c {
 		if server.relay != nil && at != i {
@@ -249,7 +248,7 @@ func (c Cluster) Cut(i int) {
 	c[i].relay.refuse("")
 }
 
-// Heal lets connections through again. The nodes try within half a minute, or when they are told to connect.
+// Heal ends the partition of server i. Nodes reconnect within 30 s, or on ConnectClusterNodes.
 func (c Cluster) Heal(i int) {
 	for _, server := range c {
 		if server.relay != nil {

@@ -69,8 +69,7 @@ root_domain = ".w"
 	}
 }
 
-// TestServersHaveTheirOwn prepares two clusters, whose servers share nothing but the secret.
-func TestServersHaveTheirOwn(t *testing.T) {
+func TestServersHaveDistinctIDsAddressesAndDirectories(t *testing.T) {
 	seen := map[string]bool{}
 	for range 2 {
 		servers, err := New(Program{}, t.TempDir(), Options{Nodes: 3, Settings: func(int) map[string]any { return nil }})
@@ -92,7 +91,7 @@ func TestServersHaveTheirOwn(t *testing.T) {
 				t.Errorf("%s: %v", server.Name, server.Config)
 			}
 			if err := server.Stop(); err != nil {
-				t.Errorf("to stop what does not run: %v", err)
+				t.Errorf("stopping a stopped server: %v", err)
 			}
 		}
 	}

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// relay stands before the RPC port of one server.
+// relay is a TCP proxy in front of one server's RPC port.
 type relay struct {
 	to       string
 	listener net.Listener
 	done     sync.WaitGroup
 
 	mu      sync.Mutex
-	refused map[string]bool // addresses of servers; "" refuses everybody
+	refused map[string]bool // blocked source addresses; "" blocks all
 	open    map[net.Conn]string
 }
 
@@ -33,13 +33,13 @@ func (r *relay) run() {
 		if err != nil {
 			return // closed
 		}
-		who, _, _ := net.SplitHostPort(from.RemoteAddr().String())
-		if !r.admitted(from, who) {
+		source, _, _ := net.SplitHostPort(from.RemoteAddr().String())
+		if !r.admitted(from, source) {
 			_ = from.Close()
 			continue
 		}
 		to, err := net.Dial("tcp", r.to)
-		if err != nil || !r.admitted(to, who) {
+		if err != nil || !r.admitted(to, source) {
 			r.drop(from)
 			if err == nil {
 				_ = to.Close()
@@ -53,19 +53,19 @@ func (r *relay) run() {
 
 // carry copies until one end is closed, and closes the other.
 func (r *relay) carry(to, from net.Conn) {
-	_, _ = io.Copy(to, from) // how it ends is for the servers to notice
+	_, _ = io.Copy(to, from) // the servers handle broken connections
 	r.drop(to)
 	r.drop(from)
 }
 
-// admitted keeps a connection that may go on.
-func (r *relay) admitted(conn net.Conn, who string) bool {
+// admitted reports whether the source is allowed, and if so tracks the connection.
+func (r *relay) admitted(conn net.Conn, source string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.refused[who] || r.refused[""] {
+	if r.refused[source] || r.refused[""] {
 		return false
 	}
-	r.open[conn] = who
+	r.open[conn] = source
 	return true
 }
 
@@ -77,21 +77,21 @@ func (r *relay) drop(conn net.Conn) {
 }
 
 // refuse closes the connections of a server, or all for "", and lets no new ones through.
-func (r *relay) refuse(who string) {
+func (r *relay) refuse(source string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refused[who] = true
+	r.refused[source] = true
 	for conn, of := range r.open {
-		if who == "" || of == who {
+		if source == "" || of == source {
 			_ = conn.Close()
 		}
 	}
 }
 
-func (r *relay) admit(who string) {
+func (r *relay) admit(source string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.refused, who)
+	delete(r.refused, source)
 }
 
 func (r *relay) close() error {

@@ -16,12 +16,12 @@ import (
 	"time"
 )
 
-// Bucket is a bucket and a key that may do everything with it.
+// Bucket is a bucket together with a key that has full access to it.
 type Bucket struct {
 	Name, AccessKey, SecretKey string
 }
 
-// NewBucket makes a bucket and a key through one server, whose cluster has a layout. A name has at least three characters.
+// NewBucket creates a bucket and its key. The cluster needs a layout, and name needs at least three characters.
 func NewBucket(ctx context.Context, server *Server, name string) (Bucket, error) {
 	var random [44]byte
 	_, _ = rand.Read(random[:]) // never fails
@@ -44,13 +44,13 @@ func NewBucket(ctx context.Context, server *Server, name string) (Bucket, error)
 		}, &struct{}{}},
 	} {
 		if err := post(ctx, server, step.endpoint, step.body(), step.into); err != nil {
-			return Bucket{}, fmt.Errorf("make the bucket %s: %w", name, err)
+			return Bucket{}, fmt.Errorf("create bucket %s: %w", name, err)
 		}
 	}
 	return bucket, nil
 }
 
-// post asks the Admin API for what the product has no call for.
+// post calls an Admin API endpoint that package adminapi does not implement.
 func post(ctx context.Context, server *Server, endpoint string, body, into any) error {
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -61,7 +61,7 @@ func post(ctx context.Context, server *Server, endpoint string, body, into any) 
 		return err
 	}
 	request.Header.Set("Authorization", "Bearer "+Token)
-	reply, err := answer(request)
+	reply, err := send(request)
 	if err != nil {
 		return err
 	}
@@ -104,11 +104,11 @@ func (b Bucket) do(ctx context.Context, server *Server, method, key string, body
 		return nil, err
 	}
 	b.sign(request, body, time.Now().UTC())
-	return answer(request)
+	return send(request)
 }
 
-// answer is the body of a reply that says that it was done.
-func answer(request *http.Request) ([]byte, error) {
+// send returns the response body, with an error unless the status is 200 or 204.
+func send(request *http.Request) ([]byte, error) {
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func answer(request *http.Request) ([]byte, error) {
 	return body, err
 }
 
-// sign signs a request with AWS Signature Version 4. Keys of objects need no escaping.
+// sign adds an AWS Signature Version 4. It assumes that the object key needs no escaping.
 func (b Bucket) sign(request *http.Request, body []byte, now time.Time) {
 	sum := func(text []byte) string {
 		hash := sha256.Sum256(text)

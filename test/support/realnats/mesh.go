@@ -13,24 +13,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-// RoutesToEach is how many routes two servers keep: a pool of three, and one for the system account alone.
+// RoutesToEach is the number of routes between two servers: a pool of three, plus one for the system account.
 const RoutesToEach = 4
 
-// Meshed says whether the servers with these monitoring URLs have every route to each other. Raft settles as soon as
-// its own account's are there; an account whose route comes later loses the replies that should have gone over it, and
-// its client waits in vain. And the leader of JetStream may take a server for offline a little longer, and places nothing on it. So a test makes
-// its streams after this, by CreateStream.
+// Meshed reports whether the servers with these monitoring URLs have all routes and see no JetStream peer offline. Wait
+// for it before calling CreateStream: Raft needs only the system account's route, and other accounts lose replies until
+// their routes exist.
 func Meshed(ctx context.Context, monitors ...string) bool {
 	for _, url := range monitors {
 		if routes(ctx, url) != RoutesToEach*(len(monitors)-1) {
 			return false
 		}
 	}
-	return len(monitors) == 1 || !slices.ContainsFunc(monitors, func(url string) bool { return misses(ctx, url) })
+	return len(monitors) == 1 || !slices.ContainsFunc(monitors, func(url string) bool { return seesOfflinePeer(ctx, url) })
 }
 
-// misses says that the server takes another one for offline, or does not say.
-func misses(ctx context.Context, url string) bool {
+// seesOfflinePeer reports whether the server has an offline JetStream peer or cannot be queried.
+func seesOfflinePeer(ctx context.Context, url string) bool {
 	page, err := monitorapi.Client{}.Jsz(ctx, url, 0, 1)
 	if err != nil || page.Meta == nil {
 		return !page.Disabled // without JetStream it places nothing
@@ -38,7 +37,7 @@ func misses(ctx context.Context, url string) bool {
 	return slices.ContainsFunc(page.Meta.Replicas, func(peer monitorapi.Peer) bool { return peer.Offline })
 }
 
-// routes is how many routes a server has, -1 while it does not say.
+// routes returns the server's route count, or -1 if the request fails.
 func routes(ctx context.Context, url string) int {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/varz", nil)
 	if err != nil {
@@ -61,8 +60,8 @@ func routes(ctx context.Context, url string) int {
 // noPeers is nats-server's code for a stream that it cannot place.
 const noPeers jetstream.ErrorCode = 10005
 
-// CreateStream makes a stream as soon as its copies can be placed: the leader of JetStream takes a server for offline until that has sent
-// its figures for the first time, which no page shows, and which may be a little after it has joined.
+// CreateStream creates a stream, retrying placement failures for up to a minute. The meta leader treats a new server as
+// offline until its first statistics message, and no monitoring endpoint shows that state.
 func CreateStream(ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig) (jetstream.Stream, error) {
 	within, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()

@@ -1,4 +1,4 @@
-// Package realnats runs real nats-servers on the loopback interface, for tests that must see what they really answer.
+// Package realnats runs real nats-server processes on the loopback interface for tests.
 package realnats
 
 import (
@@ -14,7 +14,7 @@ import (
 // ProgramVariable is the environment variable that holds the path of the nats-server to run.
 const ProgramVariable = "HOLDFAST_NATS_SERVER"
 
-// Program is the path of the nats-server to run.
+// Program returns the path of the nats-server binary.
 func Program() (string, error) {
 	path := os.Getenv(ProgramVariable)
 	if path == "" {
@@ -26,7 +26,8 @@ func Program() (string, error) {
 	return path, nil
 }
 
-// Accounts are accounts of every server, each with JetStream and a user whose name and password are the account's.
+// Accounts lists the JetStream accounts that New configures. Each has a user with the account name as username and
+// password.
 var Accounts = []string{"ALPHA", "BRAVO", "CHARLIE"}
 
 const (
@@ -41,9 +42,9 @@ type Server struct {
 
 	// Name is its server_name.
 	Name string
-	// URL is where its monitoring port answers.
+	// URL is the base URL of the monitoring endpoint.
 	URL string
-	// Client is where clients connect.
+	// Client is the URL for client connections.
 	Client string
 	// Config is the configuration that was written last.
 	Config map[string]any
@@ -52,17 +53,17 @@ type Server struct {
 	dir    string
 }
 
-// New prepares a cluster of size servers named demo-0, demo-1, …, with their files under dir, and starts none. A single
-// server stands alone, without a cluster. So many more accounts with JetStream come before Accounts in their order. The
-// servers listen on loopback addresses that depend on the process, so that several test programs run at the same time.
+// New configures size servers named demo-0, demo-1, … under dir, without starting them. A single server is standalone.
+// moreAccounts adds JetStream accounts that sort before Accounts. Addresses are derived from the process ID, so test
+// binaries can run in parallel.
 func New(program, dir string, size, moreAccounts int) ([]*Server, error) {
 	return Make(program, dir, size, func(string) map[string]any {
 		return map[string]any{"accounts": accounts(moreAccounts), "system_account": "SYS"}
 	})
 }
 
-// Make is New with the accounts left to the caller: settings are further keys of the configuration of a server whose files
-// are under that directory.
+// Make is like New, but configures no accounts. settings returns extra configuration for the server in the given
+// directory.
 func Make(program, dir string, size int, settings func(dir string) map[string]any) ([]*Server, error) {
 	var routes []string
 	for i := range size {
@@ -118,14 +119,14 @@ func accounts(more int) map[string]any {
 	return all
 }
 
-// Write gives the server another configuration, which it reads when it starts, or is asked to reload.
+// Write replaces the configuration file. It takes effect on the next start or reload.
 func (s *Server) Write(config map[string]any) error {
 	text, err := json.MarshalIndent(config, "", "  ")
 	if err != nil {
 		return fmt.Errorf("render the configuration of %s: %w", s.Name, err)
 	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return fmt.Errorf("make the directory of %s: %w", s.Name, err)
+		return fmt.Errorf("create the directory of %s: %w", s.Name, err)
 	}
 	if err := os.WriteFile(s.config(), text, 0o600); err != nil {
 		return fmt.Errorf("write the configuration of %s: %w", s.Name, err)
@@ -136,7 +137,7 @@ func (s *Server) Write(config map[string]any) error {
 
 func (s *Server) config() string { return filepath.Join(s.dir, "nats.conf") }
 
-// Log is the path of what the server wrote.
+// Log returns the path of the server's log file.
 func (s *Server) Log() string { return filepath.Join(s.dir, "log") }
 
 // Start starts the process and does not wait for it to answer.

@@ -1,4 +1,4 @@
-// Package specfuzz makes specs that a person, or a program, might get wrong, and hands them to an API server.
+// Package specfuzz generates random, often invalid specs and submits them to an API server.
 package specfuzz
 
 import (
@@ -13,34 +13,34 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// specs is how many are tried of a kind.
+// specs is the number of specs generated per kind.
 const specs = 200
 
-// Dice make the parts that specs of all kinds have. Their source is the test's, which seeds it.
+// Generator produces fields common to all kinds from a random source that the test provides.
 type Dice struct{ *rand.Rand }
 
-// One is one of the values.
+// One returns one of the values at random.
 func (d Dice) One(values ...any) any { return values[d.IntN(len(values))] }
 
-// Maybe puts a field in, one time out of n.
+// Maybe sets a field with probability 1/n.
 func (d Dice) Maybe(into map[string]any, n int, name string, value func() any) {
 	if d.IntN(n) == 0 {
 		into[name] = value()
 	}
 }
 
-// Quantity is an amount of something, or nearly one.
+// Quantity returns a valid or invalid resource quantity.
 func (d Dice) Quantity() any {
 	return d.One("4Gi", "256Mi", "1Gi", "100m", "2", int64(3), "0", "4Gi", "1Gi", "-1Gi", "9E", "1e30", "1e1.5", "0.5e-400", "99999999999999Ei", "x", int64(-1))
 }
 
-// Labels are labels, or annotations; own is a label that is the controller's.
+// Labels returns valid or invalid labels or annotations. own is a key reserved by the controller.
 func (d Dice) Labels(own string) any {
 	return d.One(map[string]any{"a": "b"}, map[string]any{"a/b/c": "d"}, map[string]any{"a": "not a label!"},
 		map[string]any{own: "other"}, map[string]any{strings.Repeat("l", 64): ""}, map[string]any{"": "x"})
 }
 
-// Resources are those of a container.
+// Resources returns random container requests and limits.
 func (d Dice) Resources() any {
 	kind := func() any {
 		return map[string]any{d.One("memory", "cpu", "storage", "hugepages-2Mi", "no thing").(string): d.Quantity()}
@@ -51,8 +51,8 @@ func (d Dice) Resources() any {
 	return resources
 }
 
-// Create creates 200 objects of a kind, called f000 and so on, with what spec makes, and returns those that the API server accepted, as they
-// were sent. One that is refused has to have its field named.
+// Create submits 200 objects named f000 to f199 and returns the accepted ones as they were sent. It fails the test if a
+// rejection does not name a spec field.
 func Create(tb testing.TB, api client.Client, kind schema.GroupVersionKind, namespace string, spec func() any) map[string]*unstructured.Unstructured {
 	tb.Helper()
 	accepted := map[string]*unstructured.Unstructured{}
@@ -73,18 +73,18 @@ func Create(tb testing.TB, api client.Client, kind schema.GroupVersionKind, name
 	return accepted
 }
 
-// Fair says what became of the specs, and fails where hardly any came to one of the ends: of those accepted the controller has held some, and
-// of others the API server has refused an object that is made of them.
+// CheckDistribution logs the outcomes and fails the test if any is too rare. Of the accepted specs, held counts those
+// that the controller blocked, and refused counts those with a rendered object that the API server rejected.
 func Fair(tb testing.TB, accepted, held, refused int) {
 	tb.Helper()
 	good := accepted - held - refused
-	tb.Logf("%d specs: %d refused at apply, %d held, of %d the API server refused an object, %d carried out", specs, specs-accepted, held, refused, good)
+	tb.Logf("%d specs: %d rejected at admission, %d blocked, %d with a rejected child object, %d reconciled", specs, specs-accepted, held, refused, good)
 	if specs-accepted < 20 || held < 20 || refused < 5 || good < 20 {
-		tb.Error("the dice are loaded")
+		tb.Error("the generated specs do not cover every outcome often enough")
 	}
 }
 
-// Text is an object as JSON.
+// Text returns the object as JSON.
 func Text(object *unstructured.Unstructured) string {
 	content, err := object.MarshalJSON()
 	if err != nil {

@@ -22,7 +22,7 @@ type Authority struct {
 	key         crypto.PrivateKey
 }
 
-// New makes one that is valid for that time.
+// New creates a self-signed CA with the given validity period.
 func New(name string, from, to time.Time) (*Authority, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
@@ -35,7 +35,7 @@ func New(name string, from, to time.Time) (*Authority, error) {
 	return Of(certificate, key)
 }
 
-// Of is the one with that certificate and key, as PEM.
+// Of loads a CA from a PEM certificate and key.
 func Of(certificate, key []byte) (*Authority, error) {
 	pair, err := tls.X509KeyPair(certificate, key)
 	if err != nil {
@@ -44,14 +44,14 @@ func Of(certificate, key []byte) (*Authority, error) {
 	return &Authority{certificate: pair.Leaf, key: pair.PrivateKey}, nil
 }
 
-// Pool has this authority alone.
+// Pool returns a certificate pool that contains only this CA.
 func (a *Authority) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.certificate)
 	return pool
 }
 
-// Issue makes a certificate for those names, as a Secret for a listener holds it.
+// Issue creates a certificate for the DNS names and returns it as the data of a TLS Secret, including ca.crt.
 func (a *Authority) Issue(from, to time.Time, names ...string) (map[string][]byte, error) {
 	certificate, key, err := a.sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: names[0]}, DNSNames: names, NotBefore: from, NotAfter: to,
@@ -62,7 +62,7 @@ func (a *Authority) Issue(from, to time.Time, names ...string) (map[string][]byt
 	}, err
 }
 
-// sign gives the template a serial number and a key. Without an authority it is signed by that key itself.
+// sign generates a key and signs template. A nil receiver produces a self-signed certificate.
 func (a *Authority) sign(template *x509.Certificate) (certificate, key []byte, err error) {
 	template.SerialNumber = big.NewInt(time.Now().UnixNano())
 	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -1,5 +1,4 @@
-// Package testjwt makes NATS operators, accounts and users for tests, with keys that live as long as the test, and pushes
-// accounts to servers as an auth controller would.
+// Package testjwt creates NATS operators, accounts and users with throwaway keys, and pushes accounts to servers.
 package testjwt
 
 import (
@@ -15,7 +14,7 @@ import (
 
 // An Operator is a NATS operator with its system account.
 type Operator struct {
-	// JWT is the operator's, and Key its public key.
+	// JWT is the operator JWT, and Key is its public key.
 	JWT, Key string
 	// System is the system account.
 	System Account
@@ -25,21 +24,21 @@ type Operator struct {
 
 // An Account is one account of an operator.
 type Account struct {
-	// Name is what people call it, Key its public key, and JWT what the operator signed.
+	// Name is the display name, Key the public key, and JWT the signed account claims.
 	Name, Key, JWT string
 
 	pair nkeys.KeyPair
 }
 
-// must is for what only fails where there is no entropy.
+// must panics on errors, which occur only if the random source fails.
 func must[T any](value T, err error) T {
 	if err != nil {
-		panic(fmt.Sprintf("mint a key or a JWT: %v", err))
+		panic(fmt.Sprintf("create a key or JWT: %v", err))
 	}
 	return value
 }
 
-// NewOperator is a new operator with a new system account.
+// NewOperator creates an operator and its system account.
 func NewOperator(name string) *Operator {
 	pair := must(nkeys.CreateOperator())
 	o := &Operator{pair: pair, Key: must(pair.PublicKey())}
@@ -48,7 +47,7 @@ func NewOperator(name string) *Operator {
 	return o
 }
 
-// Sign signs the operator's JWT afresh, for its present system account, with so many signing keys that it did not have.
+// Sign reissues the operator JWT with the current system account and the given signing keys.
 func (o *Operator) Sign(name string, signingKeys ...string) {
 	claims := jwt.NewOperatorClaims(o.Key)
 	claims.Name = name
@@ -57,15 +56,14 @@ func (o *Operator) Sign(name string, signingKeys ...string) {
 	o.JWT = must(claims.Encode(o.pair))
 }
 
-// Account is a new account with those limits, and with those of a new account where they are nil: no JetStream, and
-// everything else.
+// Account creates an account. Nil limits disable JetStream and leave everything else unlimited.
 func (o *Operator) Account(name string, limits *jwt.OperatorLimits) Account {
 	pair := must(nkeys.CreateAccount())
 	account := Account{Name: name, Key: must(pair.PublicKey()), pair: pair}
 	return o.Resign(account, limits)
 }
 
-// Resign is the account under a new JWT.
+// Resign returns the account with a new JWT that has the given limits.
 func (o *Operator) Resign(account Account, limits *jwt.OperatorLimits) Account {
 	claims := jwt.NewAccountClaims(account.Key)
 	claims.Name = account.Name
@@ -76,7 +74,7 @@ func (o *Operator) Resign(account Account, limits *jwt.OperatorLimits) Account {
 	return account
 }
 
-// WithJetStream are limits that leave JetStream, and everything else, unlimited.
+// WithJetStream returns account limits with unlimited JetStream.
 func WithJetStream() *jwt.OperatorLimits {
 	limits := jwt.NewAccountClaims("any").Limits
 	limits.JetStreamLimits = jwt.JetStreamLimits{
@@ -85,8 +83,7 @@ func WithJetStream() *jwt.OperatorLimits {
 	return &limits
 }
 
-// User is the text of a credentials file of a new user of the account, who may do everything in it, or what the
-// permissions say.
+// User creates a user and returns its credentials file. Without permissions, the user is unrestricted.
 func (a Account) User(name string, permissions ...jwt.Permissions) []byte {
 	pair := must(nkeys.CreateUser())
 	claims := jwt.NewUserClaims(must(pair.PublicKey()))
@@ -97,7 +94,7 @@ func (a Account) User(name string, permissions ...jwt.Permissions) []byte {
 	return must(jwt.FormatUserConfig(must(claims.Encode(a.pair)), must(pair.Seed())))
 }
 
-// ClusterController are the permissions of the preset of that name (nats-operator v1 design, 5.3 Users).
+// ClusterController returns the system account permissions that the cluster controller needs.
 func ClusterController() jwt.Permissions {
 	var p jwt.Permissions
 	p.Pub.Allow.Add(
@@ -109,8 +106,8 @@ func ClusterController() jwt.Permissions {
 	return p
 }
 
-// Push brings the accounts to every server that the connection, one of the system account, can reach, and returns when
-// servers of them have confirmed each.
+// Push publishes the account JWTs over a system account connection and waits until the given number of servers has
+// confirmed each one.
 func Push(ctx context.Context, system *nats.Conn, servers int, accounts ...Account) error {
 	for _, account := range accounts {
 		if err := push(ctx, system, servers, account); err != nil {
@@ -151,8 +148,7 @@ func push(ctx context.Context, system *nats.Conn, servers int, account Account) 
 	return nil
 }
 
-// Settings are the keys of nats.conf that have servers trust the operator, with resolvers that keep their accounts
-// under dir.
+// Settings returns the server configuration that trusts the operator, with a full resolver stored in dir.
 func (o *Operator) Settings(dir string) map[string]any {
 	return map[string]any{
 		"operator":         o.JWT,

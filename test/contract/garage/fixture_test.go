@@ -18,19 +18,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// setup is the cluster that a group of rows is about.
+// setup describes the initial cluster of a group.
 type setup struct {
 	nodes, factor     int
 	degraded, noScrub bool
-	// laidOut says that all nodes store, each with the same capacity, before the first row.
+	// laidOut gives all nodes equal storage roles before the first row.
 	laidOut bool
-	// objects are stored then.
+	// objects is the number of objects to write after the layout is applied.
 	objects int
 }
 
 // cluster is a Garage cluster, real or in memory.
 type cluster interface {
-	// address is where a node's Admin API answers, and with which token.
+	// address returns a node's Admin API URL and token.
 	address(i int) (base, token string)
 	transport() http.RoundTripper
 	id(i int) string
@@ -44,54 +44,54 @@ type cluster interface {
 	store(t *testing.T, objects int) error
 	blocks(i int) (int, error)
 	loseBlock(i int) error
-	// delays are how long a block stays that nothing refers to, and how long until a node checks that it has a new one.
+	// delays returns how long a node keeps an unreferenced block, and how long it waits to fetch a missing one.
 	delays() (block, pull time.Duration)
 	// now is the cluster's time, and wait lets some of it pass.
 	now() time.Time
 	wait(d time.Duration)
 }
 
-// lab is a cluster in the hands of one row.
-type lab struct {
+// fixture gives one row access to the cluster.
+type fixture struct {
 	*testing.T
 	cluster
 	version adminapi.Version
 	nodes   int
-	asked   *asked
+	callLog *callLog
 }
 
-// asked records which endpoints were asked.
-type asked struct {
+// callLog records the requested endpoints.
+type callLog struct {
 	by        http.RoundTripper
 	mu        sync.Mutex
 	endpoints map[string]bool
 }
 
 // RoundTrip implements http.RoundTripper.
-func (a *asked) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a *callLog) RoundTrip(r *http.Request) (*http.Response, error) {
 	a.mu.Lock()
 	a.endpoints[strings.TrimPrefix(r.URL.Path, "/v2/")] = true
 	a.mu.Unlock()
 	return a.by.RoundTrip(r)
 }
 
-func (l lab) client(i int) *adminapi.Client {
+func (l fixture) client(i int) *adminapi.Client {
 	l.Helper()
 	base, token := l.address(i)
 	return l.clientWith(base, token)
 }
 
-func (l lab) clientWith(base, token string) *adminapi.Client {
+func (l fixture) clientWith(base, token string) *adminapi.Client {
 	l.Helper()
-	c, err := adminapi.New(base, token, l.asked)
+	c, err := adminapi.New(base, token, l.callLog)
 	if err != nil {
 		l.Fatal(err)
 	}
 	return c
 }
 
-// must is the value of a call that succeeds: must(l)(c.GetX(ctx)).
-func must[T any](l lab) func(T, error) T {
+// must returns a call's value or fails the test: must[T](l)(c.GetX(ctx)).
+func must[T any](l fixture) func(T, error) T {
 	l.Helper()
 	return func(value T, err error) T {
 		l.Helper()
@@ -102,15 +102,15 @@ func must[T any](l lab) func(T, error) T {
 	}
 }
 
-func (l lab) check(err error) {
+func (l fixture) check(err error) {
 	l.Helper()
 	if err != nil {
 		l.Fatal(err)
 	}
 }
 
-// refused wants a call to be refused, in words that have these in them.
-func (l lab) refused(err error, words string) {
+// refused checks that err is Refused and that its message contains words.
+func (l fixture) refused(err error, words string) {
 	l.Helper()
 	e, ok := errors.AsType[*adminapi.Error](err)
 	if !ok || e.Class != adminapi.Refused || e.MayHaveHappened() || !strings.Contains(e.Message, words) {
@@ -118,8 +118,8 @@ func (l lab) refused(err error, words string) {
 	}
 }
 
-// raw asks for what the client would not. The token "" is the node's.
-func (l lab) raw(i int, method, path, token, body string) (status int, reply map[string]any) {
+// raw sends a request without the client. An empty token selects the node's admin token.
+func (l fixture) raw(i int, method, path, token, body string) (status int, reply map[string]any) {
 	l.Helper()
 	base, own := l.address(i)
 	if token == "" {
@@ -140,46 +140,46 @@ func (l lab) raw(i int, method, path, token, body string) (status int, reply map
 }
 
 const (
-	// patience allows for a node that comes back: its layout settles after half a minute even on an idle machine.
-	patience = 3 * time.Minute
-	// glance is between two looks: each request costs a server a password hash, a tenth of a second of a processor.
-	glance = time.Second
-	// leisure is how many times as long as a look took the next one waits, up to longest: several groups look at the same time.
-	leisure = 4
-	longest = 5 * time.Second
+	// waitTimeout allows for a restarted node, whose layout takes 30 s to settle even on an idle host.
+	waitTimeout = 3 * time.Minute
+	// pollInterval is long because each request costs the server about 100 ms of CPU time.
+	pollInterval = time.Second
+	// pollBackoff multiplies the duration of a poll to get the next delay, which limits the load from parallel groups.
+	pollBackoff     = 4
+	maxPollInterval = 5 * time.Second
 )
 
-// eventually wants something to hold before long, in the cluster's time.
-func (l lab) eventually(what string, holds func() bool) {
+// eventually polls until the condition is true, using the cluster's clock.
+func (l fixture) eventually(what string, condition func() bool) {
 	l.Helper()
-	l.within(patience, what, holds)
+	l.within(waitTimeout, what, condition)
 }
 
-func (l lab) within(limit time.Duration, what string, holds func() bool) {
+func (l fixture) within(limit time.Duration, what string, condition func() bool) {
 	l.Helper()
 	for end := l.now().Add(limit); ; {
 		begun := time.Now()
-		if holds() {
+		if condition() {
 			return
 		}
 		if !l.now().Before(end) {
-			l.Fatalf("not within %s: %s", limit, what)
+			l.Fatalf("timed out after %s waiting until %s", limit, what)
 		}
-		l.wait(max(glance, limit/600, min(longest, leisure*time.Since(begun))))
+		l.wait(max(pollInterval, limit/600, min(maxPollInterval, pollBackoff*time.Since(begun))))
 	}
 }
 
-// always wants something to hold for a time.
-func (l lab) always(span time.Duration, what string, holds func() bool) {
+// always checks that the condition stays true for span.
+func (l fixture) always(span time.Duration, what string, condition func() bool) {
 	l.Helper()
-	for end := l.now().Add(span); l.now().Before(end); l.wait(glance) {
-		if !holds() {
-			l.Fatalf("not for %s: %s", span, what)
+	for end := l.now().Add(span); l.now().Before(end); l.wait(pollInterval) {
+		if !condition() {
+			l.Fatalf("expected for %s: %s", span, what)
 		}
 	}
 }
 
-func (l lab) node(i int) adminapi.NodeID { return adminapi.NodeID(l.id(i)) }
+func (l fixture) node(i int) adminapi.NodeID { return adminapi.NodeID(l.id(i)) }
 
 const capacity = 1_000_000_000
 
@@ -187,23 +187,23 @@ func storage(zone string) adminapi.Role {
 	return adminapi.Role{Zone: zone, Tags: []string{"holdfast"}, Capacity: adminapi.Bytes(capacity)}
 }
 
-func (l lab) layout(i int) adminapi.Layout {
+func (l fixture) layout(i int) adminapi.Layout {
 	l.Helper()
 	return must[adminapi.Layout](l)(l.client(i).GetClusterLayout(l.Context()))
 }
 
-func (l lab) history(i int) adminapi.LayoutHistory {
+func (l fixture) history(i int) adminapi.LayoutHistory {
 	l.Helper()
 	return must[adminapi.LayoutHistory](l)(l.client(i).GetClusterLayoutHistory(l.Context()))
 }
 
-func (l lab) health(i int) adminapi.ClusterHealth {
+func (l fixture) health(i int) adminapi.ClusterHealth {
 	l.Helper()
 	return must[adminapi.ClusterHealth](l)(l.client(i).GetClusterHealth(l.Context()))
 }
 
-// seen is a node as another one sees it, false for one that it does not know.
-func (l lab) seen(by int, node adminapi.NodeID) (adminapi.NodeStatus, bool) {
+// seen returns member by's view of node, and whether it knows the node.
+func (l fixture) seen(by int, node adminapi.NodeID) (adminapi.NodeStatus, bool) {
 	l.Helper()
 	for _, status := range must[adminapi.ClusterStatus](l)(l.client(by).GetClusterStatus(l.Context())).Nodes {
 		if status.ID == node {
@@ -213,8 +213,8 @@ func (l lab) seen(by int, node adminapi.NodeID) (adminapi.NodeStatus, bool) {
 	return adminapi.NodeStatus{}, false
 }
 
-// up are the nodes that one is connected to.
-func (l lab) up(by int) map[adminapi.NodeID]bool {
+// up returns the connection state of each node known to member by.
+func (l fixture) up(by int) map[adminapi.NodeID]bool {
 	l.Helper()
 	up := map[adminapi.NodeID]bool{}
 	for _, status := range must[adminapi.ClusterStatus](l)(l.client(by).GetClusterStatus(l.Context())).Nodes {
@@ -223,25 +223,25 @@ func (l lab) up(by int) map[adminapi.NodeID]bool {
 	return up
 }
 
-func (l lab) sees(by int, node adminapi.NodeID) bool {
+func (l fixture) sees(by int, node adminapi.NodeID) bool {
 	l.Helper()
 	status, known := l.seen(by, node)
 	return known && status.Up
 }
 
-func (l lab) stage(i int, changes ...adminapi.RoleChange) adminapi.Layout {
+func (l fixture) stage(i int, changes ...adminapi.RoleChange) adminapi.Layout {
 	l.Helper()
 	return must[adminapi.Layout](l)(l.client(i).UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Roles: changes}))
 }
 
-// apply makes the next version on one node.
-func (l lab) apply(i int) adminapi.Computation {
+// apply applies the next layout version on node i.
+func (l fixture) apply(i int) adminapi.Computation {
 	l.Helper()
 	return must[adminapi.Computation](l)(l.client(i).ApplyClusterLayout(l.Context(), l.layout(i).Version+1))
 }
 
 // agreed waits until these nodes show the version, with nothing staged.
-func (l lab) agreed(version uint64, nodes ...int) {
+func (l fixture) agreed(version uint64, nodes ...int) {
 	l.Helper()
 	l.each("the nodes show the layout", nodes, func(i int) bool {
 		layout := l.layout(i)
@@ -250,24 +250,24 @@ func (l lab) agreed(version uint64, nodes ...int) {
 }
 
 // settled waits until one version is active on these nodes.
-func (l lab) settled(nodes ...int) {
+func (l fixture) settled(nodes ...int) {
 	l.Helper()
 	l.each("the layout settles", nodes, func(i int) bool { return l.history(i).Settled() })
 }
 
-// each waits until something has held on each node. A request costs a server a password hash, so nobody is asked again for
-// what it has said.
-func (l lab) each(what string, nodes []int, holds func(i int) bool) {
+// each waits until the condition has been true once on each node. Requests are expensive, so it does not poll a node
+// again after that.
+func (l fixture) each(what string, nodes []int, condition func(i int) bool) {
 	l.Helper()
 	left := slices.Clone(nodes)
 	l.eventually(what, func() bool {
-		left = slices.DeleteFunc(left, holds)
+		left = slices.DeleteFunc(left, condition)
 		return len(left) == 0
 	})
 }
 
 // connected waits until every node is connected to every other.
-func (l lab) connected() {
+func (l fixture) connected() {
 	l.Helper()
 	l.each("the nodes are connected", l.all(), func(i int) bool {
 		up := l.up(i)
@@ -275,7 +275,7 @@ func (l lab) connected() {
 	})
 }
 
-func (l lab) all() []int {
+func (l fixture) all() []int {
 	var all []int
 	for i := range l.nodes {
 		all = append(all, i)
@@ -283,8 +283,8 @@ func (l lab) all() []int {
 	return all
 }
 
-// layOut gives every node a role of a storage node.
-func (l lab) layOut() {
+// layOut gives every node a storage role.
+func (l fixture) layOut() {
 	l.Helper()
 	var roles []adminapi.RoleChange
 	for i := range l.nodes {
@@ -295,7 +295,7 @@ func (l lab) layOut() {
 	l.each("the cluster is healthy", l.all(), func(i int) bool { return l.health(i).Status == adminapi.Healthy })
 }
 
-func (l lab) workers(i int) map[string]adminapi.Worker {
+func (l fixture) workers(i int) map[string]adminapi.Worker {
 	l.Helper()
 	byName := map[string]adminapi.Worker{}
 	for _, worker := range must[adminapi.Answer[[]adminapi.Worker]](l)(l.client(i).ListWorkers(l.Context())).Value {
@@ -307,7 +307,7 @@ func (l lab) workers(i int) map[string]adminapi.Worker {
 }
 
 // repaired launches a repair and returns its worker when that is done.
-func (l lab) repaired(i int, repair adminapi.Repair) adminapi.Worker {
+func (l fixture) repaired(i int, repair adminapi.Repair) adminapi.Worker {
 	l.Helper()
 	name, _ := repair.Worker()
 	before := uint64(0)
@@ -325,9 +325,9 @@ func (l lab) repaired(i int, repair adminapi.Repair) adminapi.Worker {
 	return worker
 }
 
-// rows are those by which a node has blocks, unknown before Garage 2.3. Rows of counters are none: which of them a node has not given away in
-// time it compares again only after ten minutes, whatever it is told.
-func (l lab) rows(i int) (rows uint64, queue uint64, known bool) {
+// rows returns the row count of the tables that reference blocks, and the resync queue length. Both are unknown before
+// Garage 2.3. Counter tables are excluded because a repair cannot trigger their sync.
+func (l fixture) rows(i int) (rows uint64, queue uint64, known bool) {
 	l.Helper()
 	value := must[adminapi.Answer[adminapi.NodeStatistics]](l)(l.client(i).GetNodeStatistics(l.Context())).Value
 	tables, known := value.Tables.Get()
@@ -342,11 +342,11 @@ func (l lab) rows(i int) (rows uint64, queue uint64, known bool) {
 	return rows, blocks.ResyncQueue, known
 }
 
-// inTrees waits until every node has all its rows in the trees by which tables are compared. A row that comes to a tree late is left behind
-// on a node that loses its role, until the node compares again: after ten minutes.
-func (l lab) inTrees() {
+// awaitMerkleTrees waits until all rows are in the Merkle trees. A row that enters the tree late stays on a removed
+// node until the next periodic sync, ten minutes later.
+func (l fixture) awaitMerkleTrees() {
 	l.Helper()
-	l.each("the rows are in the trees", l.all(), func(i int) bool {
+	l.each("the Merkle queues are empty", l.all(), func(i int) bool {
 		tables, _ := must[adminapi.Answer[adminapi.NodeStatistics]](l)(l.client(i).GetNodeStatistics(l.Context())).Value.Tables.Get()
 		for _, table := range tables {
 			if table.Queued() > 0 {
@@ -357,7 +357,7 @@ func (l lab) inTrees() {
 	})
 }
 
-func (l lab) onDisk(i int) int {
+func (l fixture) onDisk(i int) int {
 	l.Helper()
 	return must[int](l)(l.blocks(i))
 }
