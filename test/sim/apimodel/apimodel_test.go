@@ -40,7 +40,7 @@ func created(t *testing.T, s *Server, object client.Object) (client.Object, Key)
 	return made, key
 }
 
-// TestPreconditions: a write for another state than the present one is a conflict, whatever kind of write it is.
+// Every kind of write conflicts on a wrong UID or resourceVersion.
 func TestPreconditions(t *testing.T) {
 	for name, write := range map[string]func(*Server, Key, client.Object, types.UID, string) error{
 		"an apply": func(s *Server, key Key, _ client.Object, uid types.UID, version string) error {
@@ -75,7 +75,7 @@ func TestPreconditions(t *testing.T) {
 				t.Errorf("with another resourceVersion: %v", err)
 			}
 			if err := write(s, key, made, made.GetUID(), made.GetResourceVersion()); err != nil {
-				t.Errorf("of the present state: %v", err)
+				t.Errorf("with matching preconditions: %v", err)
 			}
 			if s.Revision() != 2 {
 				t.Errorf("%d writes, want the creation and one more", s.Revision())
@@ -84,7 +84,7 @@ func TestPreconditions(t *testing.T) {
 	}
 }
 
-// TestNothingChanges: an apply of what is there writes nothing, and another manager's field is kept.
+// A no-op apply writes nothing, and an apply keeps the fields of other managers.
 func TestNothingChanges(t *testing.T) {
 	s := server(t)
 	_, key := created(t, s, config())
@@ -108,7 +108,7 @@ func TestNothingChanges(t *testing.T) {
 	}
 }
 
-// TestVersions: a reader of an old version sees that one, and generation counts changes of the spec alone.
+// Old revisions stay readable, and only spec changes increase the generation.
 func TestVersions(t *testing.T) {
 	s := server(t)
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(1))}}
@@ -135,6 +135,6 @@ func TestVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Get(key, Newest) != nil || s.Get(key, 3) == nil {
-		t.Error("a deleted object is there, or its last version is not")
+		t.Error("want the object deleted and its last revision still readable")
 	}
 }

@@ -14,12 +14,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// converter knows the merge rules of the built-in kinds. To read them takes a moment, so it is done once.
+// converter holds the merge rules of the built-in kinds, which are slow to load.
 var converter = sync.OnceValue(func() managedfields.TypeConverter {
 	return applyconfigurations.NewTypeConverter(builtin.Scheme)
 })
 
-// fieldManagers record who has set which field, as the API server does.
+// fieldManagers maintains managedFields as the API server does.
 type fieldManagers struct {
 	scheme *runtime.Scheme
 	byKind map[schema.GroupVersionKind]*managedfields.FieldManager
@@ -30,7 +30,7 @@ func newFieldManagers(scheme *runtime.Scheme, managed []client.Object) (*fieldMa
 	for _, object := range managed {
 		gvk, err := apiutil.GVKForObject(object, scheme)
 		if err != nil {
-			return nil, fmt.Errorf("a managed kind: %w", err)
+			return nil, fmt.Errorf("resolving managed kind: %w", err)
 		}
 		rules := converter()
 		if !builtin.Scheme.Recognizes(gvk) {
@@ -50,7 +50,7 @@ type noDefaults struct{}
 // Default implements runtime.ObjectDefaulter.
 func (noDefaults) Default(runtime.Object) {}
 
-// update is next with managedFields that say what manager has changed since live; live is nil for a creation.
+// update returns next with its changes from live attributed to manager. live is nil for a create.
 func (f *fieldManagers) update(key Key, live, next client.Object, manager string) (client.Object, error) {
 	fields := f.byKind[key.Kind]
 	if fields == nil {
@@ -97,7 +97,7 @@ func (f *fieldManagers) orEmpty(key Key, live client.Object) (runtime.Object, er
 	return made, nil
 }
 
-// typed is the object as a value of its Go type.
+// typed converts an object to the Go type of its kind.
 func (f *fieldManagers) typed(key Key, object runtime.Object) (client.Object, error) {
 	if free, is := object.(*unstructured.Unstructured); is {
 		made, err := f.scheme.New(key.Kind)
@@ -112,7 +112,7 @@ func (f *fieldManagers) typed(key Key, object runtime.Object) (client.Object, er
 	object.GetObjectKind().SetGroupVersionKind(key.Kind)
 	out, ok := object.(client.Object)
 	if !ok {
-		return nil, fmt.Errorf("%s: %T is no object", key, object)
+		return nil, fmt.Errorf("%s: %T is not a client.Object", key, object)
 	}
 	return out, nil
 }

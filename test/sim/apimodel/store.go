@@ -20,33 +20,33 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// A Key names an object.
+// Key identifies an object.
 type Key struct {
 	Kind            schema.GroupVersionKind
 	Namespace, Name string
 }
 
-// String is kind and name, for messages.
+// String returns the kind and name.
 func (k Key) String() string { return k.Kind.Kind + " " + k.Name }
 
-// A Write is one that has changed something.
+// Write records a request that changed an object.
 type Write struct {
 	// Verb is create, apply, patch, update or delete.
 	Verb string
-	// By is the user of the client.
+	// By is the user who sent the request.
 	By  string
 	Key Key
-	// Before is nil for a creation, After for an object that is gone. Neither is to be changed.
+	// Before is nil for a create, and After is nil if the object was removed. Neither may be modified.
 	Before, After client.Object
 }
 
-// version is an object from one resourceVersion on; nil since it is gone.
+// version is the state of an object from a given revision on. object is nil after removal.
 type version struct {
 	from   int64
 	object client.Object
 }
 
-// A Server is the API server.
+// Server is an in-memory API server.
 type Server struct {
 	scheme *runtime.Scheme
 	fields *fieldManagers
@@ -56,10 +56,10 @@ type Server struct {
 	uids     int
 	objects  map[Key][]version
 	onWrite  func(Write)
-	told     []Write // writes of which onWrite has not been told yet
+	told     []Write // not yet passed to onWrite
 }
 
-// New makes an empty API server. The managed kinds are those whose managedFields are kept.
+// New returns an empty server that tracks managedFields for the given kinds.
 func New(scheme *runtime.Scheme, managed ...client.Object) (*Server, error) {
 	s := &Server{scheme: scheme, objects: map[Key][]version{}, onWrite: func(Write) {}}
 	var err error
@@ -67,40 +67,40 @@ func New(scheme *runtime.Scheme, managed ...client.Object) (*Server, error) {
 	return s, err
 }
 
-// OnWrite has a function called with every write that changes something, after it. It must not write.
+// OnWrite sets a callback that runs after every effective write. The callback must not write.
 func (s *Server) OnWrite(call func(Write)) { s.onWrite = call }
 
-// Revision is the newest resourceVersion.
+// Revision returns the latest resourceVersion.
 func (s *Server) Revision() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.revision
 }
 
-// KeyOf is the key of an object of that type and name.
+// KeyOf returns the key of an object.
 func (s *Server) KeyOf(object client.Object) (Key, error) {
 	gvk, err := apiutil.GVKForObject(object, s.scheme)
 	return Key{gvk, object.GetNamespace(), object.GetName()}, err
 }
 
-// Newest asks for the present version.
+// Newest selects the latest revision in Get and List.
 const Newest = int64(-1)
 
-// Get is the object as it was at that revision, as a copy; nil where there was none.
+// Get returns a copy of the object at the given revision, or nil if it did not exist.
 func (s *Server) Get(key Key, at int64) client.Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return clone(s.get(key, at))
 }
 
-// Peek is the present object itself, which must not be changed; nil where there is none.
+// Peek returns the latest object without copying it, or nil. The caller must not modify it.
 func (s *Server) Peek(key Key) client.Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.get(key, Newest)
 }
 
-// List are the objects of a kind as they were at that revision, by name, as copies.
+// List returns copies of the matching objects at the given revision, sorted by name.
 func (s *Server) List(kind schema.GroupVersionKind, namespace string, selector labels.Selector, at int64) []client.Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,12 +132,12 @@ func clone(object client.Object) client.Object {
 	}
 	copied, ok := object.DeepCopyObject().(client.Object)
 	if !ok {
-		panic(fmt.Sprintf("the copy of %T is no object", object))
+		panic(fmt.Sprintf("copy of %T is not a client.Object", object))
 	}
 	return copied
 }
 
-// unlock ends a write: the function of OnWrite may read.
+// unlock releases the lock and then runs the OnWrite callback, so that the callback can read.
 func (s *Server) unlock() {
 	told := s.told
 	s.told = nil
@@ -147,7 +147,7 @@ func (s *Server) unlock() {
 	}
 }
 
-// commit makes after the newest version of the object, unless nothing would change. It returns what is there then.
+// commit stores write.After unless the write is a no-op, and returns the resulting object.
 func (s *Server) commit(write Write) client.Object {
 	before, after := write.Before, write.After
 	switch {
@@ -173,7 +173,7 @@ func (s *Server) commit(write Write) client.Object {
 	return after
 }
 
-// remove takes an object away at once.
+// remove deletes an object immediately.
 func (s *Server) remove(write Write) {
 	s.revision++
 	write.After = nil
@@ -181,12 +181,12 @@ func (s *Server) remove(write Write) {
 	s.told = append(s.told, write)
 }
 
-// graceful says that objects of the kind wait for somebody to end what they stand for.
+// graceful reports whether the object's kind uses graceful deletion.
 func graceful(object client.Object) bool {
 	return object.GetObjectKind().GroupVersionKind().Kind == "Pod"
 }
 
-// same says that a write changed nothing but what the API server itself writes.
+// same reports whether two objects differ only in fields that the API server maintains.
 func same(before, after client.Object) bool {
 	a, b := clone(before), clone(after)
 	for _, object := range []client.Object{a, b} {
@@ -201,7 +201,7 @@ func same(before, after client.Object) bool {
 	return equality.Semantic.DeepEqual(a, b)
 }
 
-// part is a field of an object's struct, nil where the kind has none.
+// part returns the named struct field of an object, or nil if it has none.
 func part(object client.Object, field string) any {
 	value := reflect.ValueOf(object).Elem().FieldByName(field)
 	if !value.IsValid() {
@@ -210,7 +210,7 @@ func part(object client.Object, field string) any {
 	return value.Interface()
 }
 
-// check compares preconditions with the live object; empty ones ask for nothing.
+// check returns a conflict if a non-empty precondition does not match the live object.
 func check(key Key, live client.Object, uid types.UID, resourceVersion string) error {
 	conflict := func(format string, args ...any) error {
 		return apierrors.NewConflict(resource(key), key.Name, fmt.Errorf(format, args...))

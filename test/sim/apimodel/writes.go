@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Create makes the object and returns it as it is then.
+// Create stores a new object and returns the result.
 func (s *Server) Create(by, manager string, object client.Object) (client.Object, error) {
 	key, err := s.KeyOf(object)
 	if err != nil {
@@ -36,17 +36,17 @@ func (s *Server) Create(by, manager string, object client.Object) (client.Object
 	return clone(s.commit(Write{Verb: "create", By: by, Key: key, After: next})), nil
 }
 
-// UpdateStatus replaces the object's status, at its resourceVersion where it has one.
+// UpdateStatus replaces the object's status. A resourceVersion, if set, is a precondition.
 func (s *Server) UpdateStatus(by string, object client.Object) (client.Object, error) {
 	return s.replace(by, "", object, true)
 }
 
-// Update replaces all of an object but its status. It is recorded for nobody: it is how the world writes, not a controller.
+// Update replaces everything but the status, without recording a field manager. Simulated components use it.
 func (s *Server) Update(by string, object client.Object) (client.Object, error) {
 	return s.replace(by, "", object, false)
 }
 
-// UpdateFor is an Update that is recorded for a field owner, where the kind is managed.
+// UpdateFor is like Update, but records the field manager for managed kinds.
 func (s *Server) UpdateFor(by, manager string, object client.Object) (client.Object, error) {
 	return s.replace(by, manager, object, false)
 }
@@ -89,7 +89,7 @@ type Patch struct {
 	Force, DryRun bool
 }
 
-// Patch changes the object and returns it as it is then.
+// Patch patches the object and returns the result.
 func (s *Server) Patch(by string, key Key, patch Patch) (client.Object, error) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -140,7 +140,7 @@ func (s *Server) apply(by string, key Key, live client.Object, patch Patch) (cli
 		return nil, err
 	}
 	if patch.DryRun {
-		if live == nil { // the answer to a dry run of a creation
+		if live == nil { // dry-run create
 			return s.fields.typed(key, body)
 		}
 		return clone(live), nil
@@ -152,7 +152,7 @@ func (s *Server) apply(by string, key Key, live client.Object, patch Patch) (cli
 	return clone(s.commit(Write{Verb: "apply", By: by, Key: key, Before: live, After: next})), nil
 }
 
-// Delete marks a Pod or an object with finalizers, and takes any other away.
+// Delete sets the deletionTimestamp of a Pod or an object with finalizers, and removes any other object.
 func (s *Server) Delete(by string, key Key, preconditions *metav1.Preconditions, now time.Time) error {
 	s.mu.Lock()
 	defer s.unlock()
@@ -187,7 +187,7 @@ func (s *Server) Delete(by string, key Key, preconditions *metav1.Preconditions,
 	return nil
 }
 
-// Remove takes an object away whatever holds it: a Pod whose processes have ended.
+// Remove deletes an object regardless of finalizers or grace period, as for a Pod whose containers have exited.
 func (s *Server) Remove(by string, key Key) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -196,7 +196,7 @@ func (s *Server) Remove(by string, key Key) {
 	}
 }
 
-// merge is a JSON merge patch, RFC 7386.
+// merge applies a JSON merge patch (RFC 7386).
 func merge(into, patch map[string]any) map[string]any {
 	out := maps.Clone(into)
 	if out == nil {
@@ -217,7 +217,7 @@ func merge(into, patch map[string]any) map[string]any {
 	return out
 }
 
-// replaceIn is a JSON patch of nothing but replacements of members of objects.
+// replaceIn applies a JSON patch that contains only replace operations on object members.
 func replaceIn(fields map[string]any, patch []byte) error {
 	var operations []struct {
 		Op    string `json:"op"`
@@ -234,7 +234,7 @@ func replaceIn(fields map[string]any, patch []byte) error {
 			at, _ = at[name].(map[string]any)
 		}
 		if operation.Op != "replace" || at == nil {
-			return errors.New("of JSON patches only the replacement of a member is modelled")
+			return errors.New("only JSON patches that replace object members are modelled")
 		}
 		at[path[len(path)-1]] = operation.Value
 	}

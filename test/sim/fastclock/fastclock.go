@@ -1,16 +1,16 @@
-// Package fastclock is a clock that runs faster, for a Garage that deletes blocks sooner: so the delays of a drain are to that variant
-// what they are to Garage.
+// Package fastclock provides an accelerated clock that scales a drain's delays to match the short-delay Garage build.
 package fastclock
 
 import "time"
 
-// Faster is how much. Garage deletes a block to which nothing refers after ten minutes, the variant after twenty seconds.
+// Faster is the speed-up factor. Garage deletes unreferenced blocks after ten minutes, and the short-delay build after
+// twenty seconds.
 const Faster = 30
 
-// epoch is the same for every process, so that one goes on where another ended.
+// epoch is fixed, so that time stays continuous across process restarts.
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Clock is the time as it would be if it had run that fast since an epoch.
+// Clock runs at Faster times real speed, counted from a fixed epoch.
 type Clock struct{}
 
 // Now implements clock.PassiveClock.

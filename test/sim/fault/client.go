@@ -17,18 +17,18 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/apimodel"
 )
 
-// Options say what the clients of an instance are like.
+// Options configures a Client.
 type Options struct {
-	// Cached says whether the cache holds an object, by its labels for instance; nil for all of them.
+	// Cached reports whether the cache includes an object, for example by label. If nil, it includes all objects.
 	Cached func(client.Object) bool
-	// ReadYourWrites has cached reads show what the same client wrote, where it heard of it.
+	// ReadYourWrites makes cached reads include the client's own acknowledged writes.
 	ReadYourWrites bool
-	// Now is the time.
+	// Now returns the current time.
 	Now func() time.Time
 }
 
-// Client is an instance's client of the API server: it reads from a cache and writes. What the model does not know is left
-// to a nil interface, and panics.
+// Client is a Kubernetes client with a simulated cache, whose calls go through the Scheduler. Methods that are not
+// modelled panic.
 type Client struct {
 	client.Client
 	api      *apimodel.Server
@@ -37,19 +37,19 @@ type Client struct {
 	options  Options
 }
 
-// A cacheState is how far an instance's cache of one kind has come.
+// cacheState is the revision that an instance's cache of one kind has reached.
 type cacheState struct{ shown int64 }
 
-// Lag is how many writes the cached reads of an instance are behind. They never go back.
+// Lag sets how many writes an instance's cache is behind. A cache never moves backwards.
 type Lag struct {
-	// Frozen has the cache learn nothing more.
+	// Frozen stops the cache from advancing.
 	Frozen bool
 	Writes int64
-	// Except is a kind that is not behind: each has a watch of its own.
+	// Except names a kind that does not lag. Each kind has its own watch.
 	Except string
 }
 
-// NewClient is the client of an instance.
+// NewClient returns a client for the given instance.
 func NewClient(api *apimodel.Server, scheme *runtime.Scheme, instance *Instance, options Options) *Client {
 	return &Client{api: api, scheme: scheme, instance: instance, options: options}
 }
@@ -64,7 +64,7 @@ func (i *Instance) SetLag(lag Lag) {
 	i.lag = lag
 }
 
-// show is the version of a kind that a cached read sees now.
+// cachedRevision advances the cache of a kind as far as the lag allows and returns its revision.
 func (i *Instance) show(kind string, newest int64) int64 {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -86,7 +86,7 @@ func (i *Instance) cache(kind string, newest int64) *cacheState {
 	return i.caches[kind]
 }
 
-// saw has the cache of a kind show at least that version.
+// advanceCache moves the cache of a kind to at least the given revision.
 func (i *Instance) saw(kind string, version int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -145,7 +145,7 @@ func (c *Client) list(class Class, into client.ObjectList, options []client.List
 		}
 		return func() {
 			if err := meta.SetList(into, items); err != nil {
-				panic(err) // a list of another type than its items
+				panic(err) // list and item types do not match
 			}
 		}, nil
 	})
@@ -215,7 +215,7 @@ func (w statusWriter) Update(_ context.Context, object client.Object, options ..
 	})
 }
 
-// write sends a copy of the object: what becomes of it after a lost reply is nothing that the instance sees.
+// write sends a copy of the object, so that the caller's object is unchanged if the reply is lost.
 func (c *Client) write(verb string, object client.Object, dryRun, unseen bool, send func(client.Object) (client.Object, error)) error {
 	gvk, err := apiutil.GVKForObject(object, c.scheme)
 	if err != nil {
@@ -223,7 +223,7 @@ func (c *Client) write(verb string, object client.Object, dryRun, unseen bool, s
 	}
 	sent, ok := object.DeepCopyObject().(client.Object)
 	if !ok {
-		return errors.New("the copy of an object is none")
+		return errors.New("copy is not a client.Object")
 	}
 	call := Call{Verb: verb, Kind: gvk.Kind, Name: object.GetName(), Class: Write, DryRun: dryRun}
 	return c.instance.Do(call, func() (func(), error) {
@@ -243,7 +243,6 @@ func (c *Client) write(verb string, object client.Object, dryRun, unseen bool, s
 	})
 }
 
-// set makes into what from is.
 func set(into, from client.Object) {
 	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(from).Elem())
 }
@@ -251,7 +250,7 @@ func set(into, from client.Object) {
 // LiveReader reads from the API server.
 type LiveReader struct{ client *Client }
 
-// Live is a reader that asks the API server each time.
+// Live returns a reader that bypasses the cache.
 func (c *Client) Live() LiveReader { return LiveReader{c} }
 
 // Get implements client.Reader.

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// Controllers are the instances of a controller in one history, of which each call waits for its fate.
+// Controllers manages the controller instances of one test run.
 type Controllers struct {
 	Scheduler *Scheduler
-	// Instances are those that were started; some are dead.
+	// Instances are all instances started so far, including dead ones.
 	Instances []*Instance
-	// After is told of each call that has had its fate.
+	// After is called after each resumed call.
 	After func(*Call)
 }
 
-// Add starts one more, whose name begins with prefix.
+// Add starts a new instance whose name begins with prefix.
 func (h *Controllers) Add(ctx context.Context, prefix string, main func(context.Context, *Instance)) *Instance {
 	instance := h.Scheduler.Start(ctx, fmt.Sprintf("%s%d", prefix, len(h.Instances)), main)
 	h.Instances = append(h.Instances, instance)
@@ -24,15 +24,16 @@ func (h *Controllers) Add(ctx context.Context, prefix string, main func(context.
 	return instance
 }
 
-// Alive are the instances that run, the oldest first.
+// Alive returns the running instances, oldest first.
 func (h *Controllers) Alive() []*Instance {
 	return slices.DeleteFunc(slices.Clone(h.Instances), func(i *Instance) bool { return !i.Alive() })
 }
 
-// pause is what passes where an instance sleeps: longer than a controller waits between two looks of one pass.
+// pause is how far time advances for a sleeping instance. It exceeds the polling interval within a reconcile.
 const pause = 250 * time.Millisecond
 
-// Resume lets an instance's next call have its fate, and says what it was; nil for none: then it sleeps, and time passes.
+// Resume completes the instance's next call with the given fate and returns the call. If the instance is sleeping, it
+// advances time and returns nil.
 func (h *Controllers) Resume(instance *Instance, fate Fate) *Call {
 	call := h.Scheduler.Next(instance)
 	if call == nil {
@@ -47,7 +48,7 @@ func (h *Controllers) Resume(instance *Instance, fate Fate) *Call {
 	return call
 }
 
-// Pass lets time pass.
+// Pass advances the simulated time by d.
 func (h *Controllers) Pass(d time.Duration) {
 	if d > 0 {
 		<-time.After(d)
@@ -55,9 +56,9 @@ func (h *Controllers) Pass(d time.Duration) {
 	}
 }
 
-// Stop ends all instances, so that the bubble can end.
+// Stop kills all instances, so that the synctest bubble can exit.
 func (h *Controllers) Stop() {
-	for range 2 { // those that sleep wake up, and end at their next call
+	for range 2 { // sleeping instances exit at their next call
 		for _, instance := range h.Instances {
 			h.Scheduler.Kill(instance)
 		}

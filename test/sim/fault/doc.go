@@ -1,22 +1,18 @@
-// Package fault runs controllers under a scheduler that decides, at each of their external calls, what comes of it. It is the
-// one fault harness of the property tests: it knows no service.
+// Package fault runs controllers under a scheduler that decides the outcome of every external call. It is the fault
+// injection harness of the property tests, and is independent of NATS and Garage.
 //
-// An Instance is one process of a controller. It runs in goroutines of its own, and every call to the outside, of the API
-// server or of a service, goes through Do: the call waits there until the scheduler resumes it with a Fate. So histories
-// have
+// An Instance is one controller process. Each call to the API server or the managed service goes through Do, and blocks
+// until the scheduler resumes it with a Fate. A test can inject:
 //
-//   - a crash before a call takes effect, after it, or while it is still on its way (CrashBefore, CrashAfter, CrashSending);
-//   - a lost reply: it took effect, and the instance hears of a time-out (LoseReply), or it takes effect later than that
-//     (Delay);
-//   - a refusal: a conflict, an error of the server (Refuse);
-//   - a second leader: two instances run, each is resumed whenever the scheduler likes, and one that stalls at a call for as
-//     long as it likes goes on from there with what it knew;
-//   - a stale cache: the cached client shows each kind as it was, never going back, as far behind as the scheduler says.
+//   - a crash before, after or during a call (CrashBefore, CrashAfter, CrashSending);
+//   - a timeout for a call that took effect (LoseReply) or will take effect later (Delay);
+//   - a rejection, such as a conflict or a server error (Refuse);
+//   - a second leader, by interleaving two instances and stalling either for any length of time;
+//   - a stale cache, with a chosen Lag.
 //
-// All runs in a testing/synctest bubble: Settle returns when every goroutine waits, so the set of waiting calls, and with it
-// the whole history, follows from the scheduler's choices, also where an instance asks several servers at a time. Time is
-// the bubble's, and passes only when the scheduler lets it.
+// Everything runs in a testing/synctest bubble. Settle returns when all goroutines are blocked, so the scheduler's
+// choices determine the run even if an instance makes concurrent calls. Time advances only when the scheduler lets it.
 //
-// A crashed instance's goroutines end at the call at which they are, or at the next one they make. What it sent before may
-// still arrive: see Scheduler.Late.
+// The goroutines of a crashed instance exit at their current or next call. Requests already in flight may still arrive;
+// see Scheduler.Late.
 package fault

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/apimodel"
 )
 
-// TestFates: what each fate leaves behind, and what the instance hears of it.
+// TestFates checks the effect of each fate and the error that the caller sees.
 func TestFates(t *testing.T) {
 	refused := errors.New("refused")
 	for kind, want := range map[Kind]struct {
@@ -46,11 +46,11 @@ func TestFates(t *testing.T) {
 				}
 				s.Resume(i, fate)
 				if happened != want.effect || i.Alive() != want.alive || s.Late() == 1 != want.late || !errors.Is(heard, want.err) || delivered != (kind == GoOn) {
-					t.Errorf("effect %t, alive %t, late %d, delivered %t, heard %v", happened, i.Alive(), s.Late(), delivered, heard)
+					t.Errorf("effect %t, alive %t, late %d, delivered %t, error %v", happened, i.Alive(), s.Late(), delivered, heard)
 				}
 				if want.late {
 					if _, err := s.Arrive(0); err != nil || !happened || delivered {
-						t.Errorf("it arrives: %t, delivered %t, %v", happened, delivered, err)
+						t.Errorf("after arrival: effect %t, delivered %t, %v", happened, delivered, err)
 					}
 				}
 				s.Kill(i)
@@ -59,7 +59,7 @@ func TestFates(t *testing.T) {
 	}
 }
 
-// TestPanic: an instance that panics is reported, and ends.
+// A panic ends the instance and is reported.
 func TestPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Scheduler
@@ -71,7 +71,7 @@ func TestPanic(t *testing.T) {
 	})
 }
 
-// TestSeveralCallsAtOnce: an instance that asks several at a time comes in the same order each time.
+// Concurrent calls are scheduled in a deterministic order.
 func TestSeveralCallsAtOnce(t *testing.T) {
 	for range 20 {
 		synctest.Test(t, func(t *testing.T) {
@@ -89,14 +89,13 @@ func TestSeveralCallsAtOnce(t *testing.T) {
 				s.Resume(i, Fate{Kind: GoOn})
 			}
 			if got != "abcd" {
-				t.Errorf("the calls came as %s", got)
+				t.Errorf("call order = %s, want abcd", got)
 			}
 		})
 	}
 }
 
-// TestCache: a cached read is as far behind as it is told, never goes back, and shows the instance's own writes; a live read
-// is never behind.
+// Cached reads lag as configured, never move backwards and include the instance's own writes. Live reads never lag.
 func TestCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api, err := apimodel.New(scheme.Scheme)

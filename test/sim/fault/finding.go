@@ -6,16 +6,17 @@ import (
 	"testing/synctest"
 )
 
-// A Finding is what ends a history that must not go on: it panics with one.
+// Finding describes a violated property. A test run aborts by panicking with a *Finding.
 type Finding struct {
-	// Kind tells findings of the same cause.
+	// Kind groups findings that have the same cause.
 	Kind string
 	Err  error
-	// Trace is the history, a line for each thing that happened.
+	// Trace has one line for each event of the run.
 	Trace []string
 }
 
-// InBubble runs one history in a bubble of its own, and says what it ended with; nil where all was well. Any other panic goes on.
+// InBubble calls run in a new synctest bubble and returns the Finding that it panicked with, or nil. Other panics
+// propagate.
 func InBubble(t *testing.T, run func(context.Context)) *Finding {
 	t.Helper()
 	var reason any

@@ -13,47 +13,47 @@ import (
 	"time"
 )
 
-// A Call is one request of an instance.
+// Call is one request made by an instance.
 type Call struct {
-	// Instance made it.
+	// Instance is the name of the caller.
 	Instance string
-	// Verb, Kind and Name say what it asks for, for instance patch StatefulSet demo-0.
+	// Verb, Kind and Name describe the request, such as "patch StatefulSet demo-0".
 	Verb, Kind, Name string
-	// Class tells what the call means to the instance.
+	// Class is the category of the call.
 	Class Class
-	// DryRun says that a write has no effect.
+	// DryRun marks a write that has no effect.
 	DryRun bool
 	// Context is what the harness's Issued hook returned when the call was made.
 	Context any
-	// After is, of an Idle call, how soon the instance wants to go on; zero for as soon as something happens.
+	// After is the requeue delay of an Idle call. Zero means to wait for the next event.
 	After time.Duration
 }
 
-// String is the call in one line.
+// String formats the call on one line.
 func (c *Call) String() string {
 	return fmt.Sprintf("%s: %s %s %s", c.Instance, c.Verb, c.Kind, c.Name)
 }
 
-// A Class is a kind of call.
+// Class is the category of a Call.
 type Class string
 
 const (
-	// Cached is a read from the instance's cache: it cannot fail, and be stale.
+	// Cached is a read from the instance's cache. It cannot fail, but may be stale.
 	Cached Class = "Cached"
 	// Live is a read from the API server.
 	Live Class = "Live"
 	// Write is a write to the API server.
 	Write Class = "Write"
-	// Service asks the service that is controlled.
+	// Service is a request to the managed service.
 	Service Class = "Service"
-	// Idle is no call: the instance has nothing to do until it is woken.
+	// Idle is a pseudo-call that an instance makes while waiting for work.
 	Idle Class = "Idle"
 )
 
-// A Kind is what comes of a call.
+// Kind is the type of a Fate.
 type Kind string
 
-// What may come of a call.
+// Possible outcomes of a call. The package comment describes the faults.
 const (
 	GoOn         Kind = "GoOn"
 	CrashBefore  Kind = "CrashBefore"
@@ -64,13 +64,13 @@ const (
 	Refuse       Kind = "Refuse"
 )
 
-// A Fate is what comes of one call. Err is the error of Refuse, and of the calls whose reply is lost.
+// Fate is the outcome that the scheduler assigns to a call. Err is the error returned for Refuse, LoseReply and Delay.
 type Fate struct {
 	Kind Kind
 	Err  error
 }
 
-// send has a call take its effect. deliver then hands the reply over to the instance; nil where there is none.
+// send executes a call. deliver, if not nil, passes the reply to the instance.
 type send func() (deliver func(), err error)
 
 // waiting is a call that was not resumed yet.
@@ -80,11 +80,11 @@ type waiting struct {
 	fate     chan Fate
 }
 
-// A Scheduler resumes the calls of instances. Its methods are for the one goroutine that makes the history.
+// Scheduler resumes the calls of instances. Only the goroutine that drives the test may call its methods.
 type Scheduler struct {
-	// Issued, when set, is called as a call is made, and what it returns goes along with the call.
+	// Issued, if set, runs when a call is made. Its result is stored in Call.Context.
 	Issued func(*Call) any
-	// Done, when set, is called when a call has taken effect, or is refused, before the instance hears of it.
+	// Done, if set, runs after a call's fate is applied and before the instance sees the result.
 	Done func(call *Call, fate Fate, err error)
 
 	mu      sync.Mutex
@@ -94,7 +94,7 @@ type Scheduler struct {
 	failed  []error
 }
 
-// sent is a request that has left its instance and has not arrived.
+// sent is a request in flight.
 type sent struct {
 	call *Call
 	send send
@@ -102,7 +102,7 @@ type sent struct {
 
 // An Instance is one process of a controller.
 type Instance struct {
-	// Name tells instances apart.
+	// Name identifies the instance.
 	Name string
 
 	scheduler *Scheduler
@@ -136,14 +136,14 @@ func (s *Scheduler) fail(err error) {
 	s.failed = append(s.failed, err)
 }
 
-// Err is what instances have panicked with.
+// Err returns the joined panics of all instances, or nil.
 func (s *Scheduler) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(s.failed...)
 }
 
-// Alive says that the instance runs.
+// Alive reports whether the instance is running.
 func (i *Instance) Alive() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -156,7 +156,7 @@ func (i *Instance) kill() {
 	i.dead = true
 }
 
-// Do is one call: it waits for its fate, and has it take effect or not.
+// Do blocks until the scheduler assigns the call a fate, then runs, delays or skips effect accordingly.
 func (i *Instance) Do(call Call, effect func() (deliver func(), err error)) error {
 	call.Instance = i.Name
 	fate, resumed := i.scheduler.wait(i, &call)
@@ -171,7 +171,7 @@ type resumedCall struct {
 	fate Fate
 }
 
-// errLost is what an instance hears of a call whose reply is lost, where the Fate names nothing else.
+// errLost is the default error for a lost reply.
 var errLost = context.DeadlineExceeded
 
 func (s *Scheduler) settle(i *Instance, r resumedCall, effect send) error {
@@ -218,7 +218,7 @@ func (s *Scheduler) done(call *Call, fate Fate, err error) {
 	}
 }
 
-// wait puts the call among those that wait, until it is resumed.
+// wait queues the call and blocks until it is resumed.
 func (s *Scheduler) wait(i *Instance, call *Call) (Fate, bool) {
 	w := &waiting{Call: call, instance: i, fate: make(chan Fate)}
 	s.mu.Lock()
@@ -243,7 +243,7 @@ func (s *Scheduler) effect(call *Call, effect send) (func(), error) {
 	return effect()
 }
 
-// Sending is the call that takes its effect now; nil outside of one.
+// Sending returns the call whose effect is executing, or nil.
 func (s *Scheduler) Sending() *Call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,14 +256,14 @@ func (s *Scheduler) delay(call *Call, effect send) {
 	s.late = append(s.late, sent{call, effect})
 }
 
-// Late is how many requests have left their instances and have not arrived.
+// Late returns the number of requests in flight.
 func (s *Scheduler) Late() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.late)
 }
 
-// Arrive has one of them arrive.
+// Arrive executes the in-flight request with the given index.
 func (s *Scheduler) Arrive(number int) (*Call, error) {
 	s.mu.Lock()
 	one := s.late[number]
@@ -273,11 +273,10 @@ func (s *Scheduler) Arrive(number int) (*Call, error) {
 	return one.call, err
 }
 
-// Settle waits until every instance waits for its fate, or for time to pass.
+// Settle waits until every instance is blocked on a call or a timer.
 func (s *Scheduler) Settle() { synctest.Wait() }
 
-// Next is the call of the instance that comes next, the same for the same history; nil where it makes none now, since it
-// sleeps.
+// Next returns the instance's next call in a deterministic order, or nil if it is sleeping.
 func (s *Scheduler) Next(i *Instance) *Call {
 	if w := s.next(i); w != nil {
 		return w.Call
@@ -297,7 +296,7 @@ func (s *Scheduler) next(i *Instance) *waiting {
 	return first
 }
 
-// Resume decides the fate of the instance's next call, and waits until the instance has come to the one after.
+// Resume assigns a fate to the instance's next call and waits until the instance blocks again.
 func (s *Scheduler) Resume(i *Instance, fate Fate) {
 	w := s.next(i)
 	if w == nil {
@@ -311,13 +310,13 @@ func (s *Scheduler) Resume(i *Instance, fate Fate) {
 	s.reap()
 }
 
-// Kill ends an instance where it is.
+// Kill crashes an instance at its current call.
 func (s *Scheduler) Kill(i *Instance) {
 	i.kill()
 	s.reap()
 }
 
-// reap ends the goroutines of dead instances that wait.
+// reap ends the blocked goroutines of dead instances.
 func (s *Scheduler) reap() {
 	for {
 		s.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// addresses hands out loopback addresses that no other test process uses. They come in blocks of 127.A.B.0/24;
-// a block belongs to whoever listens on the first address's claim port.
+// addresses allocates loopback addresses that are unique across test processes. A process reserves a 127.A.B.0/24 block
+// by listening on claimPort at its first address.
 type addresses struct {
 	claim net.Listener
 	a, b  int

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// collected are the kinds whose objects go when their owner has gone.
+// collected lists the kinds that are garbage-collected with their owner.
 var collected = []schema.GroupVersionKind{
 	{Version: "v1", Kind: "ConfigMap"},
 	{Version: "v1", Kind: "Secret"},
@@ -67,7 +67,7 @@ func (k *Kubelet) collect(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// isGone asks the cache, and the API server before it says yes.
+// isGone reports whether the owner was deleted. A cache miss is confirmed with the API server.
 func (k *Kubelet) isGone(ctx context.Context, owner *metav1.OwnerReference) (bool, error) {
 	for _, reader := range []client.Reader{k.cache, k.client} {
 		object := metadataOf(schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind))
@@ -82,7 +82,7 @@ func (k *Kubelet) isGone(ctx context.Context, owner *metav1.OwnerReference) (boo
 	return true, nil
 }
 
-// foregroundRefused says that an owner waits for a collector of another kind, which would be for ever.
+// foregroundRefused returns an error for foreground or orphan deletion, which is not simulated and would never finish.
 func foregroundRefused(owner *metav1.PartialObjectMetadata) error {
 	for _, finalizer := range owner.Finalizers {
 		if finalizer == metav1.FinalizerDeleteDependents || finalizer == metav1.FinalizerOrphanDependents {

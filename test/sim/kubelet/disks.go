@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// EmptyClaim gives the claim an empty folder, as if its disk had been replaced. A Pod that has the claim keeps the old one
-// as long as it lives: the next Pod finds the empty one. The test fails where there is no such claim.
+// EmptyClaim gives a PVC an empty directory, as if its disk had been replaced. It takes effect for the next Pod. The
+// test fails if the PVC does not exist.
 func (k *Kubelet) EmptyClaim(name string) {
 	k.t.Helper()
 	uid := k.claimUID(name)
@@ -23,8 +23,8 @@ func (k *Kubelet) EmptyClaim(name string) {
 	k.disks[uid] = dir
 }
 
-// SwapClaims has each of two claims find the folder of the other, from the next Pods on, as EmptyClaim does. A Pod whose
-// new folder another Pod still has waits for it.
+// SwapClaims exchanges the directories of two PVCs, with effect for the next Pods. A Pod waits while its new directory
+// is still in use.
 func (k *Kubelet) SwapClaims(a, b string) {
 	k.t.Helper()
 	one, other := k.claimUID(a), k.claimUID(b)
@@ -43,7 +43,7 @@ func (k *Kubelet) claimUID(name string) types.UID {
 	return claim.UID
 }
 
-// disk is where a claim's data lies while no Pod has it.
+// disk returns the directory of a PVC while it is not mounted.
 func (k *Kubelet) disk(uid types.UID) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// hosts is an /etc/hosts with the names that the cluster's DNS has for Pods: those behind a headless Service
-// that is named as their subdomain, selects them, and publishes them or finds them ready.
+// hosts returns an /etc/hosts with the Pod records of cluster DNS. A Pod is listed if the headless Service named by its
+// subdomain selects it, and it is ready or the Service publishes unready addresses.
 func hosts(pods []corev1.Pod, services []corev1.Service) string {
 	var b strings.Builder
 	b.WriteString("127.0.0.1 localhost\n")

@@ -12,10 +12,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// errEnvironment is about a variable that cannot be given its value.
+// errEnvironment marks an environment variable that cannot be resolved.
 var errEnvironment = errors.New("environment")
 
-// environment is what the container's processes start with.
 func (s *sandbox) environment(ctx context.Context) ([]string, error) {
 	env := []string{"PATH=/", "HOSTNAME=" + s.pod.Spec.Hostname}
 	for _, variable := range s.container.Env {
@@ -30,7 +29,7 @@ func (s *sandbox) environment(ctx context.Context) ([]string, error) {
 	return env, nil
 }
 
-// value is not ok for a variable that the container does without.
+// value resolves a variable. ok is false if its source is optional and missing.
 func (s *sandbox) value(ctx context.Context, variable corev1.EnvVar) (value string, ok bool, err error) {
 	switch from := variable.ValueFrom; {
 	case from == nil:
@@ -51,7 +50,7 @@ func (s *sandbox) value(ctx context.Context, variable corev1.EnvVar) (value stri
 	return "", false, errors.New("this kind of source is not simulated")
 }
 
-// pick is a key of what was read. An optional one may be missing, and so may all of it.
+// pick returns the value of key. If optional is true, a missing key or object is not an error.
 func pick(data map[string][]byte, err error, key string, optional *bool) (value string, ok bool, _ error) {
 	content, ok := data[key]
 	switch {
@@ -65,7 +64,7 @@ func pick(data map[string][]byte, err error, key string, optional *bool) (value 
 	return "", false, err
 }
 
-// field is a value of the Pod itself.
+// field resolves a downward API field.
 func (s *sandbox) field(path string) (value string, ok bool) {
 	switch path {
 	case "metadata.name":
@@ -84,14 +83,13 @@ func (s *sandbox) field(path string) (value string, ok bool) {
 	return "", false
 }
 
-// secret is a Secret's data.
 func (s *sandbox) secret(ctx context.Context, from client.Reader, name string) (map[string][]byte, error) {
 	var object corev1.Secret
 	err := from.Get(ctx, types.NamespacedName{Namespace: s.pod.Namespace, Name: name}, &object)
 	return object.Data, err
 }
 
-// configMap is a ConfigMap's data, binary or not.
+// configMap returns a ConfigMap's data and binaryData.
 func (s *sandbox) configMap(ctx context.Context, from client.Reader, name string) (map[string][]byte, error) {
 	var object corev1.ConfigMap
 	err := from.Get(ctx, types.NamespacedName{Namespace: s.pod.Namespace, Name: name}, &object)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// garageServer is Garage. No flag changes where it listens, so its container is shown a configuration that does.
+// garageServer runs Garage. It has no flags for bind addresses, so its configuration file is rewritten.
 type garageServer struct{}
 
 func (garageServer) container() string  { return "garage" }
@@ -36,23 +36,23 @@ func (garageServer) config(words, env []string) string {
 }
 
 var (
-	// bindAddress is a key that Garage listens by. A path in its place is a socket, which is the sandbox's own.
+	// bindAddress matches a TCP bind address. Unix socket paths are already private to the sandbox.
 	bindAddress = regexp.MustCompile(`(?m)^([ \t]*(?:[\w-]+\.)*(?:rpc_|api_)?bind_addr[ \t]*=[ \t]*["'])([^/"'\n][^"'\n]*|)(:\d+["'])`)
 	bindPath    = regexp.MustCompile(`(?m)^[ \t]*(?:[\w-]+\.)*(?:api_)?bind_addr[ \t]*=[ \t]*["']/`)
 	bindMention = regexp.MustCompile(`(?m)^[^#\n]*bind_addr\b`)
 	firstTable  = regexp.MustCompile(`(?m)^[ \t]*\[`)
 )
 
-// Keys that Garage takes from the top of its configuration alone.
+// Keys that are valid only at the top level of garage.toml.
 var (
 	rpcPort       = regexp.MustCompile(`(?m)^[ \t]*rpc_bind_addr[ \t]*=[ \t]*["'][^"'\n]*:(\d+)["']`)
 	publicAddress = regexp.MustCompile(`(?m)^[ \t]*rpc_public_addr[ \t]*=`)
 	bindOutgoing  = regexp.MustCompile(`(?m)^[ \t]*rpc_bind_outgoing[ \t]*=`)
 )
 
-// view has the Pod's address in the place of every address to listen on, and keys of its own where the configuration does
-// not set them: the address for peers, which the server would look for among those of the machine, and one that has it
-// make its connections from there, as those of a Pod are. All else is byte for byte what was given.
+// view replaces every bind address with the Pod's IP. Unless they are set, it adds rpc_public_addr and
+// rpc_bind_outgoing, so that Garage advertises and connects from that IP rather than one of the host's. Everything else
+// is unchanged.
 func (garageServer) view(content []byte, ip string) []byte {
 	top := content
 	if table := firstTable.FindIndex(content); table != nil {
@@ -68,11 +68,11 @@ func (garageServer) view(content []byte, ip string) []byte {
 	return append(own, bindAddress.ReplaceAll(content, []byte("${1}"+ip+"${3}"))...)
 }
 
-// start's revision is the beginning of the configuration's SHA-256, in hexadecimal.
+// start returns the first 16 hexadecimal digits of the configuration's SHA-256 as the revision.
 func (garageServer) start(content []byte, _ string) (flags []string, revision string, err error) {
 	known := len(bindAddress.FindAll(content, -1)) + len(bindPath.FindAll(content, -1))
 	if known == 0 || known != len(bindMention.FindAll(content, -1)) {
-		return nil, "", errors.New("the configuration has an address to listen on that is not KEY = \"ADDRESS:PORT\" on a line of " +
+		return nil, "", errors.New("the configuration has a bind address that is not KEY = \"ADDRESS:PORT\" on a line of " +
 			"its own: the server would listen on every Pod's address")
 	}
 	return nil, fmt.Sprintf("%x", sha256.Sum256(content))[:16], nil

@@ -24,10 +24,10 @@ func garageMeta(ns, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: ns, Name: name, Labels: map[string]string{"app": "store"}}
 }
 
-// garageManifests are what three servers by hand share.
+// garageManifests returns the objects that three Garage servers need besides their StatefulSets.
 func garageManifests(ns string) []client.Object {
 	objects := []client.Object{
-		// The API server lets a claim grow only where its class does.
+		// The API server rejects PVC expansion unless the StorageClass allows it.
 		&storagev1.StorageClass{
 			ObjectMeta: metav1.ObjectMeta{Name: ns}, Provisioner: "example.com/none", AllowVolumeExpansion: new(true),
 		},
@@ -47,7 +47,7 @@ func garageManifests(ns string) []client.Object {
 	return objects
 }
 
-// garageTOML is a configuration. The first server's peers are to find it by its name.
+// garageTOML returns a server's configuration. The first server advertises its DNS name.
 func garageTOML(ns string, i int) string {
 	public := ""
 	if i == 0 {
@@ -72,7 +72,7 @@ api_bind_addr = "[::]:3903"
 `
 }
 
-// garageSet is one server. The second has no probe, the third has its configuration as a single file.
+// garageSet returns a server's StatefulSet. The second has no probe, and the third mounts its configuration by subPath.
 func garageSet(ns string, i int) *appsv1.StatefulSet {
 	labels := map[string]string{"app": "store", "server": store(i)}
 	container := corev1.Container{
@@ -131,7 +131,7 @@ func garageClaim(class, name string) corev1.PersistentVolumeClaim {
 	}}
 }
 
-// secretVolume is the source of the RPC secret's file.
+// secretVolume returns the volume that holds the RPC secret.
 func secretVolume(spec *corev1.PodSpec) *corev1.SecretVolumeSource {
 	for _, volume := range spec.Volumes {
 		if volume.Name == "rpc-secret" {

@@ -25,13 +25,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// garageBench is three Garage servers, store-0 to store-2, each a StatefulSet of its own.
+// garageFixture runs three Garage servers, store-0 to store-2, each in its own StatefulSet.
 type garageBench struct {
 	*bench
-	ids []string // of the servers, as first seen
+	ids []string // Garage node IDs
 }
 
-// startGarage brings them on their way up. What a test needs otherwise it changes before.
+// startGarage creates the servers, applying change to each StatefulSet. It does not wait for them.
 func startGarage(t *testing.T, change func(server int, set *appsv1.StatefulSet)) *garageBench {
 	t.Helper()
 	e := env.Start(t)
@@ -59,7 +59,7 @@ func (b *bench) create(object client.Object) {
 	}
 }
 
-// update changes an object, whoever else does meanwhile.
+// update modifies an object, retrying on conflicts.
 func update[T client.Object](b *bench, name string, object T, change func(T)) {
 	b.Helper()
 	for {
@@ -77,7 +77,7 @@ func update[T client.Object](b *bench, name string, object T, change func(T)) {
 	}
 }
 
-// ask calls the Admin API of the Pod's server. The answer goes where answer points, unless that is nil.
+// request calls the Admin API of the Pod's server and decodes the reply into answer, unless that is nil.
 func (b *garageBench) ask(pod, call string, body, answer any) error {
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Second)
 	defer cancel()
@@ -108,7 +108,7 @@ func (b *garageBench) ask(pod, call string, body, answer any) error {
 	return json.NewDecoder(response.Body).Decode(answer)
 }
 
-// id is the server's own name for itself, "" while it does not tell.
+// id returns the server's node ID, or "" if it does not respond.
 func (b *garageBench) id(pod string) string {
 	var info struct{ Success map[string]any }
 	if err := b.ask(pod, "/v2/GetNodeInfo?node=self", nil, &info); err != nil {
@@ -120,7 +120,7 @@ func (b *garageBench) id(pod string) string {
 	return ""
 }
 
-// node is a server in the eyes of another.
+// node is an entry in a server's cluster status.
 type node struct {
 	ID       string
 	Addr     string
@@ -128,7 +128,7 @@ type node struct {
 	IsUp     bool
 }
 
-// members are the servers that the Pod's server knows. Others tell it their names only seconds later, so they have none.
+// members returns the nodes that the Pod's server knows. Peer hostnames arrive seconds later, so they are cleared.
 func (b *garageBench) members(pod string) []node {
 	var status struct{ Nodes []node }
 	if err := b.ask(pod, "/v2/GetClusterStatus", nil, &status); err != nil {
@@ -143,8 +143,8 @@ func (b *garageBench) members(pod string) []node {
 	return status.Nodes
 }
 
-// connect has the Pod's server connect to every one, as a server that has just started does not find the others by itself:
-// it writes down only after a minute who they are.
+// connect connects the Pod's server to all others. Garage persists its peer list only after a minute, so a restarted
+// server may not find them itself.
 func (b *garageBench) connect(pod string) {
 	b.Helper()
 	var peers []string
@@ -181,7 +181,7 @@ func (b *garageBench) form() {
 	b.whole("store-0-0", "store-1-0", "store-2-0")
 }
 
-// whole waits until the servers of those Pods have a connection to every other, at the address of its Pod.
+// waitHealthy waits until each given Pod's server is connected to every other at its Pod IP.
 func (b *garageBench) whole(pods ...string) {
 	b.Helper()
 	for _, pod := range pods {
@@ -209,7 +209,7 @@ func (b *garageBench) replaced(name string) {
 	b.Eventually(func() bool { pod := b.pod(name); return pod.UID != before.UID && isReady(pod) }).Should(gomega.BeTrue())
 }
 
-// scaled has those StatefulSets of the bench run so many Pods, which is 0 or 1.
+// scaled scales the StatefulSets to 0 or 1 replicas and waits for the result.
 func (b *bench) scaled(replicas int32, names ...string) {
 	b.Helper()
 	for _, name := range names {
@@ -221,17 +221,16 @@ func (b *bench) scaled(replicas int32, names ...string) {
 	}
 }
 
-// TestGarage takes three servers, one of which has a name for its peers and one a probe, through what a cluster does to
-// them.
+// TestGarage runs three Garage servers through Pod and volume lifecycle events.
 func TestGarage(t *testing.T) {
 	b := startGarage(t, unchanged)
 	b.form()
 
-	t.Run("a changed template waits for somebody to delete the Pod, and the server is the same after", b.onDelete)
+	t.Run("OnDelete waits for the Pod deletion and keeps the node ID", b.onDelete)
 	t.Run("a server without probes is ready as long as it runs", b.probeless)
-	t.Run("a claim that asks for more has it a moment later", b.grown)
-	t.Run("disks that are swapped bring their servers along", b.swapped)
-	t.Run("a server with an empty disk is a new one", b.emptied)
+	t.Run("PVC expansion completes after a delay", b.grown)
+	t.Run("swapped volumes swap node IDs", b.swapped)
+	t.Run("an empty volume gives a new node ID", b.emptied)
 }
 
 func (b *garageBench) onDelete(t *testing.T) {
@@ -256,7 +255,7 @@ func (b *garageBench) onDelete(t *testing.T) {
 		want[i] += revision
 	}
 	if diff := cmp.Diff(want, got); diff != "" || len(revision) != 17 {
-		t.Errorf("what happened (-want +got):\n%s", diff)
+		t.Errorf("events (-want +got):\n%s", diff)
 	}
 }
 
@@ -272,7 +271,7 @@ func (b *garageBench) probeless(t *testing.T) {
 	b.connect("store-1-0")
 	b.whole("store-1-0")
 	if events := b.k.History(); !slices.ContainsFunc(events, func(e Event) bool { return e.Kind == NotReady && e.Pod == "store-1-0" }) {
-		t.Error("nobody was told that the Pod stopped being ready")
+		t.Error("no NotReady event was recorded")
 	}
 }
 
@@ -291,7 +290,7 @@ func (b *garageBench) grown(t *testing.T) {
 	}
 	b.Eventually(size).Should(gomega.Equal("2Gi"))
 	if took := time.Since(begun); took < 2*growAfter {
-		t.Errorf("the claim has what it asks for after %s: nobody could see that it grows", took)
+		t.Errorf("the PVC expanded after %s, too quickly to observe", took)
 	}
 }
 
@@ -309,13 +308,13 @@ func (b *garageBench) swapped(_ *testing.T) {
 func (b *garageBench) emptied(t *testing.T) {
 	b.k.EmptyClaim("metadata-store-2-0")
 	if id := b.id("store-2-0"); id != b.ids[2] {
-		t.Errorf("the server that runs is %s, want %s: it keeps its disk", id, b.ids[2])
+		t.Errorf("node ID = %s, want %s: a running Pod must keep its volume", id, b.ids[2])
 	}
 	b.replaced("store-2-0")
 	b.Eventually(func() string { return b.id("store-2-0") }).ShouldNot(gomega.BeElementOf(append(b.ids, "")))
 }
 
-// TestGarageSecretFile holds that Garage refuses files that others may read, and that a Pod's fsGroup is one of those.
+// Garage rejects secret files that are group- or world-readable, which includes the effect of fsGroup.
 func TestGarageSecretFile(t *testing.T) {
 	spoil := []func(*corev1.PodSpec){
 		func(spec *corev1.PodSpec) { secretVolume(spec).DefaultMode = new(int32(0o644)) },
@@ -335,7 +334,7 @@ func TestGarageSecretFile(t *testing.T) {
 	}
 }
 
-// TestGarageTrouble holds that a variable without a source keeps a Pod from starting, and one that may lack it does not.
+// A missing environment source blocks a Pod from starting unless it is optional.
 func TestGarageTrouble(t *testing.T) {
 	b := startGarage(t, func(server int, set *appsv1.StatefulSet) {
 		c := &set.Spec.Template.Spec.Containers[0]
@@ -358,7 +357,7 @@ func TestGarageTrouble(t *testing.T) {
 	b.rolledOut("store-0", 1)
 }
 
-// TestRetention holds which claims go with their Pod or StatefulSet.
+// TestRetention checks the StatefulSet PVC retention policies.
 func TestRetention(t *testing.T) {
 	const keep, drop = appsv1.RetainPersistentVolumeClaimRetentionPolicyType, appsv1.DeletePersistentVolumeClaimRetentionPolicyType
 	policies := []appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{

@@ -6,26 +6,25 @@ import (
 	"time"
 )
 
-// EventKind is what happened to a server's process.
+// EventKind is the type of an Event.
 type EventKind string
 
 const (
-	// Started is a process that was begun.
+	// Started means that a process started.
 	Started EventKind = "Started"
-	// Ready is a Pod that became ready.
+	// Ready means that a Pod became ready.
 	Ready EventKind = "Ready"
-	// NotReady is a Pod that stopped being ready while its process lives.
+	// NotReady means that a Pod became unready while its process was running.
 	NotReady EventKind = "NotReady"
-	// Halted is a process that stands still while its Pod reads ready.
+	// Halted means that a process was paused while its Pod stayed ready.
 	Halted EventKind = "Halted"
-	// Resumed is one that goes on after that.
+	// Resumed means that a halted process continued.
 	Resumed EventKind = "Resumed"
-	// Stopping is a Pod that was told to stop: its preStop hook begins.
+	// Stopping means that termination began, starting with the preStop hook.
 	Stopping EventKind = "Stopping"
-	// Exited is a process that ended, for whatever reason.
+	// Exited means that a process exited for any reason.
 	Exited EventKind = "Exited"
-	// Trouble is something that a cluster would report as a warning event: a Pod that could not be made, a
-	// volume that is not there, a hook that failed.
+	// Trouble corresponds to a Kubernetes warning event, such as a rejected Pod, a missing volume or a failed hook.
 	Trouble EventKind = "Trouble"
 )
 
@@ -37,31 +36,31 @@ type Event struct {
 	Kind EventKind
 	// Pod is the Pod's name, Server its StatefulSet's.
 	Pod, Server string
-	// PID is the process, 0 where there is none.
+	// PID is the process ID, or 0 if there is no process.
 	PID int
-	// Version is the tag of the image that runs.
+	// Version is the image tag.
 	Version string
-	// Revision is about the configuration that the server was started with: config_revision of a nats-server's own metadata,
-	// for Garage the first 16 digits of the SHA-256 of the file in the ConfigMap or Secret.
+	// Revision identifies the configuration that the server started with: config_revision from the server metadata for
+	// NATS, and a SHA-256 prefix of the file for Garage.
 	Revision string
-	// Detail says more, for a reader.
+	// Detail is a human-readable description.
 	Detail string
 }
 
-// String is the event on one line.
+// String formats the event on one line.
 func (e Event) String() string {
 	return fmt.Sprintf("%s %s %s pid=%d version=%s revision=%s %s",
 		e.Time.Format("15:04:05.000"), e.Kind, e.Pod, e.PID, e.Version, e.Revision, e.Detail)
 }
 
-// History is everything that has happened so far, in order.
+// History returns all events so far, in order.
 func (k *Kubelet) History() []Event {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.history)
 }
 
-// tell logs the history, and what the servers wrote last.
+// logHistory logs the events and each server's latest output.
 func (k *Kubelet) tell() {
 	k.t.Helper()
 	for _, event := range k.History() {
@@ -81,7 +80,7 @@ func (k *Kubelet) record(e Event) {
 	k.history = append(k.history, e)
 }
 
-// trouble records a warning, and the same one in a row only once.
+// trouble records a warning, unless it repeats the Pod's previous one.
 func (k *Kubelet) trouble(pod, server, detail string) {
 	k.mu.Lock()
 	repeated := k.troubles[pod] == detail

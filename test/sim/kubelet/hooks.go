@@ -2,7 +2,7 @@ package kubelet
 
 import "syscall"
 
-// Addr is the address of a Pod, "" while none of that name runs.
+// Addr returns the IP address of the named Pod, or "" if it is not running.
 func (k *Kubelet) Addr(pod string) string {
 	if w := k.named(pod); w != nil {
 		return w.box.ip
@@ -10,7 +10,7 @@ func (k *Kubelet) Addr(pod string) string {
 	return ""
 }
 
-// NoRoom has no machine take a Pod of that name from now on: it is there, and nothing of it starts.
+// MarkUnschedulable leaves future Pods of that name unscheduled.
 func (k *Kubelet) NoRoom(pod string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -23,16 +23,15 @@ func (k *Kubelet) hasNoRoom(pod string) bool {
 	return k.noRoom[pod]
 }
 
-// Kill ends the Pod's server with SIGKILL. The test fails where none runs.
+// Kill sends SIGKILL to the Pod's server. The test fails if it is not running.
 func (k *Kubelet) Kill(pod string) {
 	k.t.Helper()
 	_, p := k.running(pod)
 	p.signal(syscall.SIGKILL)
 }
 
-// Freeze stops the Pod's server as the halt of its node would: it answers nothing, its Pod reads not ready,
-// and neither probes nor a deletion touch it, until the returned function is called. The test fails where no
-// server runs.
+// Freeze simulates a halted Kubernetes node until thaw is called. The server stops responding, its Pod becomes unready,
+// and probes and deletion have no effect. The test fails if the server is not running.
 func (k *Kubelet) Freeze(pod string) (thaw func()) {
 	k.t.Helper()
 	w, p := k.running(pod)
@@ -44,7 +43,7 @@ func (k *Kubelet) Freeze(pod string) (thaw func()) {
 	}
 }
 
-// Halt is Freeze before anybody has noticed: the Pod still reads ready, as that of a node does for most of a minute.
+// Halt is like Freeze, but the Pod stays ready, as it does for most of a minute after a real node failure.
 func (k *Kubelet) Halt(pod string) (thaw func()) {
 	k.t.Helper()
 	w, p := k.running(pod)
@@ -66,7 +65,7 @@ func (p *process) freeze() (thaw func()) {
 	}
 }
 
-// rouse has the worker look whether its process is frozen.
+// notify makes the worker check whether its process is frozen.
 func (w *worker) rouse() {
 	select {
 	case w.wake <- struct{}{}:
@@ -74,7 +73,7 @@ func (w *worker) rouse() {
 	}
 }
 
-// named is the worker of the Pod, nil if none of that name runs.
+// named returns the worker of the named Pod, or nil if it is not running.
 func (k *Kubelet) named(pod string) *worker {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -90,7 +89,7 @@ func (k *Kubelet) running(pod string) (*worker, *process) {
 	k.t.Helper()
 	w := k.named(pod)
 	if w == nil {
-		k.t.Fatalf("no Pod %s runs", pod)
+		k.t.Fatalf("Pod %s is not running", pod)
 	}
 	p := w.process()
 	if p == nil {

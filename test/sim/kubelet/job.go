@@ -13,11 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// A Job is what a Pod does that is started once: with the arguments of its container and the folder at a path in it. What it returns
-// is its termination message and its exit code.
+// Job simulates a run-once Pod. It receives the container's arguments and a function that maps mount paths to host
+// directories, and returns the termination message and exit code.
 type Job func(args []string, folder func(path string) (string, error)) (message string, code int32)
 
-// syncJob runs a Pod that is started once, from beside those that have its claims.
+// syncJob runs a run-once Pod, which may share PVCs with running Pods.
 func (k *Kubelet) syncJob(ctx context.Context, pod *corev1.Pod, all []corev1.Pod) error {
 	if pod.DeletionTimestamp != nil {
 		at := client.Preconditions{UID: &pod.UID}
@@ -44,7 +44,7 @@ func (k *Kubelet) syncJob(ctx context.Context, pod *corev1.Pod, all []corev1.Pod
 	return client.IgnoreNotFound(k.client.Status().Patch(ctx, pod.DeepCopy(), client.RawPatch(types.MergePatchType, patch)))
 }
 
-// folder is where the claim lies that the Pod has at that path: with the Pod that has moved it in, or at home.
+// folder returns the host directory of the PVC that pod mounts at path, which may be in another Pod's sandbox.
 func (k *Kubelet) folder(ctx context.Context, pod *corev1.Pod, path string, all []corev1.Pod) (string, error) {
 	name := claimAt(pod, path)
 	var claim corev1.PersistentVolumeClaim
@@ -64,10 +64,10 @@ func (k *Kubelet) folder(ctx context.Context, pod *corev1.Pod, path string, all 
 			return place, nil
 		}
 	}
-	return "", fmt.Errorf("claim %s, which is to be at %s, is nowhere", name, path)
+	return "", fmt.Errorf("no directory found for PVC %s mounted at %s", name, path)
 }
 
-// claimAt is the claim that a Pod has at a path; empty for none.
+// claimAt returns the name of the PVC that pod mounts at path, or "".
 func claimAt(pod *corev1.Pod, path string) string {
 	for _, mount := range pod.Spec.Containers[0].VolumeMounts {
 		for _, volume := range pod.Spec.Volumes {

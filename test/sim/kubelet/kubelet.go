@@ -20,27 +20,27 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// nodeAddress and nodeName are those of the one node.
+// nodeAddress and nodeName identify the single simulated Kubernetes node.
 const (
 	nodeAddress = "127.0.0.1"
 	nodeName    = "sim"
 )
 
-// resync is how long something that failed may wait for another try when nothing else happens.
+// resync is the retry interval when no watch event arrives.
 const resync = time.Second
 
-// Options say what to serve.
+// Options configures a Kubelet.
 type Options struct {
-	// Namespace is the one that is served. Required.
+	// Namespace is the namespace whose Pods are run. Required.
 	Namespace string
-	// Servers are the programs by image, such as "nats:2.15.3" and "garage:v2.4.1". The registry of a container's image, the
-	// folders there and the digest do not count.
+	// Servers maps images, such as "nats:2.15.3" or "garage:v2.4.1", to binaries. An image's registry, path and digest
+	// are ignored.
 	Servers map[string]string
-	// Job runs in the place of every Pod that is not started again when it ends.
+	// Job runs in place of every Pod with restartPolicy Never.
 	Job Job
 }
 
-// Kubelet serves one namespace until its test ends.
+// Kubelet runs the Pods of one namespace until its test ends.
 type Kubelet struct {
 	t         testing.TB
 	client    client.Client // uncached
@@ -58,12 +58,12 @@ type Kubelet struct {
 	history   []Event
 	troubles  map[string]string
 	addresses addresses
-	disks     map[types.UID]string // where it is not the claim's first one
+	disks     map[types.UID]string // directories of emptied or swapped PVCs
 	noRoom    map[string]bool
 }
 
-// Start serves the namespace through an API server that has no controllers of its own. config must be an
-// administrator's. When the test ends every process has ended too. One that failed logs what happened to the servers, and what they wrote.
+// Start starts a Kubelet against an API server that has no controllers. config needs administrator permissions. Test
+// cleanup stops all processes and, if the test failed, logs the event history and the servers' output.
 func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 	tb.Helper()
 	k := &Kubelet{
@@ -110,7 +110,7 @@ func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 	return k
 }
 
-// loop brings everything one step on, each time that something has changed.
+// loop reconciles the namespace after every change.
 func (k *Kubelet) loop(ctx context.Context) {
 	if err := k.watch(ctx); err != nil {
 		if ctx.Err() == nil {
@@ -131,7 +131,7 @@ func (k *Kubelet) loop(ctx context.Context) {
 	}
 }
 
-// poke asks the loop for another round.
+// poke schedules another reconcile.
 func (k *Kubelet) poke() {
 	select {
 	case k.kick <- struct{}{}:
@@ -156,7 +156,7 @@ func (k *Kubelet) watch(ctx context.Context) error {
 	return nil
 }
 
-// world is what the caches hold.
+// snapshot holds the cached objects for one reconcile.
 type world struct {
 	sets     appsv1.StatefulSetList
 	pods     corev1.PodList
@@ -181,7 +181,7 @@ func (k *Kubelet) sync(ctx context.Context) {
 	k.complain("", k.collect(ctx))
 }
 
-// complain records an error of a step that will be tried again. Losing a race against another writer is none.
+// recordError records the error of a step that will be retried. It ignores cancellation and write conflicts.
 func (k *Kubelet) complain(about string, err error) {
 	if err == nil || errors.Is(err, context.Canceled) || apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 		return
@@ -189,7 +189,7 @@ func (k *Kubelet) complain(about string, err error) {
 	k.trouble(about, about, err.Error())
 }
 
-// syncPods gives each Pod a worker, tells those that must stop, and keeps the names.
+// syncPods starts a worker for each Pod, stops deleted Pods and updates /etc/hosts.
 func (k *Kubelet) syncPods(ctx context.Context, w *world) {
 	names := hosts(w.pods.Items, w.services.Items)
 	seen := map[types.UID]bool{}
@@ -230,7 +230,7 @@ func (k *Kubelet) syncPod(ctx context.Context, pod *corev1.Pod, names string) er
 		w.tell(pod.DeletionTimestamp.Time)
 	}
 	if pod.DeletionTimestamp == nil || !w.hasFinished() {
-		if pod.Status.PodIP == "" { // the names do not have it yet
+		if pod.Status.PodIP == "" { // not in /etc/hosts yet
 			return nil
 		}
 		return w.box.setHosts(names)
@@ -239,7 +239,7 @@ func (k *Kubelet) syncPod(ctx context.Context, pod *corev1.Pod, names string) er
 	return client.IgnoreNotFound(k.client.Delete(ctx, pod.DeepCopy(), at, client.GracePeriodSeconds(0)))
 }
 
-// workerFor is the Pod's worker, which starts with the first call.
+// workerFor returns the Pod's worker, starting it if necessary.
 func (k *Kubelet) workerFor(ctx context.Context, pod *corev1.Pod) (*worker, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

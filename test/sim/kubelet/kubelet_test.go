@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { env.Main(m) }
 
-// wait is how long anything may take on a loaded machine.
+// wait is the timeout for each condition, sized for a busy host.
 const wait = 60 * time.Second
 
 type bench struct {
@@ -40,7 +40,7 @@ type bench struct {
 	ns  string
 }
 
-// start brings three servers on their way up. All but the claims belong to the ConfigMap owner.
+// start creates three NATS servers. A ConfigMap named "owner" owns everything except the PVCs.
 func start(t *testing.T) *bench {
 	t.Helper()
 	e := env.Start(t)
@@ -86,7 +86,7 @@ func (b *bench) retemplate(name string, change func(*corev1.PodTemplateSpec)) {
 	set := b.set(name)
 	change(&set.Spec.Template)
 	if err := b.env.Client.Update(b.Context(), set, client.FieldOwner("test")); err != nil {
-		if apierrors.IsConflict(err) { // the status moved meanwhile
+		if apierrors.IsConflict(err) { // concurrent status update
 			b.retemplate(name, change)
 			return
 		}
@@ -94,7 +94,7 @@ func (b *bench) retemplate(name string, change func(*corev1.PodTemplateSpec)) {
 	}
 }
 
-// peers are the names of the servers that the Pod's server has routes to.
+// peers returns the names of the servers to which the Pod's server has routes.
 func (b *bench) peers(pod string) []string {
 	response, err := http.Get("http://" + b.k.Addr(pod) + ":8222/routez")
 	if err != nil {
@@ -117,7 +117,7 @@ func (b *bench) peers(pod string) []string {
 	return slices.Compact(names)
 }
 
-// story is what happened to a server, without the times.
+// events returns a server's history without timestamps.
 func (b *bench) story(server string) []string {
 	var lines []string
 	for _, e := range b.k.History() {
@@ -128,7 +128,7 @@ func (b *bench) story(server string) []string {
 	return lines
 }
 
-// rolledOut waits until the generation of the StatefulSet is what runs and is ready.
+// rolledOut waits until the given generation of the StatefulSet is ready.
 func (b *bench) rolledOut(set string, generation int64) {
 	b.Helper()
 	b.Eventually(func() appsv1.StatefulSetStatus { return b.set(set).Status }).Should(gomega.And(
@@ -151,8 +151,7 @@ func (b *bench) formed() {
 	}
 }
 
-// TestServers takes three servers, which know each other by name and over TLS, through what a cluster does to
-// them.
+// TestServers runs three NATS servers, routed by DNS name over TLS, through Pod lifecycle events.
 func TestServers(t *testing.T) {
 	b := start(t)
 	for i := range 3 {
@@ -180,17 +179,17 @@ func (b *bench) retemplated(t *testing.T) {
 	b.formed()
 	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Stopping 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.2 r1", "Ready 2.15.2 r1"}
 	if diff := cmp.Diff(want, b.story("demo-2")); diff != "" {
-		t.Errorf("what happened (-want +got):\n%s", diff)
+		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	if log := previous.log.String(); !strings.Contains(log, "Entering lame duck mode") {
-		t.Errorf("the server was not told to go lame before it was stopped:\n%s", log)
+		t.Errorf("the server did not enter lame duck mode before stopping:\n%s", log)
 	}
 	after := b.pod("demo-2-0")
 	if after.UID == before.UID || after.Status.PodIP == before.Status.PodIP {
-		t.Error("the Pod is not a new one with an address of its own")
+		t.Error("want a new Pod with a new IP address")
 	}
 	if _, err := os.Stat(filepath.Join(b.k.named("demo-2-0").box.root, "data", "marker")); err != nil {
-		t.Error("the disk did not come along:", err)
+		t.Error("the volume was not preserved:", err)
 	}
 	if now := b.set("demo-2").Status.CurrentRevision; now == revision {
 		t.Error("the StatefulSet still reports the old revision as the current one")
@@ -204,7 +203,7 @@ func (b *bench) killed(t *testing.T) {
 	b.Eventually(func() bool { return isReady(b.pod("demo-1-0")) }).Should(gomega.BeTrue())
 	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.3 r1", "Ready 2.15.3 r1"}
 	if diff := cmp.Diff(want, b.story("demo-1")); diff != "" {
-		t.Errorf("what happened (-want +got):\n%s", diff)
+		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	if after := b.pod("demo-1-0"); after.UID != before.UID {
 		t.Error("the Pod was replaced")
@@ -226,7 +225,7 @@ func (b *bench) frozen(t *testing.T) {
 	b.formed()
 }
 
-// TestHanging holds what becomes of a server that neither answers nor ends when it is told to.
+// A hung server fails its probes and is killed at the end of the grace period.
 func TestHanging(t *testing.T) {
 	b := start(t)
 	b.formed()
@@ -246,7 +245,7 @@ func TestHanging(t *testing.T) {
 	}
 }
 
-// TestOwnerGone deletes the owner of three servers that are on their way up.
+// Deleting the owner during startup removes everything except the PVCs.
 func TestOwnerGone(t *testing.T) {
 	b := start(t)
 	b.Eventually(func() []string { return b.story("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
@@ -275,7 +274,7 @@ func TestOwnerGone(t *testing.T) {
 		b.Eventually(count(list)).Should(gomega.Equal(0), "%T", list)
 	}
 	if claims := count(&corev1.PersistentVolumeClaimList{})(); claims != 3 {
-		t.Errorf("%d claims are left, want all 3: they belong to nobody", claims)
+		t.Errorf("%d PVCs remain, want 3: they have no owner", claims)
 	}
 	starts, ends := 0, 0
 	for _, e := range b.k.History() {
@@ -297,7 +296,7 @@ func TestOwnerGone(t *testing.T) {
 	b.Eventually(count(&corev1.PersistentVolumeClaimList{})).Should(gomega.Equal(2))
 }
 
-// TestTrouble holds that what would keep a Pod from starting does so here, and is told.
+// Errors that would block a real Pod from starting also block it here, and are reported.
 func TestTrouble(t *testing.T) {
 	b := start(t)
 	b.retemplate("demo-0", func(template *corev1.PodTemplateSpec) { template.Spec.Containers[0].Image = "nats:9.9.9" })

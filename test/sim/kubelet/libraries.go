@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// libraries are the files that a program is loaded with, none for a static one: its loader, and what that says it
-// would load, which nobody knows better. They are found in a sandbox where they are found on the machine.
+// libraries returns the dynamic loader of a binary and the shared libraries that the loader lists. It returns none for
+// a static binary.
 func libraries(program string) ([]string, error) {
 	loader, err := loaderOf(program)
 	if err != nil || loader == "" {
@@ -26,7 +26,7 @@ func libraries(program string) ([]string, error) {
 	}
 	files := []string{loader}
 	for line := range strings.Lines(string(output)) {
-		// "libm.so.6 => /lib/libm.so.6 (0x7f00)"; what the kernel brings along has no path, the loader no name.
+		// Lines look like "libm.so.6 => /lib/libm.so.6 (0x7f00)". The vDSO and the loader have no arrow.
 		_, path, _ := strings.Cut(line, " => ")
 		path, _, _ = strings.Cut(path, " (")
 		if path = strings.TrimSpace(path); filepath.IsAbs(path) && path != loader {
@@ -36,7 +36,7 @@ func libraries(program string) ([]string, error) {
 	return files, nil
 }
 
-// loaderOf is the interpreter that a program names, "" for a static one.
+// loaderOf returns a binary's ELF interpreter, or "" if it is static.
 func loaderOf(program string) (string, error) {
 	file, err := elf.Open(program)
 	if err != nil {

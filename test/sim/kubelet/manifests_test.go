@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// manifests are three servers by hand.
+// manifests returns the objects for three NATS servers.
 func manifests(t *testing.T, ns string) []client.Object {
 	t.Helper()
 	meta := func(name string) metav1.ObjectMeta {
@@ -119,7 +119,7 @@ func setSpec(name string) appsv1.StatefulSetSpec {
 	}
 }
 
-// certificate is a Secret's data with a certificate for both ends of a connection, its own authority.
+// certificate returns Secret data with a self-signed client and server certificate.
 func certificate(t *testing.T, name string) map[string][]byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// natsServer is nats-server. Its configuration stays as it is, so that it reports the digest that it has everywhere: what
-// keeps it on the Pod's address is put on its command line.
+// natsServer runs nats-server. It is bound to the Pod's IP with flags, so that its configuration digest stays
+// unchanged.
 type natsServer struct{}
 
 func (natsServer) container() string  { return "nats" }
@@ -27,9 +27,8 @@ func (natsServer) config(words, _ []string) string { return configFlag(words) }
 
 func (natsServer) view(content []byte, _ string) []byte { return content }
 
-// start's flags keep a nats-server with that configuration, JSON, on a Pod address of the loopback interface: it
-// listens there and nowhere else, and tells its peers that address, since connections it makes come from another. The
-// revision is config_revision of the server's own metadata.
+// start parses the JSON configuration and returns flags that bind the server to the Pod's IP and advertise it, because
+// outgoing connections come from another address. The revision is config_revision from the server metadata.
 func (natsServer) start(content []byte, ip string) (flags []string, revision string, err error) {
 	var conf map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(content))
@@ -37,7 +36,7 @@ func (natsServer) start(content []byte, ip string) (flags []string, revision str
 	if err := decoder.Decode(&conf); err != nil {
 		return nil, "", fmt.Errorf("the configuration is not JSON: %w", err)
 	}
-	// A host beside the monitoring port cannot be overridden; without one it is that of the client port.
+	// No flag overrides a host in the monitoring address. Without one, the client host is used.
 	if http := fmt.Sprint(conf["http"]); conf["http"] == nil || strings.Contains(http, ":") && !strings.HasPrefix(http, ":") {
 		return nil, "", fmt.Errorf("the configuration has %q for http and not a port alone: the server would listen on every Pod's address", http)
 	}

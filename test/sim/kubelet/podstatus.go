@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// report writes the Pod's status, unless the object is another one by now.
+// report writes the Pod's status, with a UID precondition.
 func (w *worker) report(ctx context.Context) {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": w.pod.UID}, "status": w.status(),

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// verdict is what a probe has found, its thresholds applied.
+// verdict is a probe result after applying its thresholds.
 type verdict int
 
 const (
@@ -23,8 +23,8 @@ const (
 	isDead
 )
 
-// watchHealth runs the container's probes until ctx ends: the startup probe first, then the other two side by
-// side. An absent probe succeeds.
+// watchHealth runs the startup probe, then the liveness and readiness probes concurrently, until ctx ends. A missing
+// probe succeeds.
 func watchHealth(ctx context.Context, box *sandbox, p *process, verdicts chan<- verdict) {
 	send := func(v verdict) {
 		select {
@@ -76,14 +76,14 @@ func watch(ctx context.Context, box *sandbox, p *process, probe *corev1.Probe, r
 		case <-next.C:
 		}
 		next.Reset(time.Duration(probe.PeriodSeconds) * time.Second)
-		if p.frozen.Load() { // the node's kubelet stands still with it
+		if p.frozen.Load() { // a frozen node runs no probes
 			continue
 		}
 		ok := check(ctx, box, probe)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case p.frozen.Load(): // meanwhile
+		case p.frozen.Load(): // frozen during the probe
 			continue
 		case ok:
 			good, bad = good+1, 0

@@ -26,7 +26,7 @@ type process struct {
 	frozen atomic.Bool
 }
 
-// launch starts the container's command. It ends with ctx.
+// launch starts the container's command. The process is killed when ctx ends.
 func launch(ctx context.Context, box *sandbox, output *logBuffer) (*process, error) {
 	words := slices.Concat(box.container.Command, box.container.Args, box.flags)
 	p := &process{cmd: box.command(ctx, words, output), begun: time.Now(), done: make(chan struct{})}
@@ -41,8 +41,8 @@ func launch(ctx context.Context, box *sandbox, output *logBuffer) (*process, err
 	return p, nil
 }
 
-// launcher runs what it is sent on a thread of its own, for ever: a process has the hostname of the thread that starts it,
-// and ends with that thread.
+// launcher runs functions on a dedicated OS thread that never exits. A child process inherits the hostname of the
+// thread that starts it, and dies with that thread.
 var launcher = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -54,7 +54,7 @@ var launcher = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// startAs starts the command with that hostname. Where the machine does not permit it, the hostname is the machine's.
+// startAs starts cmd with the given hostname, or with the host's if it lacks the privilege.
 func startAs(hostname string, cmd *exec.Cmd) error {
 	started := make(chan error)
 	launcher() <- func() {
@@ -68,7 +68,7 @@ func (p *process) pid() int { return p.cmd.Process.Pid }
 
 func (p *process) signal(signal syscall.Signal) { _ = p.cmd.Process.Signal(signal) }
 
-// ended waits until the process has ended, or the deadline has passed and with it every later one.
+// ended waits for the process to exit. It returns false once the deadline has passed and the process is not frozen.
 func (p *process) ended(deadline func() time.Time) bool {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -84,12 +84,12 @@ func (p *process) ended(deadline func() time.Time) bool {
 	}
 }
 
-// afterHook is how long after the preStop hook SIGTERM comes: a container runtime starts a program to send it. A server that gets both
-// signals in the same instant may heed the second one first.
+// afterHook is the delay between the preStop hook and SIGTERM, which a real container runtime also has. A server that
+// gets both signals at once may handle them out of order.
 const afterHook = 100 * time.Millisecond
 
-// stop ends the process as a kubelet does: the preStop hook, SIGTERM when that has returned, SIGKILL at the
-// deadline. The deadline may come closer meanwhile. A frozen process is left alone until it thaws.
+// stop terminates the process as a kubelet does: preStop hook, SIGTERM, then SIGKILL at the deadline, which may move
+// earlier. It first waits for a frozen process to thaw.
 func (p *process) stop(ctx context.Context, box *sandbox, deadline func() time.Time) error {
 	for p.frozen.Load() {
 		if p.ended(func() time.Time { return time.Time{} }) {
@@ -126,7 +126,7 @@ func preStop(ctx context.Context, box *sandbox, deadline time.Time) error {
 	return nil
 }
 
-// logBuffer keeps the end of what a server writes.
+// logBuffer keeps the tail of a server's output.
 type logBuffer struct {
 	mu   sync.Mutex
 	text []byte

@@ -17,7 +17,7 @@ import (
 	hostprocess "github.com/holdfast-dev/holdfast/test/support/process"
 )
 
-// sandbox is the folder that a Pod's server sees as the root.
+// sandbox is the chroot of a Pod's server.
 type sandbox struct {
 	k         *Kubelet
 	pod       *corev1.Pod
@@ -25,10 +25,10 @@ type sandbox struct {
 	service   service
 	root      string
 	ip        string
-	claims    map[string]string // where a claim's folder is moved in, and where it belongs
+	claims    map[string]string // mounted PVC directories and their original locations
 	config    string            // the file that the server reads
 	revision  string
-	flags     []string // that keep the server on its address
+	flags     []string // bind the server to the Pod's IP
 
 	mu    sync.Mutex
 	env   []string
@@ -36,8 +36,8 @@ type sandbox struct {
 	gone  bool
 }
 
-// prepare brings the program and the volumes in, and reads what the environment refers to, as they are now. It is
-// called before each start of the container: what lives in claims and empty directories stays.
+// prepare installs the binary, mounts the volumes and resolves the environment. It runs before each container start and
+// preserves PVC and emptyDir content.
 func (s *sandbox) prepare(ctx context.Context) error {
 	if err := install(s.k.servers, s.service, s.container.Image, s.root); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (s *sandbox) prepare(ctx context.Context) error {
 	return err
 }
 
-// dismantle moves the claims' folders back and drops the rest.
+// dismantle moves the PVC directories back and deletes the sandbox.
 func (s *sandbox) dismantle() error {
 	s.mu.Lock()
 	s.gone = true
@@ -86,7 +86,7 @@ func (s *sandbox) dismantle() error {
 	return os.RemoveAll(s.root)
 }
 
-// setHosts keeps /etc/hosts, replacing it in one step: a resolver may read it at any moment.
+// setHosts replaces /etc/hosts atomically, because a resolver may read it at any time.
 func (s *sandbox) setHosts(content string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,14 +102,13 @@ func (s *sandbox) setHosts(content string) error {
 	return os.Rename(path+".new", path)
 }
 
-// hasHosts tells whether there is an /etc/hosts.
 func (s *sandbox) hasHosts() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.hosts != ""
 }
 
-// command is a process in the sandbox. Only the server's program is there to be run.
+// command returns a command that runs in the sandbox, where the server is the only binary.
 func (s *sandbox) command(ctx context.Context, words []string, output io.Writer) *exec.Cmd {
 	words, program := slices.Clone(s.service.words(words)), s.service.program()
 	if filepath.Base(words[0]) == filepath.Base(program) {
@@ -132,7 +131,7 @@ func newSandbox(k *Kubelet, pod *corev1.Pod, ip string) *sandbox {
 	}
 }
 
-// server is the StatefulSet that a Pod belongs to.
+// serverOf returns the name of the Pod's controller, or of the Pod if it has none.
 func serverOf(pod *corev1.Pod) string {
 	if owner := metav1.GetControllerOf(pod); owner != nil {
 		return owner.Name

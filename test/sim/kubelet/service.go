@@ -10,29 +10,29 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// service is what is particular to one kind of server. Nothing else in this package knows any.
+// service holds everything that is specific to NATS or Garage.
 type service interface {
-	// container is what the container that runs the server is called.
+	// container returns the name of the server container.
 	container() string
-	// repository is what the image is called, without registry, folders and tag.
+	// repository returns the image name without registry, path or tag.
 	repository() string
-	// program is where the image has the server, and so where a sandbox has it.
+	// program returns the path of the binary in the image and the sandbox.
 	program() string
-	// words are what runs in a container that gives these as its command.
+	// words applies the image's entrypoint and default command to a container's command line.
 	words(given []string) []string
-	// config is the file that the server reads, "" where that command and environment name none.
+	// config returns the path of the configuration file, or "" if none is set.
 	config(words, env []string) string
-	// view is what the container is shown of that file, so that the server keeps to the Pod's address.
+	// view returns the configuration as mounted, adapted to the Pod's IP.
 	view(content []byte, ip string) []byte
-	// start reads the file as the cluster has it, before the server does: the flags that the server needs to keep to the
-	// Pod's address, and the revision for the history. It fails where the server would listen on the addresses of others.
+	// start returns the flags that bind the server to the Pod's IP, and the revision of the original configuration. It
+	// fails if the server would listen on other Pods' addresses.
 	start(content []byte, ip string) (flags []string, revision string, err error)
 }
 
-// services are all kinds of servers. A Pod that shows no sign of any has the first.
+// services lists the supported servers. The first is the default.
 var services = []service{natsServer{}, garageServer{}}
 
-// serverContainer is the container that runs a server: the one of that name, or the first.
+// serverContainer returns the container named after a supported server, or else the first container.
 func serverContainer(pod *corev1.Pod) (corev1.Container, service) {
 	for _, s := range services {
 		i := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == s.container() })
@@ -46,19 +46,18 @@ func serverContainer(pod *corev1.Pod) (corev1.Container, service) {
 	return c, services[max(i, 0)]
 }
 
-// imageName is an image's name and tag: neither registry nor folders, nor the digest.
+// imageName returns an image's name and tag, without registry, path or digest.
 func imageName(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	return image[strings.LastIndex(image, "/")+1:]
 }
 
-// imageVersion is the tag of an image.
 func imageVersion(image string) string {
 	_, tag, _ := strings.Cut(imageName(image), ":")
 	return tag
 }
 
-// configFlag is the file that the flag -c or --config names.
+// configFlag returns the value of the -c or --config flag.
 func configFlag(words []string) string {
 	for i, word := range words {
 		flag, path, joined := strings.Cut(strings.TrimLeft(word, "-"), "=")
@@ -79,8 +78,8 @@ const (
 	shortDelayVariable = "HOLDFAST_GARAGE_SHORT_DELAY"
 )
 
-// ServersFromEnv are the programs that HOLDFAST_NATS_SERVERS names, as "2.15.2=/path,2.15.3=/path", by image. The test
-// fails where it names none.
+// ServersFromEnv maps images to the nats-server binaries in HOLDFAST_NATS_SERVERS ("2.15.2=/path,2.15.3=/path"). The
+// test fails if there are none.
 func ServersFromEnv(tb testing.TB) map[string]string {
 	tb.Helper()
 	servers, _ := fromEnv(natsVariable, "nats:")
@@ -91,16 +90,16 @@ func ServersFromEnv(tb testing.TB) map[string]string {
 	return servers
 }
 
-// GarageFromEnv are the programs that HOLDFAST_GARAGE_SERVERS names, as "2.3.0=/path,2.4.1=/path", by image. The test
-// fails where it names none.
+// GarageFromEnv maps images to the Garage binaries in HOLDFAST_GARAGE_SERVERS ("2.3.0=/path,2.4.1=/path"). The test
+// fails if there are none.
 func GarageFromEnv(tb testing.TB) map[string]string {
 	tb.Helper()
 	servers, _ := garageFromEnv(tb)
 	return servers
 }
 
-// ShortDelayGarageFromEnv is GarageFromEnv with the variant in HOLDFAST_GARAGE_SHORT_DELAY in the place of the newest
-// version: one that deletes blocks which nothing refers to after seconds. The test fails where there is none.
+// ShortDelayGarageFromEnv is like GarageFromEnv, but replaces the newest version with HOLDFAST_GARAGE_SHORT_DELAY, a
+// build that deletes unreferenced blocks within seconds. The test fails if that is unset.
 func ShortDelayGarageFromEnv(tb testing.TB) map[string]string {
 	tb.Helper()
 	servers, newest := garageFromEnv(tb)
@@ -123,7 +122,7 @@ func garageFromEnv(tb testing.TB) (servers map[string]string, newest string) {
 	return servers, newest
 }
 
-// fromEnv reads a list of programs by version, oldest first. An image is the prefix and the version.
+// fromEnv parses version=path pairs, oldest first, into a map keyed by prefix plus version.
 func fromEnv(variable, prefix string) (servers map[string]string, newest string) {
 	servers = map[string]string{}
 	for pair := range strings.SplitSeq(os.Getenv(variable), ",") {
@@ -135,14 +134,14 @@ func fromEnv(variable, prefix string) (servers map[string]string, newest string)
 	return servers, newest
 }
 
-// noProgramError is about an image that nothing was given for.
+// noProgramError reports an image that is missing from Options.Servers.
 type noProgramError struct{ program, image string }
 
 func (e noProgramError) Error() string {
 	return "no " + e.program + " program was given for " + e.image
 }
 
-// install puts the image's program into the root, with what it needs to run there.
+// install puts the image's binary and its shared libraries under root.
 func install(servers map[string]string, s service, image, root string) error {
 	source, ok := servers[imageName(image)]
 	if !ok {
@@ -168,7 +167,7 @@ func linkOrCopy(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	from, err := filepath.EvalSymlinks(from) // what a link points to is not in the sandbox
+	from, err := filepath.EvalSymlinks(from) // a symlink's target would be outside the sandbox
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestGarageView holds that nothing of a configuration changes but the addresses to listen on, and what is missing.
+// The rewrite changes only bind addresses and adds missing RPC settings.
 func TestGarageView(t *testing.T) {
 	const full = `# bind_addr = "[::]:1"
 metadata_dir = "/data/metadata" # kept
@@ -31,7 +31,7 @@ api_bind_addr = "[::1]:3904"
 api_bind_addr = "/run/admin.sock"
 rpc_public_addr = "of no meaning here"`
 	for name, test := range map[string]struct{ give, want string }{
-		"all is said": {give: full, want: strings.NewReplacer(
+		"all keys set": {give: full, want: strings.NewReplacer(
 			"'[::]:3901'", "'127.1.2.3:3901'", "0.0.0.0:3900", "127.1.2.3:3900", `":3902"`, `"127.1.2.3:3902"`, "[::1]:3904", "127.1.2.3:3904",
 		).Replace(full)},
 		"no address for peers": {
@@ -45,7 +45,7 @@ rpc_public_addr = "of no meaning here"`
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(test.want, string(garageServer{}.view([]byte(test.give), "127.1.2.3"))); diff != "" {
-				t.Errorf("what is shown (-want +got):\n%s", diff)
+				t.Errorf("rewritten configuration (-want +got):\n%s", diff)
 			}
 			if _, revision, err := (garageServer{}).start([]byte(test.give), "127.1.2.3"); err != nil || len(revision) != 16 {
 				t.Errorf("the revision is %q, %v", revision, err)
@@ -59,7 +59,7 @@ rpc_public_addr = "of no meaning here"`
 		"no port":        "rpc_bind_addr = \"[::]\"\n",
 	} {
 		if _, _, err := (garageServer{}).start([]byte(content), "127.1.2.3"); err == nil {
-			t.Errorf("%s: a server would be started that listens on every Pod's address", name)
+			t.Errorf("%s: want an error, because the server would listen on every Pod's address", name)
 		}
 	}
 }
@@ -78,7 +78,6 @@ func TestGarageConfig(t *testing.T) {
 	}
 }
 
-// TestServerContainer holds how the container with the server, and what that is, are told.
 func TestServerContainer(t *testing.T) {
 	container := func(name, image string) corev1.Container { return corev1.Container{Name: name, Image: image} }
 	for name, test := range map[string]struct {
@@ -92,7 +91,7 @@ func TestServerContainer(t *testing.T) {
 		"by its image": {
 			containers: []corev1.Container{container("a", "example.com:5000/b/garage:v2@sha256:00")}, want: "a", service: garageServer{},
 		},
-		"by nothing": {containers: []corev1.Container{container("a", "b")}, want: "a", service: natsServer{}},
+		"default": {containers: []corev1.Container{container("a", "b")}, want: "a", service: natsServer{}},
 	} {
 		got, service := serverContainer(&corev1.Pod{Spec: corev1.PodSpec{Containers: test.containers}})
 		if got.Name != test.want || service != test.service {

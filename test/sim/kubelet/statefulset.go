@@ -18,8 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// syncSet takes a StatefulSet one step on, as the StatefulSet controller does for one replica: no Pod, make it;
-// a Pod of an old template, delete it and wait until it is gone.
+// syncSet reconciles a StatefulSet with at most one replica: it creates a missing Pod and deletes an outdated one.
 func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *world) error {
 	if set.DeletionTimestamp != nil {
 		return nil
@@ -35,9 +34,9 @@ func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *world
 	pod, foreign := podOf(set, w)
 	step := k.ownClaims(ctx, set, pod, w)
 	switch {
-	case step != nil: // who owns a claim is settled before its Pod goes
+	case step != nil: // PVC ownership must be updated before the Pod is deleted
 	case foreign:
-		step = fmt.Errorf("the Pod %s-0 exists and belongs to something else", set.Name)
+		step = fmt.Errorf("Pod %s-0 exists and has another controller", set.Name)
 	case pod == nil && replicas == 1:
 		step = k.createPod(ctx, set, revision, w)
 	case pod != nil && pod.DeletionTimestamp == nil && (replicas == 0 || outdated(set, pod, revision)):
@@ -47,7 +46,7 @@ func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *world
 	return k.reportSet(ctx, set, pod, revision)
 }
 
-// revisionOf names the template's content as a ControllerRevision would.
+// revisionOf returns a ControllerRevision-style name for the Pod template.
 func revisionOf(set *appsv1.StatefulSet) (string, error) {
 	template, err := json.Marshal(set.Spec.Template)
 	sum := sha256.Sum256(template)
@@ -79,7 +78,7 @@ func (k *Kubelet) createPod(ctx context.Context, set *appsv1.StatefulSet, revisi
 		if err := k.ensureClaim(ctx, set, template, claim, w); err != nil {
 			return err
 		}
-		// A claim's volume replaces one of the same name in the template.
+		// A claim template replaces the Pod volume of the same name.
 		spec.Volumes = slices.DeleteFunc(spec.Volumes, func(v corev1.Volume) bool { return v.Name == template.Name })
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
@@ -102,7 +101,7 @@ func (k *Kubelet) createPod(ctx context.Context, set *appsv1.StatefulSet, revisi
 	return k.client.Create(ctx, pod)
 }
 
-// reportSet writes the status where it differs.
+// reportSet updates the StatefulSet's status if it changed.
 func (k *Kubelet) reportSet(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, revision string) error {
 	status := appsv1.StatefulSetStatus{
 		ObservedGeneration: set.Generation, UpdateRevision: revision, CurrentRevision: set.Status.CurrentRevision,

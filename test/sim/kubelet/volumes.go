@@ -18,10 +18,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// mount brings a volume in. Where that holds the server's configuration, it is returned as the cluster has it.
+// mount mounts a volume. If the volume holds the server's configuration, mount returns its original content.
 func (s *sandbox) mount(ctx context.Context, mount corev1.VolumeMount) (config []byte, err error) {
 	if mount.SubPathExpr != "" {
-		return nil, errors.New("expressions in sub-paths are not simulated")
+		return nil, errors.New("subPathExpr is not simulated")
 	}
 	volume := s.volume(mount)
 	if volume == nil {
@@ -40,7 +40,7 @@ func (s *sandbox) mount(ctx context.Context, mount corev1.VolumeMount) (config [
 		config = s.show(mount, files)
 		return config, writeFiles(dir, files)
 	case mount.SubPath != "":
-		return nil, errors.New("sub-paths are simulated for a file of a ConfigMap or Secret alone")
+		return nil, errors.New("subPath is simulated only for ConfigMap and Secret files")
 	case source.PersistentVolumeClaim != nil:
 		return nil, s.mountClaim(ctx, dir, source.PersistentVolumeClaim.ClaimName)
 	case source.EmptyDir != nil:
@@ -49,7 +49,7 @@ func (s *sandbox) mount(ctx context.Context, mount corev1.VolumeMount) (config [
 	return nil, errors.New("this kind of volume is not simulated")
 }
 
-// mountFile brings in one file of a volume. It is not refreshed, nor does a kubelet.
+// mountFile mounts a subPath file. As in Kubernetes, it is never refreshed.
 func (s *sandbox) mountFile(path string, mount corev1.VolumeMount, files map[string]file) (config []byte, err error) {
 	one, ok := files[mount.SubPath]
 	if !ok {
@@ -57,7 +57,7 @@ func (s *sandbox) mountFile(path string, mount corev1.VolumeMount, files map[str
 	}
 	files = map[string]file{"": one}
 	config = s.show(mount, files)
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // it may not be one to write to
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // it may be read-only
 		return nil, err
 	}
 	return config, writeFile(path, files[""])
@@ -71,7 +71,7 @@ func (s *sandbox) volume(mount corev1.VolumeMount) *corev1.Volume {
 	return &s.pod.Spec.Volumes[i]
 }
 
-// mountClaim moves the claim's folder in: neither mounts nor links that leave the root are needed.
+// mountClaim moves the PVC's directory into the sandbox, which avoids bind mounts and links out of the chroot.
 func (s *sandbox) mountClaim(ctx context.Context, dir, name string) error {
 	if s.claims[dir] != "" {
 		return nil
@@ -81,26 +81,26 @@ func (s *sandbox) mountClaim(ctx context.Context, dir, name string) error {
 		return err
 	}
 	if claim.Status.Phase != corev1.ClaimBound {
-		return fmt.Errorf("claim %s is not bound", name)
+		return fmt.Errorf("PVC %s is not bound", name)
 	}
 	home := s.k.disk(claim.UID)
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
 	if err := os.Rename(home, dir); err != nil {
-		return fmt.Errorf("claim %s is still with another Pod: %w", name, err)
+		return fmt.Errorf("PVC %s is in use by another Pod: %w", name, err)
 	}
 	s.claims[dir] = home
 	return nil
 }
 
-// file is one of a ConfigMap or Secret volume.
+// file is a file in a ConfigMap or Secret volume.
 type file struct {
 	content []byte
 	mode    fs.FileMode
 }
 
-// files are what a ConfigMap or Secret volume shows, by path.
+// files returns the files of a ConfigMap or Secret volume by path.
 func (s *sandbox) files(ctx context.Context, reader client.Reader, source corev1.VolumeSource) (map[string]file, error) {
 	var data map[string][]byte
 	var items []corev1.KeyToPath
@@ -132,7 +132,7 @@ func (s *sandbox) files(ctx context.Context, reader client.Reader, source corev1
 	return files, nil
 }
 
-// fileMode is that of the key, or the volume's. A Pod's fsGroup may read every file.
+// fileMode returns the item's mode or the volume's default. An fsGroup makes every file group-readable.
 func (s *sandbox) fileMode(own, volume *int32) fs.FileMode {
 	mode := fs.FileMode(ptr.Deref(own, ptr.Deref(volume, 0o644))).Perm()
 	if context := s.pod.Spec.SecurityContext; context != nil && context.FSGroup != nil {
@@ -141,8 +141,8 @@ func (s *sandbox) fileMode(own, volume *int32) fs.FileMode {
 	return mode
 }
 
-// show puts what the server is to see of its configuration among the files, and returns it as it was, nil if it is not
-// one of them.
+// rewriteConfig adapts the server's configuration in files to the Pod's IP. It returns the original content, or nil if
+// files has no configuration.
 func (s *sandbox) show(mount corev1.VolumeMount, files map[string]file) (config []byte) {
 	for path, f := range files {
 		if filepath.Join(mount.MountPath, path) == s.config {
@@ -153,8 +153,7 @@ func (s *sandbox) show(mount corev1.VolumeMount, files map[string]file) (config 
 	return config
 }
 
-// refresh brings changed ConfigMaps and Secrets to a container that runs, as soon as the cache has them: each container is looked at every
-// second. What cannot be read stays as it is.
+// refresh updates ConfigMap and Secret volumes from the cache. Volumes that cannot be read stay unchanged.
 func (s *sandbox) refresh(ctx context.Context) {
 	for _, mount := range s.container.VolumeMounts {
 		volume := s.volume(mount)
@@ -168,10 +167,10 @@ func (s *sandbox) refresh(ctx context.Context) {
 	}
 }
 
-// current is the link through which all files of a volume are read, as a kubelet has it: they change all at once.
+// current is the symlink through which a volume's files are swapped atomically, as in Kubernetes.
 const current = "..data"
 
-// writeFiles has the folder show those files, and nothing else, from one moment to the next.
+// writeFiles atomically replaces the files in dir.
 func writeFiles(dir string, files map[string]file) error {
 	sum, paths := sha256.New(), slices.Sorted(maps.Keys(files))
 	for _, path := range paths {
@@ -183,7 +182,7 @@ func writeFiles(dir string, files map[string]file) error {
 	if before == version {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Join(dir, version), 0o755); err != nil { // there may be no file at all
+	if err := os.MkdirAll(filepath.Join(dir, version), 0o755); err != nil { // files may be empty
 		return err
 	}
 	for _, path := range paths {

@@ -11,33 +11,32 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// settleDown is how long a Pod has its address before its server starts: the names of Pods that are made
-// together are known by then, which a server that does not find them asks for again only seconds later.
+// startDelay is the time between assigning a Pod's IP and starting its server. It lets Pods created together resolve
+// each other at once; servers retry a failed lookup only after seconds.
 const settleDown = 300 * time.Millisecond
 
-// refreshEvery is how often changed ConfigMaps and Secrets are brought to a container that runs. A real kubelet takes up to
-// two minutes.
+// refreshEvery is how often ConfigMap and Secret volumes are refreshed. A real kubelet takes up to two minutes.
 const refreshEvery = time.Second
 
-// retryAfter is the pause before another try to bring a Pod's volumes in.
+// retryAfter is the delay before retrying a failed container start.
 const retryAfter = 200 * time.Millisecond
 
-// worker runs one Pod, from its first address to the end of its object.
+// worker runs one Pod until it is deleted.
 type worker struct {
 	k    *Kubelet
 	box  *sandbox
-	pod  *corev1.Pod // as first seen: what a worker reads of it does not change
+	pod  *corev1.Pod // as first observed; only immutable fields are read
 	stop chan struct{}
-	lost context.CancelFunc // the object is gone: end at once
+	lost context.CancelFunc // stops the worker immediately once the Pod object is gone
 	done chan struct{}
 	wake chan struct{} // the process was frozen or thawed
 	log  logBuffer
 
 	mu        sync.Mutex
-	deadline  time.Time // of the Pod, set when stop is closed
-	restartBy time.Time // of the process, while a probe wants it to end
+	deadline  time.Time // end of the grace period, set when stop is closed
+	restartBy time.Time // kill deadline after a failed probe
 	proc      *process
-	finished  bool // nothing of the Pod is left but its object
+	finished  bool // the sandbox has been cleaned up
 
 	// Only the worker's own goroutine touches what follows.
 	ready, started bool
@@ -45,10 +44,10 @@ type worker struct {
 	waiting        *corev1.ContainerStateWaiting
 	last           *corev1.ContainerStateTerminated
 	begun          metav1.Time
-	since          metav1.Time // of the present readiness
+	since          metav1.Time // last readiness transition
 }
 
-// told to stop by the deletion of the Pod. A later deletion may only shorten the time.
+// terminate begins graceful termination. Later calls can only shorten the deadline.
 func (w *worker) tell(deadline time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -61,7 +60,7 @@ func (w *worker) tell(deadline time.Time) {
 	}
 }
 
-// until is when a process that is being stopped is killed.
+// until returns the time at which a terminating process is killed.
 func (w *worker) until() time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -99,17 +98,17 @@ func (w *worker) run(ctx context.Context) {
 	w.finish()
 }
 
-// introduce waits until the Pod's address has come to the names, and is how long to wait after that.
+// publishAddress reports the Pod's IP, waits for /etc/hosts, and returns the remaining start delay.
 func (w *worker) introduce(ctx context.Context) time.Duration {
 	settled := time.Now().Add(settleDown)
 	w.report(ctx)
 	for !w.box.hasHosts() && w.sleep(ctx, retryAfter) {
-		w.report(ctx) // again: the API server may not have heard
+		w.report(ctx) // retry in case the status write failed
 	}
 	return time.Until(settled)
 }
 
-// crashed is how long to wait before the container is started again.
+// crashed counts a restart and returns the backoff before it.
 func (w *worker) crashed(ctx context.Context) time.Duration {
 	if w.restarts++; w.restarts == 1 || w.stopped(ctx) {
 		return 0
@@ -119,7 +118,7 @@ func (w *worker) crashed(ctx context.Context) time.Duration {
 	return time.Second << min(w.restarts-2, 2)
 }
 
-// sleep is false when the Pod is to stop.
+// sleep waits for pause. It returns false if the Pod is terminating.
 func (w *worker) sleep(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -138,7 +137,7 @@ func (w *worker) stopped(ctx context.Context) bool {
 	}
 }
 
-// start brings the volumes in and begins the process, trying until that works or the Pod is to stop.
+// start mounts the volumes and starts the process, retrying on failure. It returns nil if the Pod is terminating.
 func (w *worker) start(ctx context.Context) *process {
 	for {
 		err := w.box.prepare(ctx)
@@ -162,7 +161,7 @@ func (w *worker) start(ctx context.Context) *process {
 	}
 }
 
-// waitingReason is why a container that could not be started waits.
+// waitingReason maps a start error to the container's waiting reason.
 func waitingReason(err error) string {
 	if _, ok := errors.AsType[noProgramError](err); ok {
 		return "ImagePullBackOff"
@@ -173,7 +172,7 @@ func waitingReason(err error) string {
 	return "ContainerCreating"
 }
 
-// supervise returns when the process has ended.
+// supervise runs probes, volume refreshes and termination until the process exits.
 func (w *worker) supervise(ctx context.Context, p *process) {
 	health, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -216,10 +215,10 @@ func (w *worker) supervise(ctx context.Context, p *process) {
 	}
 }
 
-const probeFailed = "a probe failed for good: restarting the container"
+const probeFailed = "a probe reached its failure threshold: restarting the container"
 
-// heard takes up what a probe has found, and says whether the process is to end for it. Of one that was frozen since, whose kubelet stands
-// still with it, that says nothing.
+// handleProbe applies a probe result and reports whether the container must restart. It ignores readiness and liveness
+// results for a frozen process, whose kubelet would be frozen too.
 func (w *worker) heard(ctx context.Context, p *process, v verdict) (dead bool) {
 	switch {
 	case v == startedUp:
@@ -235,8 +234,7 @@ func (w *worker) heard(ctx context.Context, p *process, v verdict) (dead bool) {
 	return v == isDead
 }
 
-// thawed is called when the process was frozen, or goes on. Its probe says how it is then; without one it runs, so it is
-// ready.
+// thawed updates readiness after a freeze or thaw. A thawed container without a readiness probe is ready at once.
 func (w *worker) thawed(ctx context.Context, p *process) {
 	switch {
 	case p.frozen.Load():
@@ -274,7 +272,7 @@ func (w *worker) exited(ctx context.Context, p *process) {
 	w.report(ctx)
 }
 
-// finish takes the Pod apart. Its object may go then.
+// finish cleans up the sandbox, after which the Pod object can be deleted.
 func (w *worker) finish() {
 	if err := w.box.dismantle(); err != nil {
 		w.k.trouble(w.pod.Name, serverOf(w.pod), err.Error())

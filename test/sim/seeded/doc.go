@@ -1,3 +1,3 @@
-// Package seeded puts faults into a controller, from outside, that its tests have to find: one that does not is no test of
-// what it is there for. What is wrapped is what a controller is given; nothing of it is shipped.
+// Package seeded injects deliberate bugs into a controller, to verify that its safety tests detect them. It wraps the
+// controller's clients, so no production code is changed.
 package seeded

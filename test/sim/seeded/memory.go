@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// A Memory is what servers have answered. What is asked through it is asked each time, and what was answered before is handed
-// on: while it is fresh, or, where the memory is blind, in place of an error.
+// Memory serves stale NATS monitoring replies. It sends every request, but returns an earlier reply if that is recent
+// or, in blind mode, if the request fails.
 type Memory struct {
 	fresh time.Duration
 	blind bool
@@ -25,13 +25,13 @@ type remembered struct {
 	answer any
 }
 
-// GateFromCache has every answer of a server stand for a minute.
+// GateFromCache returns a Memory that repeats each reply for a minute.
 func GateFromCache() *Memory { return &Memory{fresh: time.Minute, seen: map[string]remembered{}} }
 
-// UnknownIsOpen has the last answer of a server stand for as long as it gives none.
+// UnknownIsOpen returns a Memory that repeats a server's last reply while the server is unreachable.
 func UnknownIsOpen() *Memory { return &Memory{blind: true, seen: map[string]remembered{}} }
 
-// Of is the servers as they are remembered.
+// Of wraps api to return the remembered replies.
 func (m *Memory) Of(api settled.MonitorAPI) settled.MonitorAPI { return remembering{m, api} }
 
 type remembering struct {

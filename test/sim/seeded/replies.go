@@ -10,20 +10,19 @@ import (
 	"time"
 )
 
-// patience is how long a server has for an answer before its last one stands in for it.
+// replyTimeout is how long to wait before substituting another reply.
 const patience = time.Second
 
-// Replies are what servers have answered over HTTP. What is read through them is asked each time, and in place of an answer that does
-// not come the last one is handed on, for as long as there is none.
+// Replies hides unreachable servers by answering a failed HTTP GET with the last successful reply.
 type Replies struct {
 	mu   sync.Mutex
 	seen map[string][]byte
 }
 
-// SilentIsWell makes them.
+// ReplayOnFailure returns an empty Replies.
 func SilentIsWell() *Replies { return &Replies{seen: map[string][]byte{}} }
 
-// Over carries requests over next.
+// Over wraps the transport next.
 func (r *Replies) Over(next http.RoundTripper) http.RoundTripper { return replies{r, next} }
 
 type replies struct {
@@ -56,7 +55,7 @@ func (r replies) RoundTrip(request *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Request: request, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body))}, nil
 }
 
-// ask makes the request, and reads all of its answer if that is a good one.
+// fetch sends the request and returns its body, or an error unless the status is 200.
 func (r replies) ask(request *http.Request) ([]byte, error) {
 	response, err := r.next.RoundTrip(request)
 	if err != nil {

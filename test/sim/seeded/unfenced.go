@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Unfenced takes the preconditions off all writes, and has the look before a step find the T that was journalled. It is for a
-// controller that looks after one T.
+// Unfenced strips the preconditions from all writes, and hides concurrent changes to T's resourceVersion from live
+// reads. The controller must manage a single T.
 func Unfenced[T client.Object](to client.Client, live client.Reader) (client.Client, client.Reader) {
 	u := &unfenced[T]{Client: to, live: live}
 	return u, unfencedReader[T]{live, u}
@@ -22,10 +22,10 @@ type unfenced[T client.Object] struct {
 	live client.Reader
 
 	mu      sync.Mutex
-	version string // of the T, as the controller knows it
+	version string // the resourceVersion of T that the controller last saw
 }
 
-// keep remembers the T that the controller has been given.
+// keep records the resourceVersion if object is a T.
 func (u *unfenced[T]) keep(object client.Object) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -62,12 +62,12 @@ func (u *unfenced[T]) Patch(ctx context.Context, object client.Object, patch cli
 	return err
 }
 
-// strip takes resourceVersion and UID off a patch.
+// strip removes the resourceVersion and UID from a patch.
 func strip(kind types.PatchType, data []byte) ([]byte, error) {
 	if kind == types.JSONPatchType {
 		var operations, kept []map[string]any
 		if err := json.Unmarshal(data, &operations); err != nil {
-			return nil, fmt.Errorf("a JSON patch: %w", err)
+			return nil, fmt.Errorf("decoding JSON patch: %w", err)
 		}
 		for _, operation := range operations {
 			if operation["path"] != "/metadata/resourceVersion" {
@@ -78,7 +78,7 @@ func strip(kind types.PatchType, data []byte) ([]byte, error) {
 	}
 	var body map[string]any
 	if err := json.Unmarshal(data, &body); err != nil {
-		return nil, fmt.Errorf("a patch: %w", err)
+		return nil, fmt.Errorf("decoding patch: %w", err)
 	}
 	if metadata, has := body["metadata"].(map[string]any); has {
 		delete(metadata, "resourceVersion")
@@ -102,12 +102,12 @@ type unfencedStatus[T client.Object] struct {
 	u *unfenced[T]
 }
 
-// Update writes over whatever is there: an API server may take no update without a version.
+// Update overwrites the status using the live resourceVersion, because the API server may require one.
 func (s unfencedStatus[T]) Update(ctx context.Context, object client.Object, options ...client.SubResourceUpdateOption) error {
 	version := object.GetResourceVersion()
 	present, is := object.DeepCopyObject().(client.Object)
 	if !is {
-		return fmt.Errorf("a copy of %s is no object", object.GetName())
+		return fmt.Errorf("copy of %s is not a client.Object", object.GetName())
 	}
 	if err := s.u.live.Get(ctx, client.ObjectKeyFromObject(object), present); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// HoldsGarage says that a GarageCluster is at rest: there is nothing to do and nothing is wrong.
+// GarageReached reports whether a GarageCluster is ready and has no pending topology change or rollout.
 func HoldsGarage(cluster *v1beta2.GarageCluster) bool {
 	for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady} {
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
@@ -24,8 +24,8 @@ func HoldsGarage(cluster *v1beta2.GarageCluster) bool {
 	return true
 }
 
-// PretendGarage makes the claims and Pods of a GarageCluster, one node at each address, and says that they are bound and ready. What
-// answers there is the caller's. An error that is NotFound says that a StatefulSet is not there yet, and nothing was made.
+// FakeGaragePods creates bound PVCs and a ready Pod for each address. The caller must serve the Admin API there. It
+// returns NotFound, and creates nothing, if a StatefulSet does not exist yet.
 func PretendGarage(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, addresses ...string) error {
 	sets := make([]appsv1.StatefulSet, len(addresses))
 	for i := range sets {
@@ -40,13 +40,13 @@ func PretendGarage(ctx context.Context, c client.Client, cluster *v1beta2.Garage
 			err = run(ctx, c, &sets[i], "garage", address, volumes...)
 		}
 		if err != nil {
-			return fmt.Errorf("pretending that %s runs: %w", sets[i].Name, err)
+			return fmt.Errorf("creating the fake Pod of %s: %w", sets[i].Name, err)
 		}
 	}
 	return nil
 }
 
-// bind makes the claims of a StatefulSet's Pod, with what they ask for.
+// bind creates bound PVCs from a StatefulSet's claim templates.
 func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volumes []corev1.Volume, err error) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		claim := &corev1.PersistentVolumeClaim{

@@ -1,5 +1,5 @@
-// Package steadystate has NatsClusters and GarageClusters at rest for tests of what their controllers cost: with Pods that no process is
-// behind, and ports that only reply.
+// Package steadystate brings NatsClusters and GarageClusters to a steady state without running servers, for tests that
+// measure the operators' overhead. It uses fake Pods and canned replies.
 package steadystate
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
 )
 
-// Holds says that a NatsCluster is at rest: there is nothing to do and nothing is wrong.
+// NATSReached reports whether a NatsCluster is ready, settled and up to date.
 func Holds(cluster *v1beta1.NatsCluster) bool {
 	has := func(kind, reason string) bool {
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
@@ -27,9 +27,9 @@ func Holds(cluster *v1beta1.NatsCluster) bool {
 		has(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady)
 }
 
-// Pretend makes the Pods of a NatsCluster, one at each address, and says that they are ready, as a kubelet would. It has
-// their monitoring ports answer on the transport, with a stream of three copies and two consumers in each of five accounts.
-// An error that is NotFound says that a StatefulSet is not there yet, and nothing was made.
+// FakeNATSPods creates a ready Pod for each address and serves their monitoring endpoints on the transport. They report
+// five accounts, each with a three-replica stream and two consumers. It returns NotFound, and creates nothing, if a
+// StatefulSet does not exist yet.
 func Pretend(ctx context.Context, c client.Client, on *monitorfake.Transport, cluster *v1beta1.NatsCluster, addresses ...string) error {
 	replies := monitorfake.Cluster{}
 	sets := make([]appsv1.StatefulSet, len(addresses))
@@ -52,13 +52,13 @@ func Pretend(ctx context.Context, c client.Client, on *monitorfake.Transport, cl
 	for i, address := range addresses {
 		data := corev1.Volume{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 		if err := run(ctx, c, &sets[i], "nats", address, data); err != nil {
-			return fmt.Errorf("pretending that %s runs: %w", sets[i].Name, err)
+			return fmt.Errorf("creating the fake Pod of %s: %w", sets[i].Name, err)
 		}
 	}
 	return nil
 }
 
-// run makes a StatefulSet's Pod with those volumes besides the template's, ready at that address.
+// run creates a StatefulSet's Pod with the extra volumes, and marks it ready at address.
 func run(ctx context.Context, c client.Client, set *appsv1.StatefulSet, container, address string, volumes ...corev1.Volume) error {
 	const revision = "one"
 	pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
@@ -91,7 +91,7 @@ func run(ctx context.Context, c client.Client, set *appsv1.StatefulSet, containe
 	return write(ctx, c, &live)
 }
 
-// write writes a status over whatever has been written meanwhile.
+// write updates the status unconditionally.
 func write(ctx context.Context, c client.Client, object client.Object) error {
 	object.SetResourceVersion("")
 	object.SetManagedFields(nil)

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// Tell fails the test unless something was found to be broken exactly where there is a fault, and prints the first of what a fault of
-// that name has broken.
+// Check fails the test if a seeded bug caused no violations, or if there are violations without one. It prints the
+// first violation.
 func Tell(tb testing.TB, name string, fault bool, found []string) {
 	tb.Helper()
 	if (len(found) > 0) != fault {
-		tb.Errorf("found: %v", found)
+		tb.Errorf("violations do not match the seeded bug: %v", found)
 	}
 	for _, violation := range found[:min(1, len(found))] {
 		fmt.Printf("seeded bug is found: %s: %s\n", name, violation)

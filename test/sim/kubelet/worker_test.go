@@ -4,7 +4,7 @@ package kubelet
 
 import "testing"
 
-// What a probe found just before its process was halted does not tell anybody of that.
+// A probe result that arrives just after a halt must not change the Pod.
 func TestHaltIsNotHeardOf(t *testing.T) {
 	halted := &process{}
 	halted.frozen.Store(true)
@@ -12,7 +12,7 @@ func TestHaltIsNotHeardOf(t *testing.T) {
 		for _, ready := range []bool{true, false} {
 			w := &worker{ready: ready}
 			if dead := w.heard(t.Context(), halted, v); dead || w.ready != ready {
-				t.Errorf("after verdict %d its Pod reads ready: %t, want %t as before; it is to end: %t", v, w.ready, ready, dead)
+				t.Errorf("verdict %d: ready = %t, want %t; restart = %t, want false", v, w.ready, ready, dead)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// One member speaks for all of the store, another one when that is silent, and each for itself, if only by what it said before.
+// One member answers all cluster queries, with failover. Node queries get that node's own or last reply.
 func TestOneForAll(t *testing.T) {
 	var servers [3]*httptest.Server
 	silent := [3]chan struct{}{}
@@ -33,7 +33,7 @@ func TestOneForAll(t *testing.T) {
 		}
 		defer response.Body.Close()
 		if got, err := io.ReadAll(response.Body); err != nil || string(got) != want {
-			t.Errorf("member %d says %q of %s, %v; want %q", member, got, what, err, want)
+			t.Errorf("member %d returned %q for %s, %v; want %q", member, got, what, err, want)
 		}
 	}
 	for i := range 3 {

@@ -23,7 +23,7 @@ func (k *Kubelet) ensureClaim(
 	i := slices.IndexFunc(w.claims.Items, func(c corev1.PersistentVolumeClaim) bool { return c.Name == name })
 	if i >= 0 {
 		if w.claims.Items[i].DeletionTimestamp != nil {
-			return fmt.Errorf("claim %s is being deleted", name)
+			return fmt.Errorf("PVC %s is being deleted", name)
 		}
 		return nil
 	}
@@ -40,8 +40,8 @@ func (k *Kubelet) ensureClaim(
 	}))
 }
 
-// ownClaims has the claims of the StatefulSet's Pod belong to whom its retention policy says: to the StatefulSet where
-// they go with that, to the Pod that is scaled down where they go with it, else to nobody.
+// ownClaims sets the owner of each PVC according to the retention policy: the StatefulSet, the Pod being scaled down,
+// or none.
 func (k *Kubelet) ownClaims(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, w *world) error {
 	if pod == nil {
 		return nil
@@ -83,7 +83,7 @@ func claimOwner(set *appsv1.StatefulSet, pod *corev1.Pod) *metav1.OwnerReference
 	return nil
 }
 
-// syncClaims binds new claims and lets go of deleted ones that no Pod uses.
+// syncClaims binds and expands PVCs, and finalizes deleted ones that no Pod uses.
 func (k *Kubelet) syncClaims(ctx context.Context, w *world) {
 	for i := range w.claims.Items {
 		claim := &w.claims.Items[i]
@@ -132,15 +132,14 @@ func (k *Kubelet) releaseClaim(ctx context.Context, claim *corev1.PersistentVolu
 	return k.client.Patch(ctx, free, client.MergeFromWithOptions(claim.DeepCopy(), client.MergeFromWithOptimisticLock{}))
 }
 
-// growAfter is how long each half of a claim's growth takes: that of its volume, and that of the file system on it. Storage takes
-// seconds to minutes.
+// growAfter is the duration of each expansion phase: first the volume, then the filesystem.
 const growAfter = 250 * time.Millisecond
 
-// growth is what a claim that asks for more will have.
+// expansion tracks a PVC resize in progress.
 type growth struct {
 	size resource.Quantity
 	due  time.Time
-	// larger says that the volume is, and its file system not yet.
+	// larger is true once the volume has grown and only the filesystem resize is pending.
 	larger bool
 }
 
@@ -152,7 +151,7 @@ func capacity(claim *corev1.PersistentVolumeClaim) resource.Quantity {
 	return *claim.Status.Capacity.Storage()
 }
 
-// growClaim gives a claim the size that it asks for, once it has asked for that long enough.
+// growClaim advances the expansion of a PVC when its current phase is due.
 func (k *Kubelet) growClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
 	coming, known := k.growing[claim.UID]
 	switch {
@@ -175,7 +174,6 @@ func (k *Kubelet) growClaim(ctx context.Context, claim *corev1.PersistentVolumeC
 	return k.client.Status().Update(ctx, grown)
 }
 
-// grows begins one half of a claim's growth.
 func (k *Kubelet) grows(claim *corev1.PersistentVolumeClaim, larger bool) {
 	k.growing[claim.UID] = growth{size: *requested(claim), due: time.Now().Add(growAfter), larger: larger}
 	time.AfterFunc(growAfter, k.poke)

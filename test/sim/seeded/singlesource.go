@@ -10,19 +10,19 @@ import (
 	"sync"
 )
 
-// A Spokesman is the one member that is asked how the store is, in the place of each. Who a member is it cannot say: that is the member's
-// own last answer.
+// SingleSource redirects all Garage cluster status queries to one member, as if the operator did not query each.
+// Node-specific queries still go to that node, and fall back to its last reply.
 type Spokesman struct {
 	selves *Replies
 
 	mu    sync.Mutex
-	hosts []string // the one that is asked first
+	hosts []string // in the order in which they are tried
 }
 
-// OneForAll makes one, of the members that are asked through it.
+// NewSingleSource returns a SingleSource that learns the members from the requests it sees.
 func OneForAll() *Spokesman { return &Spokesman{selves: SilentIsWell()} }
 
-// Over carries requests over next.
+// Over wraps the transport next.
 func (s *Spokesman) Over(next http.RoundTripper) http.RoundTripper { return spokesman{s, next} }
 
 type spokesman struct {
@@ -36,7 +36,7 @@ func (s spokesman) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.Method != http.MethodGet || request.URL.Query().Has("node") {
 		return selves.RoundTrip(request)
 	}
-	err := errors.New("nobody answers")
+	err := errors.New("no member responded")
 	for _, host := range s.known(request.URL.Host) {
 		ctx, cancel := context.WithTimeout(request.Context(), patience)
 		to := request.Clone(ctx)
@@ -52,7 +52,7 @@ func (s spokesman) RoundTrip(request *http.Request) (*http.Response, error) {
 	return nil, err
 }
 
-// known are the members that were asked so far, that host among them.
+// known registers host and returns all hosts seen so far.
 func (s *Spokesman) known(host string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *Spokesman) known(host string) []string {
 	return slices.Clone(s.hosts)
 }
 
-// speaks has the member be asked first from now on.
+// prefer moves host to the front of the list.
 func (s *Spokesman) speaks(host string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
