@@ -135,7 +135,7 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l.says(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
 	l.scale(cluster, 3)
 	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
-	l.order(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "garage-storage-3 is being taken away, which counts the repairs that are its own")
+	l.order(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "garage-storage-3 is draining, and a manual repair would interfere; retry after the drain completes")
 	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
 	if _, exists := l.nodes()["garage-storage-3"]; exists {
 		t.Error("garage-storage-3 is still there")

@@ -35,9 +35,9 @@ func TestOrders(t *testing.T) {
 		}).Should(gomega.Succeed())
 	}
 	l.order(cluster, v1beta2.AnnotationTriggerSnapshot, "true", "")
-	l.order(cluster, v1beta2.AnnotationScrubCommand, "stop", "the value has to be one of start, pause, resume, cancel")
-	l.order(cluster, v1beta2.AnnotationSkipDeadNodes, "true", "the layout waits for no node that is down")
-	l.order(cluster, v1beta2.AnnotationForceLayoutApply, "true", "there is a layout already, and only the first one waits for nodes that are still to come")
+	l.order(cluster, v1beta2.AnnotationScrubCommand, "stop", "the value must be one of start, pause, resume, cancel")
+	l.order(cluster, v1beta2.AnnotationSkipDeadNodes, "true", "the layout is not waiting for any dead node")
+	l.order(cluster, v1beta2.AnnotationForceLayoutApply, "true", "a layout already exists; force-layout-apply only affects the initial layout")
 
 	// All that somebody has staged is dropped, and the layout stays.
 	api := l.admin("garage-storage-2-0")

@@ -183,7 +183,7 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	before = l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = older })
 	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
-		"waiting: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): a store cannot go back to an earlier minor version"))
+		"waiting: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
 	l.Consistently(replaced, 15*time.Second, time.Second).Should(gomega.Equal([]string{"garage-storage-0"}))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
 	l.isReady(cluster)

@@ -104,7 +104,7 @@ func silentNode(l *lab, cluster *v1beta2.GarageCluster, with fault) {
 	defer l.kubelet.Halt(render.PodName(silent))()
 	l.startController(controllerOptions{admin: with.over(&http.Transport{DisableKeepAlives: true})})
 	l.Eventually(func() bool {
-		return len(l.awayTogether()) > 0 || strings.Contains(l.rolled(cluster), silent+" does not say")
+		return len(l.awayTogether()) > 0 || strings.Contains(l.rolled(cluster), silent+" did not report its status")
 	}).Should(gomega.BeTrue(), "the step is taken, or %s holds it", silent)
 	if len(l.awayTogether()) > 0 {
 		return

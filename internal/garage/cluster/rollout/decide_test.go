@@ -240,7 +240,7 @@ func TestDecide(t *testing.T) {
 		"workload recreated":                  {func(w *World) { w.replaced("b"); w.node("b").Workload.UID, w.node("b").Pod.Owner = "other", "other" }, "Release b over", "pod-b"},
 		"Pod of retired workload":             {func(w *World) { w.replaced("b"); w.node("b").Workload.UID = "other" }, "its Pod belongs to a deleted workload", "pod-b"},
 		"downgrade blocks step": {func(w *World) { w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); w.replaced("b") },
-			"it runs Garage 2.3.0, after 2.4.1 (a runs 2.4.1, c runs 2.4.1): a store cannot go back", "pod-b"},
+			"it runs Garage 2.3.0, after 2.4.1 (a runs 2.4.1, c runs 2.4.1): Garage cannot be downgraded", "pod-b"},
 		"downgraded node does not yield": {func(w *World) {
 			w.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1")
 			w.replaced("b")

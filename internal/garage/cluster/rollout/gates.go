@@ -13,10 +13,10 @@ import (
 const (
 	GateSuspended  = "NotSuspended"
 	GateLayout     = "LayoutSettled"
-	GateClaims     = "ClaimsKept"
+	GateClaims     = "PVCsRetained"
 	GateIdentified = "NodesIdentified"
 	GatePods       = "PodsReady"
-	GateWhole      = "StoreWhole"
+	GateWhole      = "ClusterHealthy"
 )
 
 // view is the input for evaluating the gates of one node.

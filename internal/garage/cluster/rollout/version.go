@@ -7,12 +7,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// older says that the node's process is of an earlier minor version than the node has run, or, where nothing is on record, than another
-// one runs; empty when it is not. The image's tag need not tell (package render), so the process is asked. A node that has always run an
-// earlier version than others, such as those that wait for the first one's trial, is none: nothing of it goes back.
+// downgradeReason returns a reason if the node reports an earlier Garage minor version than it ran before or, without a
+// record, than another node runs. It uses the reported version, because an image tag may not contain one. A node that
+// has simply not been upgraded yet does not count.
 func (w World) older(node Node) string {
 	if !node.Answers {
-		return "" // which is for others to say
+		return "" // other checks report an unreachable node
 	}
 	least, recorded := node.Ran.Get()
 	var told []string
@@ -27,7 +27,7 @@ func (w World) older(node Node) string {
 		}
 	}
 	if least == (adminapi.Version{}) {
-		return "" // nobody has a version that could be gone back from
+		return "" // no version to compare with
 	}
 	has := "a version of Garage that is not known, since " + node.Runs.Why()
 	if runs, known := node.Runs.Get(); known {
@@ -36,6 +36,6 @@ func (w World) older(node Node) string {
 		}
 		has = "Garage " + runs.String()
 	}
-	return fmt.Sprintf("it runs %s, after %s (%s): a store cannot go back to an earlier minor version, and a spec.image of %d.%d or a newer one goes on with this node",
+	return fmt.Sprintf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version; set spec.image to %d.%d or newer to continue",
 		has, least, msgfmt.Names(told), least.Major, least.Minor)
 }

@@ -235,8 +235,8 @@ func TestConditions(t *testing.T) {
 					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateWhole, Why: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
-				ready:  "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
-				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); StoreWhole (g-storage-2 did not report its status: no answer)",
+				ready:  "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
+				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
 			},
 		},
 		"replacing a Pod": {
@@ -304,7 +304,7 @@ func TestConditions(t *testing.T) {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Gates: []gates.Gate{{Name: rollout.GateClaims, Why: "claim c is being deleted"}}}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). Waiting for ClaimsKept (claim c is being deleted). The rollout then continues automatically."},
+			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). Waiting for PVCsRetained (claim c is being deleted). The rollout then continues automatically."},
 		},
 		"replacement not blocked": {
 			change: func(r *Report) {
