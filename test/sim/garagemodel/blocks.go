@@ -6,42 +6,41 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// count is how many references to a block a node counts. Without one it may go at a time.
-type count struct {
-	refs, goes int
+// refCount is a node's reference count for a block. At zero, the block may be deleted after deletableAt.
+type refCount struct {
+	refs, deletableAt int
 }
 
-// place is where the file of a block lies on a node.
+// place is the location of a block file on a node.
 type place uint8
 
 const (
 	nowhere place = iota
 	data
-	dropped // in a directory that the config does not name any more
+	dropped // in a directory that was removed from the config
 )
 
-// due is a block that is to be checked at a time.
-type due struct{ block, at int }
+// resyncEntry schedules a block for resync.
+type resyncEntry struct{ block, at int }
 
-// failure is a block whose checks failed.
+// failure tracks a block's failed resyncs and its next retry.
 type failure struct{ times, next int }
 
-// process is what a node forgets when it ends.
+// process is the in-memory state that a node loses on restart.
 type process struct {
 	workers []worker
 	next    uint64
-	// sleeps is until when the worker that checks blocks sleeps, missed that it has not heard of work, and busy that it has
-	// not done all that is due. fails counts its errors since the last success.
-	sleeps       int
+	// The resync worker sleeps until sleepsUntil. missed means that it missed a wake-up, and busy that due work
+	// remains. fails counts its consecutive errors.
+	sleepsUntil  int
 	missed, busy bool
 	fails        int
-	unreadable   bool // its next walk cannot read a directory
+	unreadable   bool // the next repair fails to read a directory
 	stalled      [stalls]int
 }
 
 const resyncName = adminapi.ResyncWorker + "1"
 
-// worker is one in the list of workers.
 type worker struct {
 	id     uint64
 	name   string
@@ -49,10 +48,10 @@ type worker struct {
 	errors uint64
 }
 
-// done is the phase of a repair that has ended.
+// done is the phase of a finished repair.
 const done = 2
 
-// What of a process can be held up.
+// Background tasks that can be stalled.
 const (
 	stallMerkle = iota
 	stallSync
@@ -63,61 +62,63 @@ const (
 	stalls
 )
 
-func (n *node) stalls(w *World, what int) bool { return w.Clock < n.stalled[what] }
+func (n *node) stalls(w *Cluster, what int) bool { return w.Clock < n.stalled[what] }
 
-// needed says that the node is to have the block.
-func (n *node) needed(w *World, b int) bool { return n.rc[b].refs > 0 || w.Clock <= n.rc[b].goes }
+// needed reports whether the node must keep the block.
+func (n *node) needed(w *Cluster, b int) bool {
+	return n.rc[b].refs > 0 || w.Clock <= n.rc[b].deletableAt
+}
 
 func (n *node) enqueue(b, at int) {
-	n.queue = append(n.queue, due{b, at})
+	n.queue = append(n.queue, resyncEntry{b, at})
 	switch {
-	case at >= n.sleeps:
-	case n.deaf:
+	case at >= n.sleepsUntil:
+	case n.missWakeup:
 		n.missed = true
 	default:
-		n.sleeps = at
+		n.sleepsUntil = at
 	}
 }
 
-// refer counts one more reference. A first one has the block checked, after a while in which it may be written.
-func (n *node) refer(w *World, b int) {
-	n.rc[b] = count{refs: n.rc[b].refs + 1}
+// addRef adds a reference. The first one schedules a resync, after the time in which the block may still arrive.
+func (n *node) addRef(w *Cluster, b int) {
+	n.rc[b] = refCount{refs: n.rc[b].refs + 1}
 	if n.rc[b].refs == 1 {
 		n.enqueue(b, w.Clock+2*rpcTimeout)
 	}
 }
 
-// unrefer counts one less, and has the block checked once it may go.
-func (n *node) unrefer(w *World, b int) {
+// dropRef removes a reference. The last one schedules a resync for when the block becomes deletable.
+func (n *node) dropRef(w *Cluster, b int) {
 	n.rc[b].refs--
 	if n.rc[b].refs <= 0 {
-		n.rc[b] = count{goes: w.Clock + gcDelay}
+		n.rc[b] = refCount{deletableAt: w.Clock + gcDelay}
 		n.enqueue(b, w.Clock+gcDelay+10)
 	}
 }
 
-// write stores the file of a block, and has it checked later.
-func (n *node) write(w *World, b int) {
+// write stores a block file and schedules its resync.
+func (n *node) write(w *Cluster, b int) {
 	if n.files[b] != data {
 		n.files[b] = data
 		n.enqueue(b, w.Clock+2*rpcTimeout)
 	}
 }
 
-// resync is the worker that checks blocks.
-func (w *World) resync(n *node) {
-	if w.Clock < n.sleeps {
+// resync runs the node's resync worker for one tick.
+func (w *Cluster) resync(n *node) {
+	if w.Clock < n.sleepsUntil {
 		return
 	}
 	if n.stalls(w, stallResync) {
-		n.busy = slices.ContainsFunc(n.queue, func(e due) bool { return e.at <= w.Clock })
+		n.busy = slices.ContainsFunc(n.queue, func(e resyncEntry) bool { return e.at <= w.Clock })
 		return
 	}
-	n.deaf, n.missed = n.deaf && !n.missed, false
+	n.missWakeup, n.missed = n.missWakeup && !n.missed, false
 	const atOnce = 12
 	left := atOnce
 	rest := slices.Clone(n.queue)
-	n.queue, n.sleeps = nil, w.Clock+10
+	n.queue, n.sleepsUntil = nil, w.Clock+10
 	n.busy = false
 	for _, e := range rest {
 		switch {
@@ -133,48 +134,48 @@ func (w *World) resync(n *node) {
 	}
 	switch {
 	case n.busy:
-		n.sleeps = w.Clock
+		n.sleepsUntil = w.Clock
 	case len(n.queue) > 0:
-		n.sleeps = w.Clock + gcDelay
+		n.sleepsUntil = w.Clock + gcDelay
 		for _, e := range n.queue {
-			n.sleeps = min(n.sleeps, max(e.at, n.failures[e.block].next))
+			n.sleepsUntil = min(n.sleepsUntil, max(e.at, n.failures[e.block].next))
 		}
 	}
 }
 
-// check is one block looked at; an error has it looked at again later.
-func (w *World) check(n *node, b int) {
-	if w.carryOut(n, b) {
+// check resyncs one block and schedules a retry with backoff on failure.
+func (w *Cluster) check(n *node, b int) {
+	if w.resyncBlock(n, b) {
 		n.failures[b], n.fails = failure{}, 0
 		return
 	}
 	n.fails++
 	f := n.failures[b]
 	n.failures[b] = failure{f.times + 1, w.Clock + 60<<min(f.times, 6)}
-	n.queue = append(n.queue, due{b, n.failures[b].next})
+	n.queue = append(n.queue, resyncEntry{b, n.failures[b].next})
 }
 
-// carryOut gives a block away that the node is not to have, or fetches one that it is. It says whether that went well.
-func (w *World) carryOut(n *node, b int) bool {
+// resyncBlock offloads an unneeded block or fetches a missing one, and reports success.
+func (w *Cluster) resyncBlock(n *node, b int) bool {
 	here := n.files[b] == data
 	switch {
 	case here && !n.needed(w, b):
-		return w.giveAway(n, b)
+		return w.offloadBlock(n, b)
 	case !here && n.rc[b].refs > 0:
 		return w.fetch(n, b)
 	case !here && !n.needed(w, b):
-		n.rc[b] = count{}
+		n.rc[b] = refCount{}
 	}
 	return true
 }
 
-// giveAway asks every node of the partition whether it needs the block, has those that do take it, and deletes the file.
-func (w *World) giveAway(n *node, b int) bool {
-	if n.rows[refOf][b] == live { // the count is wrong
+// offloadBlock sends the block to the partition's nodes that need it, then deletes the file.
+func (w *Cluster) offloadBlock(n *node, b int) bool {
+	if n.rows[blockRefTable][b] == live { // the count is wrong
 		return false
 	}
 	var needing []*node
-	for _, number := range w.version(n.known).sets[w.objects[b].at] {
+	for _, number := range w.version(n.known).sets[w.objects[b].blockPartition] {
 		other := w.nodes[number]
 		switch {
 		case other == n:
@@ -187,14 +188,14 @@ func (w *World) giveAway(n *node, b int) bool {
 	for _, other := range needing {
 		other.write(w, b)
 	}
-	n.files[b], n.rc[b] = nowhere, count{}
+	n.files[b], n.rc[b] = nowhere, refCount{}
 	return true
 }
 
-// fetch gets a block from a node that was to have it, in this version or one before.
-func (w *World) fetch(n *node, b int) bool {
+// fetch copies a block from a node that owns it in the current or a recent layout version.
+func (w *Cluster) fetch(n *node, b int) bool {
 	for v := n.known; v >= max(1, n.known-5); v-- {
-		for _, number := range w.version(v).sets[w.objects[b].at] {
+		for _, number := range w.version(v).sets[w.objects[b].blockPartition] {
 			if other := w.nodes[number]; other != n && w.reach(n, other) && other.files[b] == data {
 				n.write(w, b)
 				return true
@@ -204,15 +205,15 @@ func (w *World) fetch(n *node, b int) bool {
 	return false
 }
 
-// launch is LaunchRepairOperation.
+// launch models LaunchRepairOperation.
 func (n *node) launch(repair adminapi.Repair) {
 	name, _ := repair.Worker()
 	n.workers = append(n.workers, worker{id: n.next, name: name})
 	n.next++
 }
 
-// repairStep has each repair do its next part.
-func (n *node) repairStep(w *World) {
+// repairStep advances each running repair by one phase.
+func (n *node) repairStep(w *Cluster) {
 	recount, _ := adminapi.RepairBlockRC.Worker()
 	for i := range n.workers {
 		r := &n.workers[i]
@@ -223,7 +224,7 @@ func (n *node) repairStep(w *World) {
 			r.phase = done
 		case r.phase == 0:
 			for b := range w.objects {
-				if n.rc[b] != (count{}) {
+				if n.rc[b] != (refCount{}) {
 					n.enqueue(b, w.Clock)
 				}
 			}
@@ -243,16 +244,16 @@ func (n *node) repairStep(w *World) {
 	}
 }
 
-// recount counts references by the rows.
-func (n *node) recount(w *World) {
+// recount recalculates the reference counts from the rows.
+func (n *node) recount(w *Cluster) {
 	for b := range w.objects {
 		refs := 0
-		if n.rows[refOf][b] == live {
+		if n.rows[blockRefTable][b] == live {
 			refs = 1
 		}
 		if refs == 0 && n.rc[b].refs > 0 {
 			n.rc[b].refs = 1
-			n.unrefer(w, b)
+			n.dropRef(w, b)
 		}
 		n.rc[b].refs = refs
 	}

@@ -2,38 +2,37 @@ package garagemodel
 
 import "slices"
 
-// A Put is how a client writes an object.
+// A Put describes a client's write of one object.
 type Put struct {
-	// Through is the node that is asked; the next one that serves is, where it does not.
+	// Through is the node that receives the request. If it does not serve S3, the next one that does is used.
 	Through int
-	// Of and At are the partitions of its row and of its block.
-	Of, At int
-	// Inline is an object without a block.
+	// RowPartition and BlockPartition are the partitions of the object's row and block.
+	RowPartition, BlockPartition int
+	// Inline makes the object small enough to be stored in its row, without a block.
 	Inline bool
-	// Late is the number of a node that takes part later than the client is told, and After how many seconds; for ever, when
-	// it is negative.
+	// Late is a node that receives the write After seconds after the acknowledgement, or never if After is negative.
 	Late, After int
-	// Slow is how many seconds the client takes.
+	// Slow is the duration of the upload in seconds.
 	Slow int
 }
 
-// Put has a client write an object. It says whether there was somebody to ask.
-func (w *World) Put(put Put) bool {
+// Put writes an object. It reports whether a node accepted the request.
+func (w *Cluster) Put(put Put) bool {
 	by := w.serving(put.Through)
-	if by == nil || len(w.objects) == most {
+	if by == nil || len(w.objects) == maxObjects {
 		return false
 	}
 	o := len(w.objects)
-	w.objects = append(w.objects, object{of: put.Of % partitions, at: put.At % partitions, inline: put.Inline})
+	w.objects = append(w.objects, object{rowPartition: put.RowPartition % partitions, blockPartition: put.BlockPartition % partitions, inline: put.Inline})
 	if put.Slow == 0 {
 		w.store(by, o, w.active(by), put)
 		return true
 	}
-	versions, life := w.active(by), by.life
+	versions, incarnation := w.active(by), by.incarnation
 	by.writing = append(by.writing, by.known)
 	at := by.known
 	w.after(min(put.Slow, rpcTimeout), func() {
-		if !by.up || by.life != life {
+		if !by.up || by.incarnation != incarnation {
 			return
 		}
 		w.store(by, o, versions, put)
@@ -42,21 +41,21 @@ func (w *World) Put(put Put) bool {
 	return true
 }
 
-// store writes block and rows, and acknowledges what a quorum of each set of these versions has taken.
-func (w *World) store(by *node, o int, versions []int, put Put) {
+// store writes the block and rows, and acknowledges the object if it reached a quorum in every given layout version.
+func (w *Cluster) store(by *node, o int, versions []int, put Put) {
 	late := func(number int) bool { return put.After != 0 && number == put.Late }
 	send := func(late func(int) bool) bool {
 		enough := true
 		if !put.Inline {
-			enough = w.quorum(by, versions, w.objects[o].at, late, func(to *node) { to.write(w, o) })
-			enough = w.insert(by, versions, refOf, o, live, late) && enough
+			enough = w.quorum(by, versions, w.objects[o].blockPartition, late, func(to *node) { to.write(w, o) })
+			enough = w.insert(by, versions, blockRefTable, o, live, late) && enough
 		}
-		return w.insert(by, versions, rowOf, o, live, late) && enough
+		return w.insert(by, versions, objectTable, o, live, late) && enough
 	}
 	if put.After > 0 {
-		life := by.life
+		incarnation := by.incarnation
 		w.after(min(put.After, rpcTimeout), func() {
-			if by.up && by.life == life {
+			if by.up && by.incarnation == incarnation {
 				send(func(number int) bool { return !late(number) })
 			}
 		})
@@ -64,8 +63,8 @@ func (w *World) store(by *node, o int, versions []int, put Put) {
 	w.objects[o].acked = send(late)
 }
 
-// Delete has a client delete an object that is acknowledged. Whatever comes of it, nobody is promised the object any more.
-func (w *World) Delete(through, number int) bool {
+// Delete deletes an acknowledged object. Even if the deletion fails, the object is no longer required to be readable.
+func (w *Cluster) Delete(through, number int) bool {
 	by := w.serving(through)
 	if by == nil || len(w.objects) == 0 {
 		return false
@@ -75,12 +74,12 @@ func (w *World) Delete(through, number int) bool {
 		return false
 	}
 	w.objects[o].deleted = true
-	w.insert(by, w.active(by), rowOf, o, tombstone, nil)
+	w.insert(by, w.active(by), objectTable, o, tombstone, nil)
 	return true
 }
 
-// serving is a node that answers S3 requests, from that number on: it is in the Service, and has the keys.
-func (w *World) serving(from int) *node {
+// serving returns the first node, starting at from, that is in the S3 Service and has the key table.
+func (w *Cluster) serving(from int) *node {
 	for i := range w.nodes {
 		n := w.nodes[(from+i)%len(w.nodes)]
 		_, role := w.version(n.known).roles[n.number]
@@ -92,38 +91,38 @@ func (w *World) serving(from int) *node {
 	return nil
 }
 
-// missing says which acknowledged writes have too few copies without the source. It is to be as many as a write quorum, so that
-// whoever reaches a read quorum reads them; and one where a disk has lost its own. With held, only those count of which
-// the source has something.
-func (w *World) missing(held bool) []int {
+// missing returns the acknowledged objects that have too few replicas without the source. An object needs a write
+// quorum, so that any read quorum sees it, or one replica if a disk fault has damaged it. With onSource, only objects
+// of which the source holds a part are considered.
+func (w *Cluster) missing(onSource bool) []int {
 	var found []int
 	for o, object := range w.objects {
 		if !object.acked || object.deleted {
 			continue
 		}
 		s := w.source()
-		has := s.rows[rowOf][o] != absent || s.rows[refOf][o] != absent || s.files[o] != nowhere
-		if (has || !held) && w.few(o) {
+		has := s.rows[objectTable][o] != absent || s.rows[blockRefTable][o] != absent || s.files[o] != nowhere
+		if (has || !onSource) && w.underReplicated(o) {
 			found = append(found, o)
 		}
 	}
 	return found
 }
 
-// few says that an object has too few copies without the source, or that too few nodes are asked for it.
-func (w *World) few(o int) bool {
+// underReplicated reports whether an object lacks replicas or a read quorum without the source.
+func (w *Cluster) underReplicated(o int) bool {
 	object, need := w.objects[o], w.writeQuorum()
-	if object.hurt {
+	if object.damaged {
 		need = 1
 	}
-	rows := w.copies(object.of, func(n *node) bool { return n.rows[rowOf][o] != absent })
-	files := w.copies(object.at, func(n *node) bool { return n.files[o] == data })
-	return rows < need || !object.inline && files < need || !w.asked(object.of)
+	rows := w.replicas(object.rowPartition, func(n *node) bool { return n.rows[objectTable][o] != absent })
+	files := w.replicas(object.blockPartition, func(n *node) bool { return n.files[o] == data })
+	return rows < need || !object.inline && files < need || !w.hasReadQuorum(object.rowPartition)
 }
 
-// asked says that without the source every node still has enough nodes to ask for a row: it asks those of the oldest version
-// that is in use to it.
-func (w *World) asked(partition int) bool {
+// hasReadQuorum reports whether every node can read the partition without the source. Reads use a node's oldest active
+// layout version.
+func (w *Cluster) hasReadQuorum(partition int) bool {
 	quorum := (w.Factor + 1) / 2
 	for _, n := range w.nodes {
 		if _, member := w.versions[len(w.versions)-1].roles[n.number]; !member || !n.up || n.number == w.Source {
@@ -137,13 +136,13 @@ func (w *World) asked(partition int) bool {
 	return true
 }
 
-// copies counts the nodes of a partition other than the source that have something.
-func (w *World) copies(partition int, has func(*node) bool) int {
+// replicas is holders without the source.
+func (w *Cluster) replicas(partition int, has func(*node) bool) int {
 	return w.holders(partition, func(n *node) bool { return n.number != w.Source && has(n) })
 }
 
-// holders counts the nodes of a partition that have something.
-func (w *World) holders(partition int, has func(*node) bool) int {
+// holders counts the partition's nodes that satisfy has.
+func (w *Cluster) holders(partition int, has func(*node) bool) int {
 	found := 0
 	for _, number := range w.versions[len(w.versions)-1].sets[partition] {
 		if n := w.nodes[number]; !n.gone && has(n) {
@@ -153,14 +152,14 @@ func (w *World) holders(partition int, has func(*node) bool) int {
 	return found
 }
 
-// unreadable says which acknowledged writes no node can give that is asked for them, the source among those. What a loss of power or
-// of a disk has taken does not count.
-func (w *World) unreadable() []int {
+// unreadable returns the acknowledged objects that no owner, including the source, can serve. It ignores objects
+// damaged by a power or disk failure.
+func (w *Cluster) unreadable() []int {
 	var found []int
 	for o, object := range w.objects {
-		rows := w.holders(object.of, func(n *node) bool { return n.rows[rowOf][o] != absent })
-		files := w.holders(object.at, func(n *node) bool { return n.files[o] == data })
-		if object.acked && !object.deleted && !object.hurt && (rows == 0 || !object.inline && files == 0) {
+		rows := w.holders(object.rowPartition, func(n *node) bool { return n.rows[objectTable][o] != absent })
+		files := w.holders(object.blockPartition, func(n *node) bool { return n.files[o] == data })
+		if object.acked && !object.deleted && !object.damaged && (rows == 0 || !object.inline && files == 0) {
 			found = append(found, o)
 		}
 	}

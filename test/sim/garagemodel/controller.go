@@ -17,50 +17,50 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// Decide is what a controller decides with.
+// Decide is the drain decision function under test.
 type Decide func(drain.World, time.Time) drain.Plan
 
-// controller is one instance: it reads, decides, writes the journal, reads again, decides again, and acts if that is the same.
+// controller is one instance of the simulated operator.
 type controller struct {
 	*History
 	instance *fault.Instance
-	seen     int // the newest version that its cache has shown
+	seen     int // the newest version that its cache has returned
 	lag      *int
 }
 
 func (c *controller) run(ctx context.Context, _ *fault.Instance) {
 	for ctx.Err() == nil {
 		wake := 10 * time.Second
-		if plan, err := c.pass(); err == nil {
+		if plan, err := c.reconcile(); err == nil {
 			wake = cmp.Or(plan.Wake, time.Minute)
 			if plan.Action == nil {
-				wake = max(wake, 30*time.Second) // it may look more often, and sees the same
+				wake = max(wake, 30*time.Second) // polling more often would only slow the search
 			}
 		}
-		c.rest(wake)
+		c.sleep(wake)
 	}
 }
 
-func (c *controller) rest(d time.Duration) {
-	_ = c.instance.Do(fault.Call{Verb: "rest", Class: fault.Idle, After: d}, func() (func(), error) { return nil, nil })
+func (c *controller) sleep(d time.Duration) {
+	_ = c.instance.Do(fault.Call{Verb: "sleep", Class: fault.Idle, After: d}, func() (func(), error) { return nil, nil })
 }
 
-// do is one call, and what it brings.
+// do runs one call through the fault scheduler and returns its result.
 func do[T any](c *controller, class fault.Class, verb, kind, name string, effect func() (T, error)) (T, error) {
-	var brought T
+	var result T
 	err := c.instance.Do(fault.Call{Verb: verb, Kind: kind, Name: name, Class: class}, func() (func(), error) {
 		value, err := effect()
-		return func() { brought = value }, err
+		return func() { result = value }, err
 	})
-	return brought, err
+	return result, err
 }
 
 func (c *controller) record(class fault.Class) (Record, error) {
 	return do(c, class, "get", "Record", "", func() (Record, error) {
 		if class == fault.Live {
-			return c.World.Record.newest(), nil
+			return c.Cluster.Record.newest(), nil
 		}
-		record := c.World.Record.behind(*c.lag, c.seen)
+		record := c.Cluster.Record.behind(*c.lag, c.seen)
 		c.seen = record.Version
 		return record, nil
 	})
@@ -68,50 +68,52 @@ func (c *controller) record(class fault.Class) (Record, error) {
 
 func (c *controller) write(on int, what string, change func(*Record)) (Record, error) {
 	return do(c, fault.Write, "write", "Record", what, func() (Record, error) {
-		next, err := c.World.Record.write(on, change)
+		next, err := c.Cluster.Record.write(on, change)
 		c.seen = max(c.seen, next.Version)
 		return next, err
 	})
 }
 
-func (c *controller) pass() (drain.Plan, error) {
+func (c *controller) reconcile() (drain.Plan, error) {
 	record, err := c.record(fault.Cached)
 	if err != nil {
 		return drain.Plan{}, err
 	}
-	plan := c.decide(c.facts(record), c.now())
+	plan := c.decide(c.observe(record), c.now())
 	c.last = plan
-	if record, err = c.writeDown(plan, record); err != nil {
+	if record, err = c.persist(plan, record); err != nil {
 		return plan, err
 	}
-	if plan.Action == nil && !record.goes() {
+	if plan.Action == nil && !record.mayDestroy() {
 		return plan, nil
 	}
-	return plan, c.carryOut(plan, record)
+	return plan, c.confirmAndAct(plan, record)
 }
 
-// carryOut decides once more on what is there now, and does what both say.
-func (c *controller) carryOut(plan drain.Plan, record Record) error {
-	bad := c.World.missing(false)
+// confirmAndAct decides again on live state and acts only if both decisions agree.
+func (c *controller) confirmAndAct(plan drain.Plan, record Record) error {
+	bad := c.Cluster.missing(false)
 	live, err := c.record(fault.Live)
 	if err != nil || live.Version != record.Version {
 		return err
 	}
-	again := c.decide(c.facts(live), c.now())
+	again := c.decide(c.observe(live), c.now())
 	switch {
 	case plan.Action != nil && reflect.DeepEqual(plan.Action, again.Action):
 		err = c.act(*plan.Action, again.Journal, live, bad)
-	case plan.Action == nil && live.goes() && again.Journal != nil && !again.Journal.CompletedAt.IsZero():
+	case plan.Action == nil && live.mayDestroy() && again.Journal != nil && !again.Journal.CompletedAt.IsZero():
 		_, err = do(c, fault.Write, "delete", "Node", "source", func() (int, error) { return 0, c.destroy(live) })
 	}
 	return err
 }
 
-// goes says that the deletion was taken, and that the proof is still on record: what removes the node goes by that.
-func (r Record) goes() bool { return r.Deleted && r.Journal != nil && !r.Journal.CompletedAt.IsZero() }
+// mayDestroy reports whether the deletion was accepted and the proof is still recorded.
+func (r Record) mayDestroy() bool {
+	return r.Deleted && r.Journal != nil && !r.Journal.CompletedAt.IsZero()
+}
 
-// writeDown writes the journal, and has the source in the Service or not, where that is not so yet.
-func (c *controller) writeDown(plan drain.Plan, record Record) (_ Record, err error) {
+// persist writes the journal and the source's Service membership if they changed.
+func (c *controller) persist(plan drain.Plan, record Record) (_ Record, err error) {
 	if !reflect.DeepEqual(plan.Journal, record.Journal) {
 		if record, err = c.write(record.Version, "journal", func(r *Record) { r.Journal = plan.Journal }); err != nil {
 			return record, err
@@ -123,30 +125,30 @@ func (c *controller) writeDown(plan drain.Plan, record Record) (_ Record, err er
 	return record, nil
 }
 
-// facts asks every member.
-func (c *controller) facts(record Record) drain.World {
+// observe queries every member and builds the decision's input.
+func (c *controller) observe(record Record) drain.World {
 	w := drain.World{
-		Mode: "consistent", Factor: c.World.Factor, Busy: fact.Known(""), Directories: fact.Known([]string{"/data"}),
+		Mode: "consistent", Factor: c.Cluster.Factor, Busy: fact.Known(""), Directories: fact.Known([]string{"/data"}),
 		Deleted: record.Deleted, Journal: record.Journal, Lacks: fact.Known(""),
 	}
-	source := &drain.Order{Name: c.World.source().name(), ID: c.World.source().id, Role: itsRole}
-	if record.Ordered {
+	source := &drain.Order{Name: c.Cluster.source().name(), ID: c.Cluster.source().id, Role: sourceRole}
+	if record.Requested {
 		w.Order = source
 	}
 	first := c.members(&w, record)
-	if !record.Ordered && record.Journal == nil && lost(w.Members, source.ID) {
+	if !record.Requested && record.Journal == nil && lostRole(w.Members, source.ID) {
 		w.Lost = source
 	}
 	if j := record.Journal; j == nil || j.Seen == 0 || j.Last != nil {
 		why := health.Why(first, "")
 		if why == "" {
-			c.rest(health.Apart)
+			c.sleep(health.Apart)
 			why = health.Why(c.members(&w, record), "")
 		}
 		w.Lacks = fact.Known(why)
 	}
-	listing, err := do(c, fault.Service, "get", "Listing", record.ListToken, func() (listing, error) { return c.World.list, nil })
-	w.Listing = fact.Unknown[drain.Listing]("it is not done")
+	listing, err := do(c, fault.Service, "get", "Listing", record.ListToken, func() (diskScan, error) { return c.Cluster.list, nil })
+	w.Listing = fact.Unknown[drain.Listing]("the scan has not finished")
 	if err == nil && listing.done {
 		w.Listing = fact.Known(listing.found)
 	}
@@ -155,40 +157,40 @@ func (c *controller) facts(record Record) drain.World {
 
 func (c *controller) members(w *drain.World, record Record) []health.Member {
 	w.Members = nil
-	var says []health.Member
-	for _, n := range c.World.nodes {
+	var reported []health.Member
+	for _, n := range c.Cluster.nodes {
 		if n.gone {
 			continue
 		}
 		member := drain.Member{
 			Name: n.name(), ID: n.id, Life: fmt.Sprint(n.shown), RPCTimeout: rpcTimeout * time.Second,
-			Serves: n.number == c.World.Source && record.Serves,
+			Serves: n.number == c.Cluster.Source && record.Serves,
 		}
-		told, err := do(c, fault.Service, "ask", "Node", n.name(), func() (answer, error) { return c.World.ask(n) })
+		reply, err := do(c, fault.Service, "query", "Node", n.name(), func() (response, error) { return c.Cluster.query(n) })
 		one := health.Member{Name: n.name(), ID: n.id}
 		if err == nil {
-			member.Says = fact.Known(told.says)
-			one.Says = fact.Known(health.Says{Health: told.health, Status: told.says.Status, Layout: told.says.Layout, History: told.says.History})
+			member.Says = fact.Known(reply.state)
+			one.Says = fact.Known(health.Says{Health: reply.health, Status: reply.state.Status, Layout: reply.state.Layout, History: reply.state.History})
 		} else {
 			member.Says, one.Says = fact.Unknown[drain.Says](err.Error()), fact.Unknown[health.Says](err.Error())
 		}
-		w.Members, says = append(w.Members, member), append(says, one)
+		w.Members, reported = append(w.Members, member), append(reported, one)
 	}
-	return says
+	return reported
 }
 
-// lost says that the newest layout which a member shows has no role for a node that had one.
-func lost(members []drain.Member, id adminapi.NodeID) bool {
+// lostRole reports whether the node has no role in the newest layout that any member reports.
+func lostRole(members []drain.Member, id adminapi.NodeID) bool {
 	var at adminapi.Layout
 	for _, m := range members {
-		if says, known := m.Says.Get(); known && says.Layout.Version > at.Version {
-			at = says.Layout
+		if reported, known := m.Says.Get(); known && reported.Layout.Version > at.Version {
+			at = reported.Layout
 		}
 	}
 	return at.Version > 0 && !slices.ContainsFunc(at.Roles, func(r adminapi.NodeRole) bool { return r.ID == id })
 }
 
-var errMoved = errors.New("the layout is not as it was decided on")
+var errMoved = errors.New("the layout changed since the decision")
 
 func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, bad []int) error {
 	switch a.Kind {
@@ -197,38 +199,38 @@ func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, ba
 	case drain.Withdraw:
 		return c.withdraw(a)
 	case drain.Launch:
-		n := c.World.byID(a.Node)
-		return c.tell(n, "launch", func() error { n.launch(a.Repair); return nil })
+		n := c.Cluster.byID(a.Node)
+		return c.callNode(n, "launch", func() error { n.launch(a.Repair); return nil })
 	case drain.Pace:
-		n := c.World.byID(a.Node)
-		return c.tell(n, "pace", func() error { c.pace(n, a.Tranquility); return nil })
+		n := c.Cluster.byID(a.Node)
+		return c.callNode(n, "pace", func() error { c.setTranquility(n, a.Tranquility); return nil })
 	case drain.List:
-		return c.tell(c.World.source(), "list", func() error { c.World.order(a.Token); return nil })
+		return c.callNode(c.Cluster.source(), "list", func() error { c.Cluster.startScan(a.Token); return nil })
 	case drain.Complete:
 		completed := *journal
 		completed.CompletedAt = c.now()
 		_, err := c.write(live.Version, "completed", func(r *Record) {
 			r.Journal = &completed
-			c.completes(bad)
+			c.checkProof(bad)
 		})
 		return err
-	case drain.Abandon: // no GarageNode ever goes here without a proof
+	case drain.Abandon: // the model never deletes a GarageNode without a proof
 	}
 	return nil
 }
 
-// pace sets for how long a node rests. What comes late, when that has been given back or the journal has nothing to give back any more,
-// stays.
-func (c *controller) pace(n *node, rests uint64) {
-	journal := c.World.Record.newest().Journal
-	known := journal != nil && slices.Contains(journal.Paced, drain.Paced{Node: n.id, Was: usualRests})
-	n.rests, n.late = rests, rests == 0 && (n.again || !known)
-	n.again = n.again || rests > 0
-	c.Paced++
+// setTranquility sets a node's tranquility. It marks a request that arrives after the value was restored or dropped
+// from the journal, because the drain cannot undo such a request.
+func (c *controller) setTranquility(n *node, tranquility uint64) {
+	journal := c.Cluster.Record.newest().Journal
+	known := journal != nil && slices.Contains(journal.Paced, drain.Paced{Node: n.id, Was: defaultTranquility})
+	n.tranquility, n.late = tranquility, tranquility == 0 && (n.restored || !known)
+	n.restored = n.restored || tranquility > 0
+	c.TranquilityChanges++
 }
 
-// tell has a node do something, which has an effect only while it runs.
-func (c *controller) tell(n *node, verb string, effect func() error) error {
+// callNode applies an effect to a node, or fails if the node is down.
+func (c *controller) callNode(n *node, verb string, effect func() error) error {
 	_, err := do(c, fault.Service, verb, "Node", n.name(), func() (int, error) {
 		if !n.up {
 			return 0, errSilent
@@ -239,19 +241,19 @@ func (c *controller) tell(n *node, verb string, effect func() error) error {
 }
 
 func (c *controller) layoutAt(n *node) (adminapi.Layout, error) {
-	told, err := do(c, fault.Service, "ask", "Layout", n.name(), func() (answer, error) { return c.World.ask(n) })
-	return told.says.Layout, err
+	reply, err := do(c, fault.Service, "query", "Layout", n.name(), func() (response, error) { return c.Cluster.query(n) })
+	return reply.state.Layout, err
 }
 
-// changeLayout is what package layout does to make a version.
+// changeLayout mirrors the write sequence of package layout.
 func (c *controller) changeLayout(a drain.Action) error {
-	n := c.World.byID(a.Node)
+	n := c.Cluster.byID(a.Node)
 	at, err := c.layoutAt(n)
 	if err != nil {
 		return err
 	}
 	if len(at.Staged) == 0 && at.Version == a.Version-1 {
-		if err := c.tell(n, "stage", func() error { c.World.stage(n, a.Change.Roles); return nil }); err != nil {
+		if err := c.callNode(n, "stage", func() error { c.Cluster.stage(n, a.Change.Roles); return nil }); err != nil {
 			return err
 		}
 		if at, err = c.layoutAt(n); err != nil {
@@ -261,11 +263,11 @@ func (c *controller) changeLayout(a drain.Action) error {
 	if at.Version != a.Version-1 || layout.Hash(adminapi.LayoutChange{Roles: at.Staged}) != a.Hash {
 		return errMoved
 	}
-	return c.tell(n, "apply", func() error { return c.World.apply(n, int(a.Version)) })
+	return c.callNode(n, "apply", func() error { return c.Cluster.apply(n, int(a.Version)) })
 }
 
 func (c *controller) withdraw(a drain.Action) error {
-	n := c.World.byID(a.Node)
+	n := c.Cluster.byID(a.Node)
 	at, err := c.layoutAt(n)
 	if err != nil {
 		return err
@@ -273,5 +275,5 @@ func (c *controller) withdraw(a drain.Action) error {
 	if at.Version != a.Version || layout.Hash(adminapi.LayoutChange{Roles: at.Staged}) != a.Hash {
 		return errMoved
 	}
-	return c.tell(n, "revert", func() error { c.World.revert(n); return nil })
+	return c.callNode(n, "revert", func() error { c.Cluster.revert(n); return nil })
 }

@@ -1,19 +1,23 @@
-// Package garagemodel is a model of Garage as far as a drain has to do with it, in virtual time: the versions of the layout and
-// their trackers, rows of tables and the queues behind them, counts of references, files of blocks, the queue of blocks to
-// check and the worker that checks them, repairs, and writes with quorums. Random histories of it, with package fault for the
-// controller's calls, say whether a source is ever destroyed that somebody still needs. It decides with package drain; the
-// controller that carries the plans out is a stand-in, which writes the journal, reads again, decides again, and then acts.
+// Package garagemodel simulates the parts of Garage that affect a drain, in virtual time: layout versions and their
+// trackers, table rows and queues, block reference counts and files, the resync worker, repairs, and quorum writes. Its
+// tests search random histories for one in which a source is destroyed while it holds needed data. Decisions come from
+// package drain. A simplified controller executes them, and package fault injects failures into its calls.
 //
-// What is as in earnest (Garage server facts, 3 Layout and drain machinery; Garage lab): each node knows of the layout what it
-// has heard, and counts a version as over by its own view of the trackers. A node acknowledges a version when it writes
-// under no older one any more. Sync compares what is in the tree of rows, which comes to it a little later. A write quorum
-// of each set is enough for a version to be over; so a node can keep rows that nobody else has, and offloads them later, one
-// after the other, to all of those that are to have them. A row that goes lowers a count; at zero a block is looked at 610
-// seconds later, offered to all that need it, and deleted. A row that comes has a block fetched 600 seconds later, and a
-// repair of blocks at once. What a process only remembers ends with it.
+// The model follows Garage in these respects (see docs/design/garage-drain.md):
 //
-// What is not modelled: two versions of one number with different content, wrong bytes, more than one worker that checks blocks,
-// more than two tables, and tombstones that are cleared away. A loss of power takes what the last minute brought: with three
-// copies rows and blocks, with fewer only blocks, as if the metadata were kept with fsync. Whoever gives the source a
-// role back after its deletion was taken is not stopped by anything, and does not occur.
+//   - Each node learns the layout by gossip and retires versions based on its own view of the trackers.
+//   - A node acknowledges a version once it has no writes in flight under an older one.
+//   - Table sync compares Merkle trees, which lag behind the rows.
+//   - A version is retired once a write quorum has synced, so a node can be left with the only replica of a row. It
+//     offloads such rows later, one at a time, to all of their owners.
+//   - 610 seconds after losing its last reference, a block is offered to its owners and deleted.
+//   - A missing block is fetched 600 seconds after its reference arrives, or immediately on a block repair.
+//   - In-memory state is lost on restart.
+//
+// A power failure loses the last minute of writes: rows and blocks at replication factor 3, and only blocks below that,
+// as if metadata fsync were on.
+//
+// The model omits conflicting layouts with the same version, corrupted blocks, multiple resync workers, all but two
+// tables, and tombstone collection. It also omits a user restoring the source's role after its deletion was accepted,
+// which the operator does not prevent.
 package garagemodel

@@ -11,13 +11,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// A History is one world with the controller's instances in it.
+// A History is one simulation run: a cluster and the controller instances that act on it.
 type History struct {
 	fault.Controllers
-	World *World
-	// Completed counts the proofs, and Paced how often a node was told for how long to rest. Destroyed says that the source has been.
-	Completed, Paced int
-	Destroyed        bool
+	Cluster *Cluster
+	// Completed counts the proofs and TranquilityChanges the requests that set a node's tranquility.
+	Completed, TranquilityChanges int
+	Destroyed                     bool
 
 	decide Decide
 	last   drain.Plan
@@ -25,14 +25,14 @@ type History struct {
 	broken error
 }
 
-// NewHistory makes one. It has to be in a bubble of testing/synctest.
-func NewHistory(w *World, decide Decide) *History {
-	return &History{World: w, Controllers: fault.Controllers{Scheduler: &fault.Scheduler{}}, decide: decide}
+// NewHistory returns an empty history. It must run inside a testing/synctest bubble.
+func NewHistory(w *Cluster, decide Decide) *History {
+	return &History{Cluster: w, Controllers: fault.Controllers{Scheduler: &fault.Scheduler{}}, decide: decide}
 }
 
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func (h *History) now() time.Time { return epoch.Add(time.Duration(h.World.Clock) * time.Second) }
+func (h *History) now() time.Time { return epoch.Add(time.Duration(h.Cluster.Clock) * time.Second) }
 
 // Start starts one more instance of the controller.
 func (h *History) Start(ctx context.Context) *fault.Instance {
@@ -45,12 +45,12 @@ func (h *History) Start(ctx context.Context) *fault.Instance {
 	})
 }
 
-// SetLag has an instance's cache be so many versions behind.
+// SetLag makes an instance's cache lag by the given number of versions.
 func (h *History) SetLag(instance *fault.Instance, versions int) {
 	*h.lags[slices.Index(h.Instances, instance)] = versions
 }
 
-// Resume lets an instance's next call have its fate. Where it rests, time passes.
+// Resume runs an instance's next call with the given fate. A sleep advances the virtual clock.
 func (h *History) Resume(instance *fault.Instance, fate fault.Fate) *fault.Call {
 	call := h.Scheduler.Next(instance)
 	if call == nil {
@@ -58,37 +58,37 @@ func (h *History) Resume(instance *fault.Instance, fate fault.Fate) *fault.Call 
 	}
 	if call.Class == fault.Idle {
 		seconds := int(call.After / time.Second)
-		h.World.Pass((seconds + tick - 1) / tick * tick)
+		h.Cluster.Advance((seconds + tick - 1) / tick * tick)
 		fate = fault.Fate{Kind: fault.GoOn}
 	}
 	h.Scheduler.Resume(instance, fate)
 	return call
 }
 
-// completes holds a proof against the truth, as it was when what the proof rests on began to be read, and as it is now. What
-// a disk loses in between nobody could know.
-func (h *History) completes(before []int) {
+// checkProof fails if an object was under-replicated both before the controller's last read and now. The controller
+// cannot know about a loss in between.
+func (h *History) checkProof(before []int) {
 	h.Completed++
 	var bad []int
-	for _, o := range h.World.missing(false) {
+	for _, o := range h.Cluster.missing(false) {
 		if slices.Contains(before, o) {
 			bad = append(bad, o)
 		}
 	}
 	if len(bad) > 0 {
-		h.fail(fmt.Errorf("it is written down that node %d may go, and objects %v have too few copies without it", h.World.Source, bad))
+		h.fail(fmt.Errorf("node %d was declared drained, but objects %v have too few replicas without it", h.Cluster.Source, bad))
 	}
 }
 
-// destroy is the end of the source and of its disks. What only it has is lost.
+// destroy deletes the source and its disks.
 func (h *History) destroy(on Record) error {
-	if h.World.Record.newest().Version != on.Version || !on.Deleted {
+	if h.Cluster.Record.newest().Version != on.Version || !on.Deleted {
 		return errConflict
 	}
-	if bad := h.World.missing(true); len(bad) > 0 {
-		h.fail(fmt.Errorf("node %d is destroyed, and objects %v have too few copies without it", h.World.Source, bad))
+	if bad := h.Cluster.missing(true); len(bad) > 0 {
+		h.fail(fmt.Errorf("node %d was destroyed, but objects %v have too few replicas without it", h.Cluster.Source, bad))
 	}
-	s := h.World.source()
+	s := h.Cluster.source()
 	s.up, s.gone = false, true
 	s.disk = disk{}
 	h.Destroyed = true
@@ -97,5 +97,5 @@ func (h *History) destroy(on Record) error {
 
 func (h *History) fail(err error) { h.broken = errors.Join(h.broken, err) }
 
-// Err is what was broken; nil while nothing is.
+// Err returns the violations found so far, or nil.
 func (h *History) Err() error { return errors.Join(h.broken, h.Scheduler.Err()) }

@@ -10,23 +10,22 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// version is one version of the layout: who has which role, and who stores each partition.
+// version is one layout version: the roles, and the replica set of each partition.
 type version struct {
 	roles map[int]adminapi.Role
 	sets  [partitions][]int
 }
 
-// staging is what is staged, as one node knows it: the newest stamp wins.
+// staging is one node's view of the staged changes. The highest stamp wins.
 type staging struct {
 	stamp   int
 	changes []adminapi.RoleChange
 }
 
-// writeQuorum is how many nodes of a set have to take a write.
-func (w *World) writeQuorum() int { return w.Factor + 1 - (w.Factor+1)/2 }
+func (w *Cluster) writeQuorum() int { return w.Factor + 1 - (w.Factor+1)/2 }
 
-// compute gives each partition its nodes, so that little moves when a node goes.
-func (w *World) compute(roles map[int]adminapi.Role) version {
+// compute assigns partitions so that removing a node moves little data.
+func (w *Cluster) compute(roles map[int]adminapi.Role) version {
 	v := version{roles: roles}
 	for p := range partitions {
 		var ranked []int
@@ -42,10 +41,10 @@ func (w *World) compute(roles map[int]adminapi.Role) version {
 	return v
 }
 
-func (w *World) version(number int) *version { return &w.versions[number-1] }
+func (w *Cluster) version(number int) *version { return &w.versions[number-1] }
 
-// active are the versions that count to a node, the oldest first.
-func (w *World) active(n *node) []int {
+// active returns the layout versions that a node still uses, oldest first.
+func (w *Cluster) active(n *node) []int {
 	oldest := n.known
 	for number := range w.version(n.known).roles {
 		oldest = min(oldest, int(n.trackers[number].SyncAck))
@@ -57,8 +56,8 @@ func (w *World) active(n *node) []int {
 	return found
 }
 
-// gossip has a node hear what the others know.
-func (w *World) gossip(n *node) {
+// gossip merges the reachable peers' layout state into the node's.
+func (w *Cluster) gossip(n *node) {
 	if n.stalls(w, stallGossip) {
 		return
 	}
@@ -79,8 +78,8 @@ func (w *World) gossip(n *node) {
 	}
 }
 
-// takeOver is a node's part in the change to the newest version.
-func (w *World) takeOver(n *node) {
+// advanceTrackers performs the node's part of the transition to the newest layout version.
+func (w *Cluster) advanceTrackers(n *node) {
 	mine := &n.trackers[n.number]
 	if len(n.writing) == 0 || slices.Min(n.writing) >= n.known {
 		mine.Ack = uint64(n.known)
@@ -98,8 +97,8 @@ func (w *World) takeOver(n *node) {
 	mine.SyncAck = max(mine.SyncAck, w.synced(n, active))
 }
 
-// synced is the version up to which enough nodes have synced, in a node's view: a write quorum of each set.
-func (w *World) synced(n *node, active []int) uint64 {
+// synced returns the newest version that, in the node's view, a write quorum of every replica set has synced.
+func (w *Cluster) synced(n *node, active []int) uint64 {
 	least := uint64(n.known)
 	for _, v := range active {
 		for p := range partitions {
@@ -114,8 +113,8 @@ func (w *World) synced(n *node, active []int) uint64 {
 	return least
 }
 
-// stage is UpdateClusterLayout.
-func (w *World) stage(n *node, changes []adminapi.RoleChange) {
+// stage models UpdateClusterLayout.
+func (w *Cluster) stage(n *node, changes []adminapi.RoleChange) {
 	w.stamp++
 	merged := slices.DeleteFunc(slices.Clone(n.staged.changes), func(c adminapi.RoleChange) bool {
 		return slices.ContainsFunc(changes, func(d adminapi.RoleChange) bool { return d.Node() == c.Node() })
@@ -123,16 +122,16 @@ func (w *World) stage(n *node, changes []adminapi.RoleChange) {
 	n.staged = staging{w.stamp, append(merged, changes...)}
 }
 
-// revert is RevertClusterLayout.
-func (w *World) revert(n *node) {
+// revert models RevertClusterLayout.
+func (w *Cluster) revert(n *node) {
 	w.stamp++
 	n.staged = staging{stamp: w.stamp}
 }
 
-// apply is ApplyClusterLayout. Two versions of one number and different content are not modelled.
-func (w *World) apply(n *node, number int) error {
+// apply models ApplyClusterLayout. It rejects a version that already exists elsewhere.
+func (w *Cluster) apply(n *node, number int) error {
 	if number != n.known+1 || number != len(w.versions)+1 {
-		return fmt.Errorf("version %d cannot be made after version %d", number, n.known)
+		return fmt.Errorf("cannot apply version %d after version %d", number, n.known)
 	}
 	roles := maps.Clone(w.version(n.known).roles)
 	for _, change := range n.staged.changes {
@@ -158,8 +157,8 @@ func (w *World) apply(n *node, number int) error {
 	return nil
 }
 
-// skipDead is ClusterLayoutSkipDeadNodes with missing data allowed: everybody counts as synced.
-func (w *World) skipDead(n *node) {
+// skipDead models ClusterLayoutSkipDeadNodes with allowMissingData, which marks every node as synced.
+func (w *Cluster) skipDead(n *node) {
 	if !n.skips || len(w.active(n)) < 2 {
 		return
 	}

@@ -14,26 +14,25 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// TestSeedOrder: the design's first order loses data though nothing fails, and the search finds how by itself. The record of the
-// decision shows what it finds.
-func TestSeedOrder(t *testing.T) {
+// The quiet-window rule loses data without any fault. ADR 15 must show the history that the search finds.
+func TestQuietWindowLosesData(t *testing.T) {
 	t.Parallel()
-	p := plot{decide: seedOrder, factors: []int{1}, rounds: 40, bags: []bag{{4, Clients}, {0, nil}}}
+	p := scenario{decide: quietWindowRule, factors: []int{1}, rounds: 40, groups: []group{{4, Clients}, {0, nil}}}
 	found, after := p.search(t, 3000)
 	if found == nil {
 		t.Fatalf("nothing found in %d histories", after)
 	}
-	t.Logf("proof: the design's first order loses data, found after %d histories: %v", after, found.Err)
+	t.Logf("proof: the quiet-window rule loses data, found after %d histories: %v", after, found.Err)
 	record, err := os.ReadFile("../../../docs/adr/0015-the-order-of-a-drain.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if history := strings.Join(found.Trace, "\n"); !bytes.Contains(record, []byte("```text\n"+history+"\n```\n")) {
-		t.Errorf("the record of the decision shows another history than this one:\n%s", history)
+		t.Errorf("ADR 15 does not contain this history:\n%s", history)
 	}
 }
 
-func but(of []Disturbance, name string) []Disturbance {
+func except(of []Disturbance, name string) []Disturbance {
 	return slices.DeleteFunc(slices.Clone(of), func(d Disturbance) bool { return d.Name == name })
 }
 
@@ -42,13 +41,13 @@ func without(step drain.Phase) Decide {
 	return func(w drain.World, now time.Time) drain.Plan { return drain.DecideBy(steps, w, now) }
 }
 
-// lessons are what histories are about that show what a step is good for.
-var lessons = map[drain.Phase]plot{
+// necessaryPhases maps a phase to a scenario that loses data without it.
+var necessaryPhases = map[drain.Phase]scenario{
 	drain.PhasePreflight:             inexact(),
-	drain.PhaseMovingMetadata:        about(without(drain.PhaseMovingMetadata), small, "hold up the offload", "starve the tables"),
-	drain.PhaseCopyingBlocks:         about(without(drain.PhaseCopyingBlocks), blocks, "lose the power", "sleep over work"),
-	drain.PhaseVerifyingDestinations: about(without(drain.PhaseVerifyingDestinations), blocks, "lose the power", "sleep over work"),
-	drain.PhaseFinalCheck:            about(without(drain.PhaseFinalCheck), blocks, "lose the data directory"),
+	drain.PhaseMovingMetadata:        newScenario(without(drain.PhaseMovingMetadata), small, "stall the offload", "starve the tables"),
+	drain.PhaseCopyingBlocks:         newScenario(without(drain.PhaseCopyingBlocks), blocks, "power failure", "miss a resync wake-up"),
+	drain.PhaseVerifyingDestinations: newScenario(without(drain.PhaseVerifyingDestinations), blocks, "power failure", "miss a resync wake-up"),
+	drain.PhaseFinalCheck:            newScenario(without(drain.PhaseFinalCheck), blocks, "lose the data directory"),
 }
 
 var (
@@ -56,26 +55,26 @@ var (
 	blocks = []Disturbance{named(Clients, "put")}
 )
 
-func about(decide Decide, clients []Disturbance, failures ...string) plot {
+func newScenario(decide Decide, clients []Disturbance, failures ...string) scenario {
 	var of []Disturbance
 	for _, name := range failures {
 		of = append(of, named(Failures, name))
 	}
-	return plot{decide: decide, factors: []int{1}, rounds: 30, bags: []bag{{2, clients}, {4, of}}}
+	return scenario{decide: decide, factors: []int{1}, rounds: 30, groups: []group{{2, clients}, {4, of}}}
 }
 
-// inexact leaves out what Preflight has against an engine that does not count exactly.
-func inexact() plot {
-	p := about(func(w drain.World, now time.Time) drain.Plan {
+// inexact bypasses the Preflight check for a database engine with exact row counts.
+func inexact() scenario {
+	p := newScenario(func(w drain.World, now time.Time) drain.Plan {
 		w.Members = slices.Clone(w.Members)
 		for i := range w.Members {
-			if says, known := w.Members[i].Says.Get(); known {
-				says.Info.DBEngine = "LMDB"
-				w.Members[i].Says = fact.Known(says)
+			if reported, known := w.Members[i].Says.Get(); known {
+				reported.Info.DBEngine = "LMDB"
+				w.Members[i].Says = fact.Known(reported)
 			}
 		}
 		return drain.Decide(w, now)
-	}, small, "hold up the offload", "starve the tables")
+	}, small, "stall the offload", "starve the tables")
 	p.inexact = true
 	return p
 }
@@ -85,14 +84,13 @@ func named(of []Disturbance, name string) Disturbance {
 	return of[i]
 }
 
-// TestLeftOut: without one of these steps a history that loses something is found.
-func TestLeftOut(t *testing.T) {
+func TestOmittingAPhaseLosesData(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	for _, step := range slices.Sorted(maps.Keys(lessons)) {
+	for _, step := range slices.Sorted(maps.Keys(necessaryPhases)) {
 		t.Run(string(step), func(t *testing.T) {
 			t.Parallel()
-			p := lessons[step]
+			p := necessaryPhases[step]
 			found, after := p.search(t, 3000)
 			if found == nil {
 				t.Fatalf("nothing found in %d histories", after)
@@ -102,12 +100,12 @@ func TestLeftOut(t *testing.T) {
 	}
 }
 
-// TestKept: the other steps are kept for other reasons (docs/adr/0015-the-order-of-a-drain.md): without one of them nothing is found.
-func TestKept(t *testing.T) {
+// Omitting any one of the other phases loses no data in the model. ADR 15 explains why they are kept.
+func TestRedundantPhases(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	for _, step := range drain.Steps() {
-		if _, is := lessons[step.Name]; is {
+		if _, is := necessaryPhases[step.Name]; is {
 			continue
 		}
 		t.Run(string(step.Name), func(t *testing.T) {
@@ -115,7 +113,7 @@ func TestKept(t *testing.T) {
 			p := everything
 			p.decide = without(step.Name)
 			if found, after := p.search(t, 100); found != nil {
-				t.Fatalf("found after %d histories: tell the record of the decision: %v\n%s", after, found.Err, strings.Join(found.Trace, "\n"))
+				t.Fatalf("data loss found after %d histories, update ADR 15: %v\n%s", after, found.Err, strings.Join(found.Trace, "\n"))
 			}
 			t.Logf("proof: without %s nothing is found in 100 histories", step.Name)
 		})

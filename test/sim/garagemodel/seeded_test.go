@@ -12,16 +12,16 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// TestTheTests puts faults into what a controller decides on, and wants random histories to find each.
-func TestTheTests(t *testing.T) {
+// The search must detect each bug that is deliberately added to the decision.
+func TestSearchFindsInjectedBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	for name, p := range map[string]plot{
-		"one member speaks for all":      about(oneForAll, blocks, "lose the power", "sleep over work"),
-		"what does not answer is well":   about(silentIsWell, blocks, "lose the power", "silence the Admin API"),
-		"a lost role comes back at once": taken(),
-		"who was hurried is forgotten":   about(forgetful, blocks, "hold up the checks of blocks"),
-		"unknown rests are given back":   about(hasty, blocks, "hold up the checks of blocks"),
+	for name, p := range map[string]scenario{
+		"one member's state is used for all":     newScenario(oneForAll, blocks, "power failure", "miss a resync wake-up"),
+		"unreachable member counts as healthy":   newScenario(assumeHealthy, blocks, "power failure", "silence the Admin API"),
+		"lost role is restored immediately":      earlyRestore(),
+		"unthrottled nodes are forgotten":        newScenario(forgetUnthrottled, blocks, "stall the resync"),
+		"unknown tranquility counts as restored": newScenario(assumeRestored, blocks, "stall the resync"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -34,14 +34,14 @@ func TestTheTests(t *testing.T) {
 	}
 }
 
-// taken has somebody take the source's role away, and the controller give it back before anybody has copied anything.
-func taken() plot {
-	p := about(atOnce, blocks, "hold up the checks of blocks", "hold up the offload", "hold up the sync", "starve the tables")
-	p.bags, p.stays = append(p.bags, bag{3, []Disturbance{takeRole}}), true
+// earlyRestore lets another writer remove the role, and restores it before the destinations have copied their blocks.
+func earlyRestore() scenario {
+	p := newScenario(restoreImmediately, blocks, "stall the resync", "stall the offload", "stall the sync", "starve the tables")
+	p.groups, p.stays = append(p.groups, group{3, []Disturbance{removeRole}}), true
 	return p
 }
 
-func atOnce(w drain.World, now time.Time) drain.Plan {
+func restoreImmediately(w drain.World, now time.Time) drain.Plan {
 	plan := drain.Decide(w, now)
 	if plan.Step != drain.PhaseCancelling || plan.Action == nil || plan.Action.Kind != drain.Launch {
 		return plan
@@ -53,8 +53,7 @@ func atOnce(w drain.World, now time.Time) drain.Plan {
 	return plan
 }
 
-// forgetful does not know any more whom it has told to go without rests.
-func forgetful(w drain.World, now time.Time) drain.Plan {
+func forgetUnthrottled(w drain.World, now time.Time) drain.Plan {
 	if w.Journal != nil {
 		journal := *w.Journal
 		journal.Paced, w.Journal = nil, &journal
@@ -62,8 +61,7 @@ func forgetful(w drain.World, now time.Time) drain.Plan {
 	return drain.Decide(w, now)
 }
 
-// hasty takes a node that does not say for how long it rests for one that has its rests again.
-func hasty(w drain.World, now time.Time) drain.Plan {
+func assumeRestored(w drain.World, now time.Time) drain.Plan {
 	if w.Journal != nil {
 		journal := *w.Journal
 		journal.Paced = slices.DeleteFunc(slices.Clone(journal.Paced), func(paced drain.Paced) bool {
@@ -71,8 +69,8 @@ func hasty(w drain.World, now time.Time) drain.Plan {
 			if i < 0 {
 				return false
 			}
-			says, answers := w.Members[i].Says.Get()
-			_, known := says.Tranquility.Get()
+			reported, answers := w.Members[i].Says.Get()
+			_, known := reported.Tranquility.Get()
 			return answers && !known
 		})
 		w.Journal = &journal
@@ -80,7 +78,7 @@ func hasty(w drain.World, now time.Time) drain.Plan {
 	return drain.Decide(w, now)
 }
 
-// oneForAll takes what the first member says that is to stay for what each of those says.
+// oneForAll uses the first destination's state for every destination.
 func oneForAll(w drain.World, now time.Time) drain.Plan {
 	source := sourceOf(w)
 	w.Members = slices.Clone(w.Members)
@@ -93,8 +91,8 @@ func oneForAll(w drain.World, now time.Time) drain.Plan {
 	return drain.Decide(w, now)
 }
 
-// silentIsWell takes who does not answer for one that sees what another one sees, and has done all that it was told.
-func silentIsWell(w drain.World, now time.Time) drain.Plan {
+// assumeHealthy gives an unreachable member another member's state and pretends that its repairs finished.
+func assumeHealthy(w drain.World, now time.Time) drain.Plan {
 	source := sourceOf(w)
 	w.Members = slices.Clone(w.Members)
 	speaks := slices.IndexFunc(w.Members, func(m drain.Member) bool { _, known := m.Says.Get(); return known && m.ID != source })
@@ -102,23 +100,23 @@ func silentIsWell(w drain.World, now time.Time) drain.Plan {
 		if _, known := w.Members[i].Says.Get(); known || speaks < 0 {
 			continue
 		}
-		says, _ := w.Members[speaks].Says.Get()
-		says.Workers = []adminapi.Worker{{ID: 1, Name: resyncName, State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(0))}}
+		reported, _ := w.Members[speaks].Says.Get()
+		reported.Workers = []adminapi.Worker{{ID: 1, Name: resyncName, State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(0))}}
 		if w.Journal != nil {
 			for _, r := range slices.Concat(w.Journal.Copies, w.Journal.Checks) {
 				name, _ := adminapi.RepairBlocks.Worker()
 				if r.Node == w.Members[i].ID {
-					says.Workers = append(says.Workers, adminapi.Worker{ID: max(r.Worker, r.Baseline+1), Name: name, State: adminapi.WorkerDone})
+					reported.Workers = append(reported.Workers, adminapi.Worker{ID: max(r.Worker, r.Baseline+1), Name: name, State: adminapi.WorkerDone})
 				}
 			}
 		}
-		w.Members[i].Says = fact.Known(says)
+		w.Members[i].Says = fact.Known(reported)
 	}
 	w.Lacks = fact.Known("")
 	return drain.Decide(w, now)
 }
 
-// sourceOf is the node that is to go; empty where none is.
+// sourceOf returns the ID of the node to drain, or "".
 func sourceOf(w drain.World) adminapi.NodeID {
 	switch {
 	case w.Journal != nil:

@@ -6,17 +6,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 )
 
-// Record is what the API server has of the drain: the objects' parts that the controller reads and writes.
+// Record holds the Kubernetes state that the controller reads and writes during a drain.
 type Record struct {
 	// Version is the resourceVersion.
 	Version int
-	// Ordered is the annotation, and Deleted that a DELETE was taken.
-	Ordered, Deleted bool
-	// Serves is the label of the source's Pod.
+	// Requested stands for the drain annotation. Deleted reports whether a DELETE was accepted.
+	Requested, Deleted bool
+	// Serves stands for the label that puts the source's Pod in the S3 Service.
 	Serves bool
-	// Journal is the status. It must not be changed.
+	// Journal stands for status.storageDrain. Callers must not modify it.
 	Journal *drain.Journal
-	// ListToken is the listing that was ordered.
+	// ListToken identifies the requested disk scan.
 	ListToken string
 }
 
@@ -27,14 +27,14 @@ func newStore() *Store { return &Store{versions: []Record{{Version: 1, Serves: t
 
 func (s *Store) newest() Record { return s.versions[len(s.versions)-1] }
 
-// behind is the Record as it was so many versions ago, and never one that is older than that.
+// behind returns the Record from the given number of versions ago, but none older than least.
 func (s *Store) behind(by, least int) Record {
 	return s.versions[max(len(s.versions)-1-by, least-1, 0)]
 }
 
-var errConflict = errors.New("the object was changed meanwhile")
+var errConflict = errors.New("the object has been modified")
 
-// write makes a version, unless another has come since the one that was decided on.
+// write updates the Record with optimistic concurrency.
 func (s *Store) write(on int, change func(*Record)) (Record, error) {
 	next := s.newest()
 	if next.Version != on {
@@ -46,5 +46,5 @@ func (s *Store) write(on int, change func(*Record)) (Record, error) {
 	return next, nil
 }
 
-// edit is a write that a user makes, on the newest version.
+// edit updates the Record unconditionally, as a user would.
 func (s *Store) edit(change func(*Record)) { _, _ = s.write(s.newest().Version, change) }

@@ -2,10 +2,10 @@ package garagemodel
 
 import "slices"
 
-// The tables: rows of objects, in which those of small ones have the object itself, and references to blocks.
+// The modelled tables. Small objects are stored inline in the object table.
 const (
-	rowOf = iota
-	refOf
+	objectTable = iota
+	blockRefTable
 	tables
 )
 
@@ -18,15 +18,15 @@ const (
 	tombstone
 )
 
-// disk is what a node keeps over a restart.
+// disk is the state that survives a restart.
 type disk struct {
-	rows     [tables][most]state
-	merkle   [tables][most]bool // rows that are not in the tree yet that is compared
-	inserts  []int              // objects whose references are to be marked deleted everywhere
-	rc       [most]count
-	files    [most]place
-	queue    []due
-	failures [most]failure
+	rows     [tables][maxObjects]state
+	merkle   [tables][maxObjects]bool // rows not yet in the Merkle tree
+	inserts  []int                    // objects whose block references still need tombstones
+	rc       [maxObjects]refCount
+	files    [maxObjects]place
+	queue    []resyncEntry
+	failures [maxObjects]failure
 }
 
 func (d *disk) clone() disk {
@@ -35,26 +35,26 @@ func (d *disk) clone() disk {
 	return c
 }
 
-func (w *World) partition(table, o int) int {
-	if table == rowOf {
-		return w.objects[o].of
+func (w *Cluster) partition(table, o int) int {
+	if table == objectTable {
+		return w.objects[o].rowPartition
 	}
-	return w.objects[o].at
+	return w.objects[o].blockPartition
 }
 
-// merge has a node take a row. A deletion wins.
-func (w *World) merge(n *node, table, o int, s state) {
+// merge applies a row to a node. A tombstone wins.
+func (w *Cluster) merge(n *node, table, o int, s state) {
 	before := n.rows[table][o]
 	if s <= before {
 		return
 	}
 	n.rows[table][o], n.merkle[table][o] = s, true
 	switch {
-	case table == refOf && s == live:
-		n.refer(w, o)
-	case table == refOf && before == live:
-		n.unrefer(w, o)
-	case table == rowOf && s == tombstone && !w.objects[o].inline:
+	case table == blockRefTable && s == live:
+		n.addRef(w, o)
+	case table == blockRefTable && before == live:
+		n.dropRef(w, o)
+	case table == objectTable && s == tombstone && !w.objects[o].inline:
 		n.inserts = append(n.inserts, o)
 	}
 }
@@ -70,9 +70,9 @@ func (n *node) each(objects int, do func(table, o int)) {
 	}
 }
 
-// push is the sync of a node for a new version: it gives its rows to those that are to have them, and says whether enough of
-// them took all. What is not in the tree yet is not compared.
-func (w *World) push(n *node, active []int) bool {
+// push syncs a node's rows to their owners for a new layout version, and reports whether each reached a quorum. It
+// skips rows that are not yet in the Merkle tree.
+func (w *Cluster) push(n *node, active []int) bool {
 	enough := true
 	n.each(len(w.objects), func(table, o int) {
 		for _, v := range active {
@@ -92,8 +92,8 @@ func (w *World) push(n *node, active []int) bool {
 	return enough
 }
 
-// compare is the comparison of the rows of what a node stores with the others of each set, from time to time.
-func (w *World) compare(n *node) {
+// antiEntropy is the periodic sync of a node's rows with the other replicas.
+func (w *Cluster) antiEntropy(n *node) {
 	n.each(len(w.objects), func(table, o int) {
 		set := w.version(n.known).sets[w.partition(table, o)]
 		for _, number := range set {
@@ -104,13 +104,13 @@ func (w *World) compare(n *node) {
 	})
 }
 
-// stores says that a node stores a partition in a version that is active to it.
-func (w *World) stores(n *node, partition int) bool {
+// stores reports whether the node owns the partition in any of its active layout versions.
+func (w *Cluster) stores(n *node, partition int) bool {
 	return slices.ContainsFunc(w.active(n), func(v int) bool { return slices.Contains(w.version(v).sets[partition], n.number) })
 }
 
-// offload has a node give away rows that it is not to have: to every node of the partition, all of which have to take them.
-func (w *World) offload(n *node) {
+// offload moves rows that the node no longer owns. Every owner must accept a row before it is deleted.
+func (w *Cluster) offload(n *node) {
 	left := 8
 	if w.Pace > 0 {
 		left = 1 - min(1, w.Clock%w.Pace)
@@ -130,24 +130,25 @@ func (w *World) offload(n *node) {
 			w.merge(w.nodes[number], table, o, s)
 		}
 		n.rows[table][o], n.merkle[table][o] = absent, false
-		if table == refOf && s == live {
-			n.unrefer(w, o)
+		if table == blockRefTable && s == live {
+			n.dropRef(w, o)
 		}
 	})
 }
 
-// insertQueued has a node carry out the writes that follow from its own rows.
-func (w *World) insertQueued(n *node) {
-	n.inserts = slices.DeleteFunc(n.inserts, func(o int) bool { return w.insert(n, w.active(n), refOf, o, tombstone, nil) })
+// insertQueued processes the node's insert queue.
+func (w *Cluster) insertQueued(n *node) {
+	n.inserts = slices.DeleteFunc(n.inserts, func(o int) bool { return w.insert(n, w.active(n), blockRefTable, o, tombstone, nil) })
 }
 
-// insert writes a row to the sets of these versions, except to those that are late, and says whether a quorum of each took it.
-func (w *World) insert(by *node, versions []int, table, o int, s state, late func(int) bool) bool {
+// insert writes a row with quorum.
+func (w *Cluster) insert(by *node, versions []int, table, o int, s state, late func(int) bool) bool {
 	return w.quorum(by, versions, w.partition(table, o), late, func(to *node) { w.merge(to, table, o, s) })
 }
 
-// quorum sends something to the nodes of a partition in these versions.
-func (w *World) quorum(by *node, versions []int, partition int, late func(int) bool, take func(*node)) bool {
+// quorum sends a write to the partition's nodes, except late ones, and reports whether it reached a quorum in every
+// given layout version.
+func (w *Cluster) quorum(by *node, versions []int, partition int, late func(int) bool, take func(*node)) bool {
 	enough := true
 	for _, v := range versions {
 		took := 0

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// listing is the Pod that lists the source's directories.
-type listing struct {
+// diskScan models the disk-scan Pod.
+type diskScan struct {
 	token string
 	done  bool
 	found drain.Listing
@@ -20,43 +20,42 @@ type listing struct {
 
 var errSilent = errors.New("no answer")
 
-// answer is what a node says, and its health.
-type answer struct {
-	says   drain.Says
+type response struct {
+	state  drain.Says
 	health adminapi.ClusterHealth
 }
 
-// ask asks a node at its own address.
-func (w *World) ask(n *node) (answer, error) {
-	if !n.up || w.Clock < n.silent {
-		return answer{}, errSilent
+// query returns a node's own Admin API responses.
+func (w *Cluster) query(n *node) (response, error) {
+	if !n.up || w.Clock < n.silentUntil {
+		return response{}, errSilent
 	}
-	says := drain.Says{
+	reported := drain.Says{
 		Info:   adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB"},
 		Layout: w.layoutOf(n), History: w.historyOf(n), Status: w.statusOf(n),
 		Statistics: adminapi.NodeStatistics{Tables: fact.Known(w.tablesOf(n)), Blocks: fact.Known(n.blockCounts())},
-		Workers:    n.workerList(), Tranquility: w.restsOf(n),
+		Workers:    n.workerList(), Tranquility: w.tranquilityOf(n),
 	}
 	if w.Inexact {
-		says.Info.DBEngine = "Fjall"
+		reported.Info.DBEngine = "Fjall"
 	}
 	for b := range n.failures {
 		if n.failures[b].times > 0 {
-			says.BlockErrors = append(says.BlockErrors, adminapi.BlockError{Hash: fmt.Sprint(b)})
+			reported.BlockErrors = append(reported.BlockErrors, adminapi.BlockError{Hash: fmt.Sprint(b)})
 		}
 	}
-	return answer{says, w.healthOf(n)}, nil
+	return response{reported, w.healthOf(n)}, nil
 }
 
-// restsOf is the answer to a question of its own, which is lost now and then while all others are answered.
-func (w *World) restsOf(n *node) fact.Fact[uint64] {
-	if uint32(w.Clock+n.number)*2654435761>>29 == 0 { // one in eight, in no rhythm that a controller could keep to
+// tranquilityOf models a separate request, which sometimes fails while the others succeed.
+func (w *Cluster) tranquilityOf(n *node) fact.Fact[uint64] {
+	if uint32(w.Clock+n.number)*2654435761>>29 == 0 { // one in eight, hashed to avoid aligning with the poll interval
 		return fact.Unknown[uint64](errSilent.Error())
 	}
-	return fact.Known(n.rests)
+	return fact.Known(n.tranquility)
 }
 
-func (w *World) layoutOf(n *node) adminapi.Layout {
+func (w *Cluster) layoutOf(n *node) adminapi.Layout {
 	layout := adminapi.Layout{Version: uint64(n.known), Staged: slices.Clone(n.staged.changes)}
 	roles := w.version(n.known).roles
 	for _, number := range slices.Sorted(maps.Keys(roles)) {
@@ -65,7 +64,7 @@ func (w *World) layoutOf(n *node) adminapi.Layout {
 	return layout
 }
 
-func (w *World) historyOf(n *node) adminapi.LayoutHistory {
+func (w *Cluster) historyOf(n *node) adminapi.LayoutHistory {
 	history := adminapi.LayoutHistory{CurrentVersion: uint64(n.known)}
 	if active := w.active(n); len(active) > 1 {
 		history.Trackers = map[adminapi.NodeID]adminapi.Tracker{}
@@ -78,7 +77,7 @@ func (w *World) historyOf(n *node) adminapi.LayoutHistory {
 	return history
 }
 
-func (w *World) statusOf(n *node) adminapi.ClusterStatus {
+func (w *Cluster) statusOf(n *node) adminapi.ClusterStatus {
 	var status adminapi.ClusterStatus
 	for _, other := range w.nodes {
 		seen := adminapi.NodeStatus{ID: other.id, Up: w.reach(n, other)}
@@ -91,7 +90,7 @@ func (w *World) statusOf(n *node) adminapi.ClusterStatus {
 	return status
 }
 
-func (w *World) healthOf(n *node) adminapi.ClusterHealth {
+func (w *Cluster) healthOf(n *node) adminapi.ClusterHealth {
 	health := adminapi.ClusterHealth{Status: adminapi.Healthy, Partitions: partitions, PartitionsQuorum: partitions, PartitionsAllOK: partitions}
 	for _, other := range w.nodes {
 		if role, has := w.version(n.known).roles[other.number]; has {
@@ -109,7 +108,7 @@ func (w *World) healthOf(n *node) adminapi.ClusterHealth {
 	return health
 }
 
-func (w *World) tablesOf(n *node) map[string]adminapi.TableStatistics {
+func (w *Cluster) tablesOf(n *node) map[string]adminapi.TableStatistics {
 	found := map[string]adminapi.TableStatistics{}
 	for table, name := range []string{"object", "block_ref"} {
 		var counts adminapi.TableStatistics
@@ -121,7 +120,7 @@ func (w *World) tablesOf(n *node) map[string]adminapi.TableStatistics {
 				counts.MerkleQueue++
 			}
 		}
-		if table == refOf {
+		if table == blockRefTable {
 			counts.InsertQueue = uint64(len(n.inserts))
 		}
 		found[name] = counts
@@ -132,7 +131,7 @@ func (w *World) tablesOf(n *node) map[string]adminapi.TableStatistics {
 func (n *node) blockCounts() adminapi.BlockStatistics {
 	counts := adminapi.BlockStatistics{ResyncQueue: uint64(len(n.queue))}
 	for b := range n.rc {
-		if n.rc[b] != (count{}) {
+		if n.rc[b] != (refCount{}) {
 			counts.RCEntries++
 		}
 		if n.failures[b].times > 0 {
@@ -160,12 +159,12 @@ func (n *node) workerList() []adminapi.Worker {
 	return found
 }
 
-// order has the directories of the source listed, a little later. A token that is known is not ordered twice.
-func (w *World) order(token string) {
+// startScan scans the source's directories after a short delay. It is idempotent for a given token.
+func (w *Cluster) startScan(token string) {
 	if w.list.token == token {
 		return
 	}
-	w.list = listing{token: token}
+	w.list = diskScan{token: token}
 	w.after(10, func() {
 		if w.list.token != token || w.source().gone {
 			return

@@ -6,25 +6,25 @@ import (
 	"strings"
 )
 
-// watch has told where each object is, and which versions of the layout are in use, whenever that changes.
-func (h *teller) watch() {
-	said := map[string]string{}
-	tell := func(of, now string) {
-		if said[of] != now {
-			said[of] = now
-			h.say("%s %s", of, now)
+// watch traces every change in the objects' locations and the active layout versions.
+func (h *runner) watch() {
+	last := map[string]string{}
+	trace := func(of, now string) {
+		if last[of] != now {
+			last[of] = now
+			h.tracef("%s %s", of, now)
 		}
 	}
-	h.World.Watch = func() {
-		tell("versions in use:", h.World.inUse())
-		for o := range h.World.objects {
-			tell(fmt.Sprintf("object %d:", o), h.World.whereabouts(o))
+	h.Cluster.Watch = func() {
+		trace("versions in use:", h.Cluster.inUse())
+		for o := range h.Cluster.objects {
+			trace(fmt.Sprintf("object %d:", o), h.Cluster.locations(o))
 		}
 	}
 }
 
-// inUse are the versions that count to any node.
-func (w *World) inUse() string {
+// inUse lists the layout versions that any node still uses.
+func (w *Cluster) inUse() string {
 	var found []int
 	for _, n := range w.nodes {
 		found = append(found, w.active(n)...)
@@ -33,8 +33,8 @@ func (w *World) inUse() string {
 	return list(slices.Compact(found))
 }
 
-// whereabouts says which nodes have what of an object.
-func (w *World) whereabouts(o int) string {
+// locations lists the nodes that hold each part of an object.
+func (w *Cluster) locations(o int) string {
 	on := func(has func(*node) bool) string {
 		var found []int
 		for _, n := range w.nodes {
@@ -44,11 +44,11 @@ func (w *World) whereabouts(o int) string {
 		}
 		return list(found)
 	}
-	text := "row on " + on(func(n *node) bool { return n.rows[rowOf][o] == live })
+	text := "row on " + on(func(n *node) bool { return n.rows[objectTable][o] == live })
 	if w.objects[o].inline {
 		return text
 	}
-	return text + ", reference to its block on " + on(func(n *node) bool { return n.rows[refOf][o] == live }) +
+	return text + ", reference to its block on " + on(func(n *node) bool { return n.rows[blockRefTable][o] == live }) +
 		", block on " + on(func(n *node) bool { return n.files[o] == data })
 }
 

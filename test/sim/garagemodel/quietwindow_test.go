@@ -10,24 +10,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
 
-// quiet is the window of the design's first order: at least the delay after which Garage deletes a block, and a minute.
+// quiet is Garage's block deletion delay plus one minute.
 const quiet = 670 * time.Second
 
-// seedOrder is the order of the design's first proof ("Additive node-local pools", Reversible live-node drain transaction): once
-// no older version of the layout is in use, a repair of blocks on every storage node and on the source; when they have ended
-// without an error, a quiet window; and then all workers that check blocks are idle and no block has an error. The
-// removal, RemovingRole and SettlingLayout are those of package drain, so it asks every member, which the first proof did not.
-func seedOrder(w drain.World, now time.Time) drain.Plan {
+// quietWindowRule is the rejected design from ADR 15. Once the layout settles, it repairs the blocks of the source and
+// every storage node, waits for a quiet window, and requires idle resync workers and no block errors. It reuses
+// RemovingRole and SettlingLayout, so it queries every member and is stricter than the original.
+func quietWindowRule(w drain.World, now time.Time) drain.Plan {
 	plan := drain.DecideBy(drain.Steps()[:2], w, now)
 	passed := plan.Proved || plan.Action != nil && plan.Action.Kind == drain.Complete
 	if !passed {
 		return plan
 	}
-	next := plan.Action // if two steps were enough
+	next := plan.Action // Complete, or nil once recorded
 	plan.Action, plan.Proved = nil, false
 	scope := storageAnd(w, plan.Journal.ID)
 	for i := range scope {
-		action, why := seedRepair(plan.Journal, &scope[i], now)
+		action, why := ensureRepair(plan.Journal, &scope[i], now)
 		if why != "" {
 			plan.Gates = append(plan.Gates, gates.Gate{Name: "Repair", Why: why})
 		}
@@ -39,7 +38,7 @@ func seedOrder(w drain.World, now time.Time) drain.Plan {
 	case len(plan.Gates) > 0:
 		j.EmptyAt = time.Time{}
 	case j.EmptyAt.IsZero():
-		j.EmptyAt = now // from when it is quiet
+		j.EmptyAt = now // start of the quiet window
 	case now.Sub(j.EmptyAt) >= quiet && allIdle(scope):
 		plan.Action, plan.Proved = next, next == nil
 	}
@@ -48,19 +47,19 @@ func seedOrder(w drain.World, now time.Time) drain.Plan {
 
 func storageAnd(w drain.World, source adminapi.NodeID) []drain.Member {
 	return slices.DeleteFunc(slices.Clone(w.Members), func(m drain.Member) bool {
-		says, _ := m.Says.Get()
-		return m.ID != source && !slices.ContainsFunc(says.Layout.Roles, func(r adminapi.NodeRole) bool {
+		reported, _ := m.Says.Get()
+		return m.ID != source && !slices.ContainsFunc(reported.Layout.Roles, func(r adminapi.NodeRole) bool {
 			_, storage := r.Capacity.Storage()
 			return r.ID == m.ID && storage
 		})
 	})
 }
 
-// seedRepair adopts the newest repair above the baseline, and launches one where there is none.
-func seedRepair(j *drain.Journal, m *drain.Member, now time.Time) (*drain.Action, string) {
-	says, known := m.Says.Get()
+// ensureRepair adopts the newest repair above the baseline, or launches one.
+func ensureRepair(j *drain.Journal, m *drain.Member, now time.Time) (*drain.Action, string) {
+	reported, known := m.Says.Get()
 	if !known {
-		return nil, m.Name + " does not answer"
+		return nil, m.Name + " is unreachable"
 	}
 	launch := &drain.Action{Kind: drain.Launch, Node: m.ID, Repair: adminapi.RepairBlocks}
 	i := slices.IndexFunc(j.Copies, func(r drain.Repair) bool { return r.Node == m.ID })
@@ -68,20 +67,20 @@ func seedRepair(j *drain.Journal, m *drain.Member, now time.Time) (*drain.Action
 		j.Copies, i = slices.Delete(j.Copies, i, i+1), -1
 	}
 	if i < 0 {
-		highest := slices.MaxFunc(says.Workers, func(a, b adminapi.Worker) int { return cmp.Compare(a.ID, b.ID) })
+		highest := slices.MaxFunc(reported.Workers, func(a, b adminapi.Worker) int { return cmp.Compare(a.ID, b.ID) })
 		j.Copies = append(j.Copies, drain.Repair{Node: m.ID, Life: m.Life, At: now, Baseline: highest.ID})
-		return launch, m.Name + " is to be repaired"
+		return launch, m.Name + " needs a repair"
 	}
-	newest := newestRepair(says.Workers, j.Copies[i].Baseline)
+	newest := newestRepair(reported.Workers, j.Copies[i].Baseline)
 	switch {
 	case newest == nil:
-		return launch, m.Name + " is to be repaired"
+		return launch, m.Name + " needs a repair"
 	case newest.State != adminapi.WorkerDone:
-		return nil, m.Name + " repairs"
+		return nil, m.Name + " is running a repair"
 	case newest.Errors > 0:
 		j.Copies = slices.Delete(j.Copies, i, i+1)
-		return nil, m.Name + " met an error"
-	case len(says.BlockErrors) > 0:
+		return nil, m.Name + " reported a repair error"
+	case len(reported.BlockErrors) > 0:
 		return nil, m.Name + " has blocks with errors"
 	}
 	return nil, ""
@@ -99,8 +98,8 @@ func newestRepair(workers []adminapi.Worker, baseline uint64) (newest *adminapi.
 
 func allIdle(members []drain.Member) bool {
 	for _, m := range members {
-		says, _ := m.Says.Get()
-		for _, w := range says.Workers {
+		reported, _ := m.Says.Get()
+		for _, w := range reported.Workers {
 			if w.Name == resyncName && w.State != adminapi.WorkerIdle {
 				return false
 			}
