@@ -19,7 +19,7 @@ export GOPROXY := $(firstword $(subst |, ,$(subst $(comma), ,$(proxies))))|$(pro
 dev := go -C tools/dev run .
 test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value SHOW)') $(if $(FULL),-full)
 
-.PHONY: help demo up down test verify generate tidy lint bench mutate images deploy undeploy dist clean
+.PHONY: compat help demo up down test verify generate tidy lint bench mutate images deploy undeploy dist clean
 .PHONY: test-unit test-integration test-e2e test-full test-env
 
 help: ## List the targets
@@ -52,6 +52,9 @@ test-e2e: ## Run the short e2e tests on a local cluster (root)
 
 test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage selects one system (root)
 	@$(dev) test -tiers unit,integration,e2e -full $(test_flags)
+
+compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 checks only the minimums
+	@$(dev) compat $(if $(OLDEST),-oldest=$(OLDEST))
 
 test-env: ## Print the variables that "go test -tags integration" needs
 	@$(dev) env

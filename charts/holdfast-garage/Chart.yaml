@@ -1,6 +1,6 @@
 apiVersion: v2
 name: holdfast-garage
-description: A controller that runs Garage clusters on their own disks, one safe change at a time.
+description: Kubernetes operator for Garage object storage, with health-gated rolling updates and verified drains.
 type: application
 version: 0.1.0
 appVersion: 0.1.0

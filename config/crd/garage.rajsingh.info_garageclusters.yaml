@@ -42,8 +42,8 @@ spec:
     name: v1beta2
     schema:
       openAPIV3Schema:
-        description: 'GarageCluster is one Garage store: its storage nodes, their
-          settings, and the layout that they share.'
+        description: 'GarageCluster is a Garage object storage cluster: its storage
+          nodes, their configuration and their shared layout.'
         properties:
           apiVersion:
             description: |-
@@ -63,21 +63,25 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec is the wanted state.
+            description: |-
+              spec is the desired state. It is frozen during a drain, and layout settings are frozen while a Pod is being
+              replaced.
             properties:
               admin:
                 description: |-
-                  admin is the listener of the Admin API, which is always there. Its port cannot change; any other change restarts the nodes one
-                  at a time.
+                  admin configures the Admin API, which is always enabled. Its port is immutable. Other changes restart the nodes
+                  one at a time.
                 properties:
                   adminTokenSecretRef:
                     description: |-
-                      adminTokenSecretRef is the token that opens the Admin API, of 1 to 512 letters, digits, -, _ and ~, in the key admin-token when
-                      none is given; the controller makes one when unset. Another token restarts the nodes one at a time.
+                      adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 letters, digits, hyphens, underscores
+                      or tildes. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
+                      nodes one at a time.
                     properties:
                       key:
-                        description: key is the key in it. When unset it is rpc-secret,
-                          admin-token or metrics-token, after what is referred to.
+                        description: |-
+                          key is the key in the Secret. Defaults to rpc-secret, admin-token or metrics-token, depending on the referring
+                          field.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[-._a-zA-Z0-9]+$
@@ -91,33 +95,35 @@ spec:
                     - name
                     type: object
                   bindAddress:
-                    description: bindAddress is 0.0.0.0 or [::] with a port, and goes
-                      before bindPort; [::] and bindPort when unset.
+                    description: |-
+                      bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
+                      [::]:<bindPort>. The port is immutable.
                     maxLength: 13
                     minLength: 6
                     pattern: ^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$
                     type: string
                   bindPort:
                     default: 3903
-                    description: bindPort is the port, 1 to 65535; 3903 when unset.
-                      It cannot change.
+                    description: bindPort is the Admin API port. Defaults to 3903.
+                      Immutable.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   metricsRequireToken:
                     description: |-
-                      metricsRequireToken closes /metrics to those without a token; false when unset. A change restarts the nodes one at a
-                      time.
+                      metricsRequireToken rejects unauthenticated requests to /metrics. Defaults to false. Changing it restarts the
+                      nodes one at a time.
                     type: boolean
                   metricsTokenSecretRef:
                     description: |-
-                      metricsTokenSecretRef is the token that opens /metrics besides the admin token, of 1 to 512 letters, digits, -, _ and ~, in the
-                      key metrics-token when none is given; there is none when unset. Another token restarts the nodes one at a time.
+                      metricsTokenSecretRef selects an additional token for /metrics, in the same format as the admin token. The key
+                      defaults to metrics-token. If unset, there is no metrics token. Changing it restarts the nodes one at a time.
                     properties:
                       key:
-                        description: key is the key in it. When unset it is rpc-secret,
-                          admin-token or metrics-token, after what is referred to.
+                        description: |-
+                          key is the key in the Secret. Defaults to rpc-secret, admin-token or metrics-token, depending on the referring
+                          field.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[-._a-zA-Z0-9]+$
@@ -132,76 +138,82 @@ spec:
                     type: object
                   traceSink:
                     description: |-
-                      traceSink is the URL of an OpenTelemetry collector that traces are sent to; none are when unset. A change restarts
-                      the nodes one at a time.
+                      traceSink is the URL of an OpenTelemetry collector. Tracing is disabled by default. Changing it restarts the
+                      nodes one at a time.
                     maxLength: 512
                     minLength: 1
                     pattern: ^https?://[^\s"\\]+$
                     type: string
                 type: object
               blocks:
-                description: blocks is about the blocks that objects are cut into.
-                  A change restarts the nodes one at a time.
+                description: |-
+                  blocks configures how Garage splits objects into blocks and stores them. Changing it restarts the nodes one at a
+                  time.
                 minProperties: 1
                 properties:
                   compressionLevel:
-                    description: compressionLevel is none, or the level of zstd from
-                      -99 to 22; 1 when unset, and zstd's own when 0.
+                    description: |-
+                      compressionLevel is "none" or a zstd level from -99 to 22, where 0 selects zstd's default. Defaults to 1.
+                      Changing it restarts the nodes one at a time.
                     maxLength: 4
                     minLength: 1
                     pattern: ^(none|0|-?[1-9][0-9]*)$
                     type: string
                     x-kubernetes-validations:
-                    - message: give none, or a level from -99 to 22
+                    - message: must be none or a level from -99 to 22
                       rule: '!self.matches(''^-?[0-9]+$'') || (int(self) >= -99 &&
                         int(self) <= 22)'
                   disableScrub:
-                    description: disableScrub stops nodes from reading all their blocks
-                      from time to time to find broken ones; false when unset.
+                    description: |-
+                      disableScrub turns off the periodic scan for corrupt blocks. Defaults to false. Changing it restarts the nodes
+                      one at a time.
                     type: boolean
                   maxConcurrentReads:
-                    description: maxConcurrentReads is how many blocks a node reads
-                      at a time; 16 when unset. It needs Garage 2.1.
+                    description: |-
+                      maxConcurrentReads limits concurrent block reads per node. It requires Garage 2.1. Defaults to 16. Changing it
+                      restarts the nodes one at a time.
                     format: int32
                     maximum: 65536
                     minimum: 1
                     type: integer
                   maxConcurrentWritesPerRequest:
-                    description: maxConcurrentWritesPerRequest is how many blocks
-                      of one request a node writes at a time; 3 when unset. It needs
-                      Garage 2.2.
+                    description: |-
+                      maxConcurrentWritesPerRequest limits concurrent block writes per request. It requires Garage 2.2. Defaults to 3.
+                      Changing it restarts the nodes one at a time.
                     format: int32
                     maximum: 65536
                     minimum: 1
                     type: integer
                   ramBufferMax:
-                    description: ramBufferMax is the most memory for blocks on their
-                      way to other nodes, in bytes, written as size is; 256Mi when
-                      unset.
+                    description: |-
+                      ramBufferMax limits the memory, in bytes, for blocks waiting to be sent to other nodes. Defaults to 256Mi.
+                      Changing it restarts the nodes one at a time.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$
                     type: string
                   size:
-                    description: 'size is the size of the blocks of new objects, in
-                      bytes: a number with k, M, G or Ki, Mi, Gi; 1Mi when unset.'
+                    description: |-
+                      size is the block size for new objects in bytes, as a string with an optional suffix (k, M, G, Ki, Mi or Gi).
+                      Defaults to 1Mi. Changing it restarts the nodes one at a time.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$
                     type: string
                   useLocalTZ:
-                    description: useLocalTZ has lifecycle rules begin their days in
-                      the node's own time zone; false, which is UTC, when unset.
+                    description: |-
+                      useLocalTZ runs lifecycle rules at midnight in the node's time zone instead of UTC. Defaults to false. Changing
+                      it restarts the nodes one at a time.
                     type: boolean
                 type: object
               database:
-                description: database is the engine of each node's metadata.
+                description: database configures the metadata database of each node.
                 properties:
                   engine:
                     default: lmdb
                     description: |-
-                      engine is lmdb, which it is when unset, sqlite or fjall. fjall needs Garage 2.1 and is experimental; a node that runs it is
-                      not drained. It is chosen when the GarageCluster is made, and stays.
+                      engine is lmdb (the default), sqlite or fjall. fjall is experimental, requires Garage 2.1 and does not support
+                      drains. Immutable.
                     enum:
                     - lmdb
                     - sqlite
@@ -209,30 +221,29 @@ spec:
                     type: string
                   fjallBlockCacheSize:
                     description: |-
-                      fjallBlockCacheSize is the memory of Fjall's cache, in bytes, written as lmdbMapSize is; Fjall's own when unset. A change
-                      restarts the nodes one at a time.
+                      fjallBlockCacheSize is the size of Fjall's memory cache in bytes, such as 64Mi. Defaults to Fjall's built-in
+                      value. Changing it restarts the nodes one at a time.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                     type: string
                   lmdbMapSize:
                     description: |-
-                      lmdbMapSize is the most that an LMDB database may grow to, in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi; 1Ti when
-                      unset. A change restarts the nodes one at a time.
+                      lmdbMapSize is the maximum size of the LMDB database in bytes, as a string with an optional suffix (k, M, G, T,
+                      P, Ki, Mi, Gi, Ti or Pi). Defaults to 1Ti. Changing it restarts the nodes one at a time.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: fjallBlockCacheSize is for engine fjall; drop it
+                - message: fjallBlockCacheSize requires engine fjall
                   rule: '!has(self.fjallBlockCacheSize) || self.engine == ''fjall'''
-                - message: lmdbMapSize is for engine lmdb; drop it
+                - message: lmdbMapSize requires engine lmdb
                   rule: '!has(self.lmdbMapSize) || self.engine == ''lmdb'''
               defaultNodeTags:
-                description: |-
-                  defaultNodeTags are tags that every node's role in the layout carries besides the controller's own, at most 32. They
-                  may change.
+                description: defaultNodeTags are added to the layout role of every
+                  node, along with the operator's tags. Mutable.
                 items:
                   maxLength: 128
                   minLength: 1
@@ -241,22 +252,21 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
                 x-kubernetes-validations:
-                - message: 'tags that begin with cluster:, cluster-uid:, tier:, rpc-address:,
-                    node-local-pool: or kubernetes-node: are the controller''s own;
-                    name the tag otherwise'
+                - message: 'the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:,
+                    node-local-pool: and kubernetes-node: are reserved for the operator'
                   rule: self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:',
                     'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))
               deletionPolicy:
                 description: |-
-                  deletionPolicy says what becomes of the store when the GarageCluster is deleted: with Destroy, which it is when unset, its nodes
-                  stop and go, and claims are kept or deleted as storage.pvcRetentionPolicy.whenDeleted says. Buckets are not looked at.
+                  deletionPolicy selects what happens when the GarageCluster is deleted. Destroy, the default and only value,
+                  deletes all nodes even if buckets contain data. PVCs follow storage.pvcRetentionPolicy.whenDeleted.
                 enum:
                 - Destroy
                 type: string
               image:
                 description: |-
-                  image is Garage's image with its tag or digest; it goes before imageRepository. The controller's default when both
-                  are unset. A change restarts the nodes one at a time.
+                  image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to the operator's
+                  --default-garage-image. Changing it restarts the nodes one at a time.
                 maxLength: 512
                 minLength: 1
                 pattern: ^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$
@@ -264,17 +274,16 @@ spec:
               imagePullPolicy:
                 default: IfNotPresent
                 description: |-
-                  imagePullPolicy is when a kubelet pulls the image; IfNotPresent when unset. A change restarts the nodes one at a
-                  time.
+                  imagePullPolicy is the pull policy of the Garage image. Defaults to IfNotPresent. Changing it restarts the nodes
+                  one at a time.
                 enum:
                 - Always
                 - IfNotPresent
                 - Never
                 type: string
               imagePullSecrets:
-                description: |-
-                  imagePullSecrets are Secrets of the namespace with which the image is pulled, at most 16. A change restarts the
-                  nodes one at a time.
+                description: imagePullSecrets are the Secrets used to pull the Garage
+                  image. Changing it restarts the nodes one at a time.
                 items:
                   properties:
                     name:
@@ -287,43 +296,47 @@ spec:
                 x-kubernetes-list-type: atomic
               imageRepository:
                 description: |-
-                  imageRepository is Garage's image without tag and digest, such as dxflrs/garage; those are the ones of the controller's default
-                  image. A change restarts the nodes one at a time.
+                  imageRepository replaces the repository of the operator's default Garage image, keeping its tag and digest.
+                  Changing it restarts the nodes one at a time.
                 maxLength: 255
                 minLength: 1
                 pattern: ^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$
                 type: string
               k2vApi:
-                description: k2vApi turns the K2V listener on; without it there is
-                  none. A change restarts the nodes one at a time.
+                description: k2vApi enables the K2V (key-value) API. Disabled by default.
+                  Changing it restarts the nodes one at a time.
                 properties:
                   bindAddress:
-                    description: bindAddress is 0.0.0.0 or [::] with a port, and goes
-                      before bindPort; [::] and bindPort when unset.
+                    description: |-
+                      bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
+                      [::]:<bindPort>. Changing it restarts the nodes one at a time.
                     maxLength: 13
                     minLength: 6
                     pattern: ^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$
                     type: string
                   bindPort:
                     default: 3904
-                    description: bindPort is the port, 1 to 65535; 3904 when unset.
+                    description: bindPort is the K2V port. Defaults to 3904. Changing
+                      it restarts the nodes one at a time.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                 type: object
               layoutManagement:
-                description: layoutManagement is about changes of the layout.
+                description: layoutManagement configures how the operator changes
+                  the layout.
                 minProperties: 1
                 properties:
                   drain:
-                    description: drain is about taking nodes away.
+                    description: drain configures how nodes are drained before removal.
                     properties:
                       unverifiedPeersPolicy:
                         default: Block
                         description: |-
-                          unverifiedPeersPolicy says what a drain does about nodes whose configuration and process the controller cannot see: Block,
-                          which it is when unset, refuses it, AssumeConsistent takes the user's word for them. It may change.
+                          unverifiedPeersPolicy applies when the operator cannot inspect a node's configuration and process, as with
+                          external nodes. Block (the default) blocks drains. AssumeConsistent assumes that those nodes run in consistent
+                          mode. Mutable.
                         enum:
                         - Block
                         - AssumeConsistent
@@ -333,55 +346,57 @@ spec:
               layoutPolicy:
                 default: Auto
                 description: |-
-                  layoutPolicy says who makes the GarageNodes: with Auto, the default, the controller makes storage.replicas of
-                  them, with Manual users make each. storage.layoutPolicy goes before it. Auto may become Manual, and then the
-                  GarageNodes stay; Manual stays.
+                  layoutPolicy selects who creates the GarageNodes. With Auto (the default), the operator creates storage.replicas
+                  of them. With Manual, the user does. storage.layoutPolicy overrides it. Changing Auto to Manual keeps the
+                  existing GarageNodes and cannot be reversed.
                 enum:
                 - Auto
                 - Manual
                 type: string
                 x-kubernetes-validations:
-                - message: 'layoutPolicy cannot go back from Manual to Auto: the GarageNodes
-                    are somebody else''s by now; keep Manual, or make a new GarageCluster'
+                - message: layoutPolicy cannot change from Manual to Auto, because
+                    the GarageNodes are now user-managed
                   rule: self == oldSelf || oldSelf != 'Manual'
               logging:
-                description: logging is what the nodes log and where to. A change
-                  restarts them one at a time.
+                description: logging configures the logs of the nodes. Changing it
+                  restarts the nodes one at a time.
                 minProperties: 1
                 properties:
                   journald:
-                    description: journald sends the log to journald; false when unset.
+                    description: journald sends logs to journald. Defaults to false.
+                      Changing it restarts the affected nodes one at a time.
                     type: boolean
                   level:
-                    description: level is the filter of the log as RUST_LOG has it,
-                      such as garage=debug; garage=info when unset.
+                    description: |-
+                      level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts the
+                      affected nodes one at a time.
                     maxLength: 255
                     minLength: 1
                     type: string
                   syslog:
-                    description: syslog sends the log to syslog; false when unset.
+                    description: syslog sends logs to syslog. Defaults to false. Changing
+                      it restarts the affected nodes one at a time.
                     type: boolean
                 type: object
               maintenance:
-                description: maintenance stops the controller from changing anything
-                  but a deletion. How the nodes are it still says. It may change at
-                  any time.
+                description: |-
+                  maintenance suspends changes to the cluster. The operator still updates status and handles deletion. Mutable,
+                  except during a drain.
                 minProperties: 1
                 properties:
                   suspended:
                     description: |-
-                      suspended stops the controller from changing anything here but a deletion; false when unset. It may change at any time, that of a
-                      GarageCluster but while a node is being taken away.
+                      suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
+                      Mutable, except on a GarageCluster during a drain.
                     type: boolean
                 type: object
               network:
-                description: network is how nodes reach each other, and the Service
-                  that clients use.
+                description: network configures RPC between nodes and the client Service.
                 properties:
                   bootstrapPeers:
                     description: |-
-                      bootstrapPeers are further nodes to look for, as id@host:port, at most 256. Host names are looked up again every minute. A
-                      change restarts the nodes one at a time.
+                      bootstrapPeers lists additional nodes to connect to, as id@host:port. Garage resolves host names every minute.
+                      Changing it restarts the nodes one at a time.
                     items:
                       maxLength: 330
                       minLength: 68
@@ -392,62 +407,62 @@ spec:
                     x-kubernetes-list-type: set
                   rpcBindAddress:
                     description: |-
-                      rpcBindAddress is 0.0.0.0 or [::] with a port, and goes before rpcBindPort; [::] and rpcBindPort when unset. A change
-                      restarts the nodes one at a time.
+                      rpcBindAddress is the RPC listen address, 0.0.0.0:<port> or [::]:<port>. It overrides rpcBindPort. Defaults to
+                      [::]:<rpcBindPort>. Changing it restarts the nodes one at a time.
                     maxLength: 13
                     minLength: 6
                     pattern: ^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$
                     type: string
                   rpcBindOutgoing:
                     description: |-
-                      rpcBindOutgoing has a node's own connections begin at the address of rpcBindAddress; false when unset. A change
-                      restarts the nodes one at a time.
+                      rpcBindOutgoing uses the IP address of rpcBindAddress as the source of outgoing connections. Defaults to false.
+                      Changing it restarts the nodes one at a time.
                     type: boolean
                   rpcBindPort:
                     default: 3901
-                    description: |-
-                      rpcBindPort is the port on which nodes speak with each other, 1 to 65535; 3901 when unset. A change restarts the nodes
-                      one at a time.
+                    description: rpcBindPort is the port for RPC between nodes. Defaults
+                      to 3901. Changing it restarts the nodes one at a time.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   rpcPingTimeout:
                     description: |-
-                      rpcPingTimeout is how long a node waits for a ping's answer, as a duration of at least 1ms; 10s when unset. A change
+                      rpcPingTimeout is the timeout for pings between nodes, a duration from 1ms to 24h. Defaults to 10s. Changing it
                       restarts the nodes one at a time.
                     maxLength: 32
                     minLength: 2
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ns|us|ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
-                    - message: give at least 1ms and at most 24h
+                    - message: must be between 1ms and 24h
                       rule: duration(self) >= duration('1ms') && duration(self) <=
                         duration('24h')
                   rpcPublicAddr:
                     description: |-
-                      rpcPublicAddr is the host:port under which every node is reached, for stores with one node here; storage.rpcPublicAddr
-                      and a GarageNode's own go before it. A change restarts the nodes one at a time.
+                      rpcPublicAddr is the host:port that every node advertises, so it suits clusters with one managed node.
+                      storage.rpcPublicAddr and the GarageNode setting override it. Changing it restarts the nodes one at a time.
                     maxLength: 262
                     minLength: 3
                     pattern: ^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):[0-9]{1,5}$
                     type: string
                   rpcPublicAddrSubnet:
                     description: |-
-                      rpcPublicAddrSubnet is a range (10.0.0.0/8) from which a node picks one of its own addresses to be reached under, where
-                      no rpcPublicAddr is given. A change restarts the nodes one at a time.
+                      rpcPublicAddrSubnet is a CIDR range, such as 10.0.0.0/8. If no rpcPublicAddr is set, each node advertises one of
+                      its addresses in this range. Changing it restarts the nodes one at a time.
                     maxLength: 49
                     minLength: 4
                     pattern: ^[0-9A-Fa-f:.]+/[0-9]{1,3}$
                     type: string
                   rpcSecretRef:
                     description: |-
-                      rpcSecretRef is the secret that all nodes of a store share, 64 hexadecimal digits, in the key rpc-secret when none is
-                      given; the controller makes one when unset. It is chosen when the GarageCluster is made, and stays.
+                      rpcSecretRef selects the RPC secret that all nodes share, 64 hexadecimal digits. The key defaults to rpc-secret.
+                      If unset, the operator generates a secret. Immutable.
                     properties:
                       key:
-                        description: key is the key in it. When unset it is rpc-secret,
-                          admin-token or metrics-token, after what is referred to.
+                        description: |-
+                          key is the key in the Secret. Defaults to rpc-secret, admin-token or metrics-token, depending on the referring
+                          field.
                         maxLength: 253
                         minLength: 1
                         pattern: ^[-._a-zA-Z0-9]+$
@@ -462,31 +477,30 @@ spec:
                     type: object
                   rpcTimeout:
                     description: |-
-                      rpcTimeout is how long a node waits for another's answer, as a duration of at least 1ms; 5m when unset. A longer one
-                      makes a drain wait longer. A change restarts the nodes one at a time.
+                      rpcTimeout is the timeout for RPC calls, a duration from 1ms to 24h. A longer timeout makes drains take longer.
+                      Defaults to 5m. Changing it restarts the nodes one at a time.
                     maxLength: 32
                     minLength: 2
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ns|us|ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
-                    - message: give at least 1ms and at most 24h
+                    - message: must be between 1ms and 24h
                       rule: duration(self) >= duration('1ms') && duration(self) <=
                         duration('24h')
                   service:
-                    description: service is the Service that clients use, which has
-                      the GarageCluster's name. All of it may change, and restarts
-                      nothing.
+                    description: service configures the client Service, which is named
+                      after the GarageCluster. Changes apply without a restart.
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are the Service's, at most 64.
+                        description: annotations are added to the Service. Mutable.
                         maxProperties: 64
                         type: object
                       externalTrafficPolicy:
                         description: |-
-                          externalTrafficPolicy is Cluster, or Local, with which a Kubernetes node sends requests to its own Pods alone and they see the
-                          client's address; Cluster when unset. For type NodePort or LoadBalancer.
+                          externalTrafficPolicy is Cluster (the default) or Local. Local routes only to Pods on the receiving Kubernetes
+                          node and preserves the client address. It requires type NodePort or LoadBalancer. Mutable.
                         enum:
                         - Cluster
                         - Local
@@ -494,20 +508,20 @@ spec:
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are the Service's besides the controller's
-                          own, at most 64.
+                        description: labels are added to the Service. Mutable.
                         maxProperties: 64
                         type: object
                       loadBalancerIP:
-                        description: loadBalancerIP is the IP address to ask the load
-                          balancer for; one of its own choice when unset.
+                        description: loadBalancerIP requests a specific IP address.
+                          By default, the load balancer chooses one. Mutable.
                         maxLength: 45
                         minLength: 2
                         pattern: ^[0-9A-Fa-f:.]+$
                         type: string
                       loadBalancerSourceRanges:
-                        description: loadBalancerSourceRanges are the address ranges
-                          that the load balancer admits, at most 64; all when unset.
+                        description: |-
+                          loadBalancerSourceRanges restricts clients of the load balancer to these CIDR ranges. By default, all clients are
+                          allowed. Mutable.
                         items:
                           maxLength: 49
                           minLength: 4
@@ -518,8 +532,8 @@ spec:
                         x-kubernetes-list-type: set
                       type:
                         default: ClusterIP
-                        description: type is ClusterIP, which it is when unset, NodePort
-                          or LoadBalancer.
+                        description: type is ClusterIP (the default), NodePort or
+                          LoadBalancer. Mutable.
                         enum:
                         - ClusterIP
                         - NodePort
@@ -527,25 +541,26 @@ spec:
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: externalTrafficPolicy is for type LoadBalancer or NodePort;
-                        drop it, or change type
+                    - message: externalTrafficPolicy requires type LoadBalancer or
+                        NodePort
                       rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
-                    - message: loadBalancerIP and loadBalancerSourceRanges are for
-                        type LoadBalancer; drop them, or change type
+                    - message: loadBalancerIP and loadBalancerSourceRanges require
+                        type LoadBalancer
                       rule: '!(has(self.loadBalancerIP) || has(self.loadBalancerSourceRanges))
                         || self.type == ''LoadBalancer'''
                 type: object
               replication:
                 default:
                   factor: 3
-                description: replication says how many copies there are and where.
+                description: replication configures the number and placement of data
+                  replicas.
                 minProperties: 1
                 properties:
                   consistencyMode:
                     default: consistent
                     description: |-
-                      consistencyMode is consistent, which it is when unset, degraded or dangerous. With the latter two fewer copies have to
-                      answer, and no node is drained. A change restarts the nodes one at a time.
+                      consistencyMode is consistent (the default), degraded or dangerous. The last two lower the quorums and block
+                      drains. Changing it restarts the nodes one at a time.
                     enum:
                     - consistent
                     - degraded
@@ -553,107 +568,111 @@ spec:
                     type: string
                   factor:
                     default: 3
-                    description: factor is the number of copies, 1 to 7; 3 when unset.
-                      It is chosen when the GarageCluster is made, and stays.
+                    description: factor is the number of replicas of each object,
+                      from 1 to 7. Defaults to 3. Immutable.
                     format: int32
                     maximum: 7
                     minimum: 1
                     type: integer
                     x-kubernetes-validations:
-                    - message: 'replication.factor cannot change: Garage nodes with
-                        different factors refuse each other; put the old one back,
-                        or make a new GarageCluster and copy the buckets over'
+                    - message: replication.factor is immutable, because nodes with
+                        different factors reject each other; create a new GarageCluster
+                        and copy the buckets
                       rule: self == oldSelf
                   zoneRedundancyMinZones:
-                    description: zoneRedundancyMinZones is the number of zones that
-                      every object has to be in, 1 to 7. A change moves data.
+                    description: |-
+                      zoneRedundancyMinZones is the minimum number of zones that store each object, from 1 to factor. It requires
+                      zoneRedundancyMode AtLeast. Changing it rebalances data.
                     format: int32
                     maximum: 7
                     minimum: 1
                     type: integer
                   zoneRedundancyMode:
                     description: |-
-                      zoneRedundancyMode is Maximum, over as many zones as there are, or AtLeast, over zoneRedundancyMinZones; Garage's own,
-                      which is Maximum, when unset. A change moves data.
+                      zoneRedundancyMode selects how many zones the replicas span. Maximum, Garage's default, uses as many as possible.
+                      AtLeast requires zoneRedundancyMinZones. Changing it rebalances data.
                     enum:
                     - Maximum
                     - AtLeast
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: zoneRedundancyMinZones belongs to zoneRedundancyMode AtLeast,
-                    and that needs it; give both, or drop both
+                - message: 'zoneRedundancyMinZones and zoneRedundancyMode: AtLeast
+                    must be set together'
                   rule: (has(self.zoneRedundancyMode) && self.zoneRedundancyMode ==
                     'AtLeast') == has(self.zoneRedundancyMinZones)
-                - message: 'zoneRedundancyMinZones cannot be above factor: there are
-                    only so many copies'
+                - message: zoneRedundancyMinZones must not exceed the replication
+                    factor
                   rule: '!has(self.zoneRedundancyMinZones) || self.zoneRedundancyMinZones
                     <= self.factor'
               s3Api:
-                description: s3Api is the S3 listener, which is always there. A change
-                  restarts the nodes one at a time.
+                description: s3Api configures the S3 API, which is always enabled.
+                  Changing it restarts the nodes one at a time.
                 properties:
                   bindAddress:
                     description: |-
-                      bindAddress is 0.0.0.0 or [::] with a port, and goes before bindPort; [::] and bindPort when unset. A change restarts
-                      the nodes one at a time.
+                      bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
+                      [::]:<bindPort>. Changing it restarts the nodes one at a time.
                     maxLength: 13
                     minLength: 6
                     pattern: ^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$
                     type: string
                   bindPort:
                     default: 3900
-                    description: bindPort is the port, 1 to 65535; 3900 when unset.
-                      A change restarts the nodes one at a time.
+                    description: bindPort is the S3 port. Defaults to 3900. Changing
+                      it restarts the nodes one at a time.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   region:
                     default: garage
-                    description: region is the region that clients sign for; garage
-                      when unset. A change restarts the nodes one at a time.
+                    description: |-
+                      region is the S3 region that clients use to sign requests. Defaults to "garage". Changing it restarts the nodes
+                      one at a time.
                     maxLength: 63
                     minLength: 1
                     pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
                     type: string
                   rootDomain:
                     description: |-
-                      rootDomain is the domain under which a bucket's name is a host name, with or without the dot before it; without it
-                      buckets are only reached by path. A change restarts the nodes one at a time.
+                      rootDomain is the domain suffix for virtual-hosted-style requests, with an optional leading dot. By default, only
+                      path-style requests work. Changing it restarts the nodes one at a time.
                     maxLength: 253
                     minLength: 1
                     pattern: ^\.?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$
                     type: string
                 type: object
               security:
-                description: security are settings that loosen Garage's own checks.
-                  A change restarts the nodes one at a time.
+                description: security relaxes Garage's built-in security checks. Changing
+                  it restarts the nodes one at a time.
                 minProperties: 1
                 properties:
                   allowInsecureSecretPermissions:
                     description: |-
-                      allowInsecureSecretPermissions has Garage read files with secrets that others could read, too; false when unset. The
-                      controller's own secrets are no files.
+                      allowInsecureSecretPermissions lets Garage use world-readable secret files. The operator does not pass its own
+                      secrets as files. Defaults to false. Changing it restarts the nodes one at a time.
                     type: boolean
                   allowPunycode:
-                    description: allowPunycode admits names of buckets that look like
-                      other ones; false when unset.
+                    description: |-
+                      allowPunycode allows Punycode bucket names, which can imitate other names. Defaults to false. Changing it
+                      restarts the nodes one at a time.
                     type: boolean
                 type: object
               serviceAccountName:
                 description: |-
-                  serviceAccountName is the ServiceAccount of the Pods, the namespace's default one when unset. Its token is not
-                  mounted. A change restarts the nodes one at a time.
+                  serviceAccountName is the ServiceAccount of the Pods. Its token is not mounted. Defaults to "default". Changing
+                  it restarts the nodes one at a time.
                 maxLength: 253
                 minLength: 1
                 type: string
               storage:
-                description: storage are the nodes that hold data.
+                description: storage configures the storage nodes.
                 properties:
                   affinity:
-                    description: affinity is the Pods'; when unset they prefer Kubernetes
-                      nodes that have none of them. A change restarts nodes.
+                    description: |-
+                      affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
+                      restarts the affected nodes one at a time.
                     properties:
                       nodeAffinity:
                         properties:
@@ -1094,16 +1113,16 @@ spec:
                     type: object
                   capacityReservePercent:
                     description: |-
-                      capacityReservePercent is how much of the data volumes a node's role in the layout leaves free, in percent, 0 to 50;
-                      0 when unset. A change moves data.
+                      capacityReservePercent is the percentage of the data volumes that is excluded from a node's layout capacity, from
+                      0 to 50. Defaults to 0. Changing it rebalances data.
                     format: int32
                     maximum: 50
                     minimum: 0
                     type: integer
                   containerSecurityContext:
                     description: |-
-                      containerSecurityContext replaces the container's whole one, which is no more privileges, none of the capabilities, and
-                      a root file system that is only read. A change restarts nodes.
+                      containerSecurityContext replaces the default container security context: no privilege escalation, no
+                      capabilities and a read-only root file system. Changing it restarts the affected nodes one at a time.
                     properties:
                       allowPrivilegeEscalation:
                         type: boolean
@@ -1177,12 +1196,12 @@ spec:
                     type: object
                   data:
                     description: |-
-                      data is where each node keeps the blocks of objects. Needed while replicas is above 0 and nodes are made by the controller. Once
-                      there are nodes, sizes may grow, and capacity and readOnly of a path may change.
+                      data configures the volumes for each node's data blocks. It is required if the operator creates nodes. Once nodes
+                      exist, sizes can increase and only the capacity and readOnly fields of a path are otherwise mutable.
                     properties:
                       accessModes:
-                        description: accessModes are the claim's; [ReadWriteOnce]
-                          when unset. They cannot change once there are nodes.
+                        description: accessModes are the access modes of the PVC.
+                          Defaults to [ReadWriteOnce]. Immutable once nodes exist.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1196,63 +1215,61 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are the claim's, at most 64. They
-                          cannot change once there are nodes.
+                        description: annotations are added to the PVC. Immutable once
+                          nodes exist.
                         maxProperties: 64
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are the claim's besides the controller's
-                          own, at most 64. They cannot change once there are nodes.
+                        description: labels are added to the PVC. Immutable once nodes
+                          exist.
                         maxProperties: 64
                         type: object
                       paths:
                         description: |-
-                          paths are one volume for each disk, at most 32, in place of size. A node's role takes the sum of their capacities. Paths
-                          cannot be added, moved or removed once there are nodes.
+                          paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
+                          their capacities. Entries cannot be added, removed or reordered once nodes exist.
                         items:
                           description: DataPath is one of several disks of a node.
                           properties:
                             capacity:
                               description: |-
-                                capacity is how much of the disk Garage counts with, in bytes, written as volume.size is; that when unset. It
-                                weighs the disks of a node against each other, and adds to the role's capacity. It may change, which moves data.
+                                capacity is the space that Garage plans to use on this volume, in bytes and in the same format as volume.size. It
+                                sets the volume's share of the node's blocks and counts toward the layout capacity. Defaults to volume.size.
+                                Changing it rebalances data.
                               maxLength: 20
                               minLength: 1
                               pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                               type: string
                             path:
                               description: |-
-                                path is where the disk is in the container: absolute, without . or .., and not in or above /data/metadata, /etc/garage
-                                or /secrets. It is the disk's identity and cannot change.
+                                path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or
+                                overlap /data/metadata, /etc/garage or /secrets. Immutable.
                               maxLength: 255
                               minLength: 2
                               pattern: ^(/[A-Za-z0-9._@%+=,-]+)+$
                               type: string
                               x-kubernetes-validations:
-                              - message: a path has no parts . or ..
-                                rule: '!self.split(''/'').exists(s, s == ''.'' ||
-                                  s == ''..'')'
-                              - message: the path is in the way of /data/metadata,
-                                  /etc/garage or /secrets, which have other contents;
-                                  choose one such as /data/hdd1
+                              - message: path must not contain . or .. segments
+                                rule: '!self.matches(''(^|/)[.][.]?(/|$)'')'
+                              - message: path must not overlap /data/metadata, /etc/garage
+                                  or /secrets; use a path such as /data/hdd1
                                 rule: '[''/data/metadata/'', ''/etc/garage/'', ''/secrets/''].all(r,
                                   !r.startsWith(self + ''/'') && !(self + ''/'').startsWith(r))'
                             readOnly:
-                              description: readOnly has Garage read from the disk
-                                and write to the others; false when unset. It may
-                                change.
+                              description: readOnly stops Garage from writing new
+                                blocks to this volume. Defaults to false. Mutable.
                               type: boolean
                             volume:
-                              description: volume is the disk. Only its size may change,
-                                and only grow.
+                              description: volume configures the volume mounted at
+                                path. Immutable, except that size can increase.
                               minProperties: 1
                               properties:
                                 accessModes:
-                                  description: accessModes are the claim's; [ReadWriteOnce]
-                                    when unset. They cannot change once there are
-                                    nodes.
+                                  description: accessModes are the access modes of
+                                    the PVC. Defaults to [ReadWriteOnce]. Immutable
+                                    once nodes exist.
                                   items:
                                     enum:
                                     - ReadWriteOnce
@@ -1266,21 +1283,21 @@ spec:
                                 annotations:
                                   additionalProperties:
                                     type: string
-                                  description: annotations are the claim's, at most
-                                    64. They cannot change once there are nodes.
+                                  description: annotations are added to the PVC. Immutable
+                                    once nodes exist.
                                   maxProperties: 64
                                   type: object
                                 labels:
                                   additionalProperties:
                                     type: string
-                                  description: labels are the claim's besides the
-                                    controller's own, at most 64. They cannot change
-                                    once there are nodes.
+                                  description: labels are added to the PVC. Immutable
+                                    once nodes exist.
                                   maxProperties: 64
                                   type: object
                                 selector:
-                                  description: selector chooses among volumes that
-                                    exist. It cannot change once there are nodes.
+                                  description: selector restricts the PersistentVolumes
+                                    that the PVC can bind to. Immutable once nodes
+                                    exist.
                                   properties:
                                     matchExpressions:
                                       items:
@@ -1308,17 +1325,17 @@ spec:
                                   x-kubernetes-map-type: atomic
                                 size:
                                   description: |-
-                                    size is the claim's size in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may grow, where the storage class can. A
-                                    node's role in the layout takes its capacity from the size of its data, so that a larger one moves data; of an EmptyDir the size
-                                    is used for nothing else.
+                                    size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                                    It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
+                                    node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
                                   maxLength: 20
                                   minLength: 1
                                   pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                                   type: string
                                   x-kubernetes-validations:
-                                  - message: 'size can only grow: a claim does not
-                                      shrink; put the old size back, or move the data
-                                      to nodes with smaller volumes'
+                                  - message: size cannot decrease, because PVCs cannot
+                                      shrink; move the data to nodes with smaller
+                                      volumes instead
                                     rule: 'double(self.find(''^[0-9.]+'')) * {'''':
                                       1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'':
                                       1e12, ''P'': 1e15, ''Ki'': 1024.0, ''Mi'': 1048576.0,
@@ -1331,27 +1348,26 @@ spec:
                                       ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                                 storageClassName:
                                   description: |-
-                                    storageClassName is the claim's; the Kubernetes cluster's default class when unset. It cannot change once there are
-                                    nodes.
+                                    storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
+                                    exist.
                                   maxLength: 253
                                   type: string
                                 type:
-                                  description: type is PersistentVolumeClaim, which
-                                    it is when unset, or EmptyDir. It cannot change
-                                    once there are nodes.
+                                  description: type is PersistentVolumeClaim (the
+                                    default) or EmptyDir. Immutable once nodes exist.
                                   enum:
                                   - PersistentVolumeClaim
                                   - EmptyDir
                                   type: string
                               type: object
                               x-kubernetes-validations:
-                              - message: 'a disk''s type cannot change: what is on
-                                  it would be lost'
-                                rule: '(has(self.type) ? self.type : '''') == (has(oldSelf.type)
-                                  ? oldSelf.type : '''')'
-                              - message: 'storageClassName, accessModes, selector,
-                                  labels and annotations cannot change: a claim that
-                                  exists does not; only size may grow'
+                              - message: volume.type is immutable, because the volume's
+                                  data would be lost
+                                rule: '[has(self.type) ? self.type : ''''] == [has(oldSelf.type)
+                                  ? oldSelf.type : '''']'
+                              - message: storageClassName, accessModes, selector,
+                                  labels and annotations cannot change; only size
+                                  can increase
                                 rule: has(self.storageClassName) == has(oldSelf.storageClassName)
                                   && (!has(self.storageClassName) || self.storageClassName
                                   == oldSelf.storageClassName) && has(self.accessModes)
@@ -1363,16 +1379,14 @@ spec:
                                   self.labels == oldSelf.labels) && has(self.annotations)
                                   == has(oldSelf.annotations) && (!has(self.annotations)
                                   || self.annotations == oldSelf.annotations)
-                              - message: a disk needs a size; give volume.size, such
-                                  as 1Ti
+                              - message: volume.size is required
                                 rule: has(self.size)
-                              - message: a claim needs a size; give size, such as
-                                  100Gi
+                              - message: size is required for a PVC
                                 rule: has(self.type) && self.type == 'EmptyDir' ||
                                   has(self.size)
                               - message: 'storageClassName, selector, accessModes,
-                                  labels and annotations are of claims; drop them,
-                                  or type: EmptyDir'
+                                  labels and annotations cannot be set with type:
+                                  EmptyDir'
                                 rule: '!has(self.type) || self.type != ''EmptyDir''
                                   || !(has(self.storageClassName) || has(self.selector)
                                   || has(self.accessModes) || has(self.labels) ||
@@ -1388,16 +1402,14 @@ spec:
                         - path
                         x-kubernetes-list-type: map
                         x-kubernetes-validations:
-                        - message: 'Garage needs a path that it can write to: leave
-                            at least one without readOnly'
+                        - message: at least one path must not be readOnly
                           rule: self.exists(p, !has(p.readOnly) || !p.readOnly)
-                        - message: 'a path cannot lie inside another: each is a disk
-                            of its own'
+                        - message: paths must not be nested inside each other
                           rule: self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path
                             + '/')))
                       selector:
-                        description: selector chooses among volumes that exist. It
-                          cannot change once there are nodes.
+                        description: selector restricts the PersistentVolumes that
+                          the PVC can bind to. Immutable once nodes exist.
                         properties:
                           matchExpressions:
                             items:
@@ -1425,17 +1437,16 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the claim's size in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may grow, where the storage class can. A
-                          node's role in the layout takes its capacity from the size of its data, so that a larger one moves data; of an EmptyDir the size
-                          is used for nothing else.
+                          size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                          It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
+                          node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
                         x-kubernetes-validations:
-                        - message: 'size can only grow: a claim does not shrink; put
-                            the old size back, or move the data to nodes with smaller
-                            volumes'
+                        - message: size cannot decrease, because PVCs cannot shrink;
+                            move the data to nodes with smaller volumes instead
                           rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
                             1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
                             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
@@ -1446,42 +1457,40 @@ spec:
                             ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
                         description: |-
-                          storageClassName is the claim's; the Kubernetes cluster's default class when unset. It cannot change once there are
-                          nodes.
+                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
+                          exist.
                         maxLength: 253
                         type: string
                       type:
-                        description: type is PersistentVolumeClaim, which it is when
-                          unset, or EmptyDir. It cannot change once there are nodes.
+                        description: type is PersistentVolumeClaim (the default) or
+                          EmptyDir. Immutable once nodes exist.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: give either size, for one volume, or paths, for several;
-                        not both and not neither
+                    - message: exactly one of size and paths must be set
                       rule: has(self.paths) != has(self.size)
-                    - message: 'with paths each path has a volume of its own: move
-                        type, storageClassName, selector, accessModes, labels and
-                        annotations to paths[].volume'
+                    - message: when paths is set, type, storageClassName, selector,
+                        accessModes, labels and annotations belong in paths[].volume
                       rule: '!has(self.paths) || !(has(self.type) || has(self.storageClassName)
                         || has(self.selector) || has(self.accessModes) || has(self.labels)
                         || has(self.annotations))'
                     - message: 'storageClassName, selector, accessModes, labels and
-                        annotations are of claims; drop them, or type: EmptyDir'
+                        annotations cannot be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
                         || has(self.selector) || has(self.accessModes) || has(self.labels)
                         || has(self.annotations))'
                   dataFsync:
                     description: |-
-                      dataFsync has blocks written through to their disk before a node answers; false when unset. A change restarts the nodes
-                      one at a time.
+                      dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to false. Changing it restarts the
+                      nodes one at a time.
                     type: boolean
                   env:
                     description: |-
-                      env are further variables of the container garage, at most 256. The names by which it gets its configuration and
-                      secrets are taken. A change restarts nodes.
+                      env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
+                      are reserved. Changing it restarts the affected nodes one at a time.
                     items:
                       properties:
                         name:
@@ -1569,17 +1578,16 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - message: GARAGE_CONFIG_FILE, and GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN
-                        and GARAGE_METRICS_TOKEN with and without _FILE, are the controller's
-                        own; use network.rpcSecretRef, admin.adminTokenSecretRef or
-                        admin.metricsTokenSecretRef
+                    - message: GARAGE_CONFIG_FILE, GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN,
+                        GARAGE_METRICS_TOKEN and their _FILE variants are reserved;
+                        use network.rpcSecretRef, admin.adminTokenSecretRef or admin.metricsTokenSecretRef
                       rule: self.all(e, !(e.name in ['GARAGE_CONFIG_FILE', 'GARAGE_RPC_SECRET',
                         'GARAGE_RPC_SECRET_FILE', 'GARAGE_ADMIN_TOKEN', 'GARAGE_ADMIN_TOKEN_FILE',
                         'GARAGE_METRICS_TOKEN', 'GARAGE_METRICS_TOKEN_FILE']))
                   envFrom:
                     description: |-
-                      envFrom are sources of further variables, at most 32, each with a prefix that keeps them apart from Garage's own. A
-                      change restarts nodes.
+                      envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
+                      name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
                     items:
                       properties:
                         configMapRef:
@@ -1607,28 +1615,27 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                     x-kubernetes-validations:
-                    - message: 'each needs a prefix with which no variable can begin
-                        with GARAGE_, such as EXTRA_: the controller gives Garage
-                        its secrets by those'
+                    - message: each source needs a prefix, such as EXTRA_, that cannot
+                        produce a reserved GARAGE_ variable
                       rule: self.all(e, has(e.prefix) && e.prefix != '' && !(e.prefix
                         in ['G', 'GA', 'GAR', 'GARA', 'GARAG', 'GARAGE']) && !e.prefix.startsWith('GARAGE_'))
                   layoutPolicy:
                     description: |-
-                      layoutPolicy says who makes the GarageNodes: the controller with Auto, users with Manual; spec.layoutPolicy when unset. Auto may
-                      become Manual, Manual stays.
+                      layoutPolicy selects who creates the storage GarageNodes: the operator (Auto) or the user (Manual). Defaults to
+                      spec.layoutPolicy. It cannot change from Manual to Auto.
                     enum:
                     - Auto
                     - Manual
                     type: string
                   metadata:
                     description: |-
-                      metadata is where each node keeps its identity and its tables. Needed while replicas is above 0 and nodes are made
-                      by the controller. Once there are nodes only its size may change, and only grow.
+                      metadata is the volume for each node's key and metadata database. It is required if the operator creates nodes.
+                      Immutable once nodes exist, except that size can increase.
                     minProperties: 1
                     properties:
                       accessModes:
-                        description: accessModes are the claim's; [ReadWriteOnce]
-                          when unset. They cannot change once there are nodes.
+                        description: accessModes are the access modes of the PVC.
+                          Defaults to [ReadWriteOnce]. Immutable once nodes exist.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1642,20 +1649,20 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are the claim's, at most 64. They
-                          cannot change once there are nodes.
+                        description: annotations are added to the PVC. Immutable once
+                          nodes exist.
                         maxProperties: 64
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are the claim's besides the controller's
-                          own, at most 64. They cannot change once there are nodes.
+                        description: labels are added to the PVC. Immutable once nodes
+                          exist.
                         maxProperties: 64
                         type: object
                       selector:
-                        description: selector chooses among volumes that exist. It
-                          cannot change once there are nodes.
+                        description: selector restricts the PersistentVolumes that
+                          the PVC can bind to. Immutable once nodes exist.
                         properties:
                           matchExpressions:
                             items:
@@ -1683,17 +1690,16 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the claim's size in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may grow, where the storage class can. A
-                          node's role in the layout takes its capacity from the size of its data, so that a larger one moves data; of an EmptyDir the size
-                          is used for nothing else.
+                          size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+                          It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
+                          node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
                         x-kubernetes-validations:
-                        - message: 'size can only grow: a claim does not shrink; put
-                            the old size back, or move the data to nodes with smaller
-                            volumes'
+                        - message: size cannot decrease, because PVCs cannot shrink;
+                            move the data to nodes with smaller volumes instead
                           rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
                             1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
                             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
@@ -1704,134 +1710,137 @@ spec:
                             ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
                         description: |-
-                          storageClassName is the claim's; the Kubernetes cluster's default class when unset. It cannot change once there are
-                          nodes.
+                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
+                          exist.
                         maxLength: 253
                         type: string
                       type:
-                        description: type is PersistentVolumeClaim, which it is when
-                          unset, or EmptyDir. It cannot change once there are nodes.
+                        description: type is PersistentVolumeClaim (the default) or
+                          EmptyDir. Immutable once nodes exist.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: a claim needs a size; give size, such as 100Gi
+                    - message: size is required for a PVC
                       rule: has(self.type) && self.type == 'EmptyDir' || has(self.size)
                     - message: 'storageClassName, selector, accessModes, labels and
-                        annotations are of claims; drop them, or type: EmptyDir'
+                        annotations cannot be set with type: EmptyDir'
                       rule: '!has(self.type) || self.type != ''EmptyDir'' || !(has(self.storageClassName)
                         || has(self.selector) || has(self.accessModes) || has(self.labels)
                         || has(self.annotations))'
                   metadataAutoSnapshotInterval:
                     description: |-
-                      metadataAutoSnapshotInterval is how often a node takes a snapshot of its database, as numbers with units (6h, 1d 12h),
-                      at least 10m; never when unset. Garage keeps the newest two. A change restarts the nodes one at a time.
+                      metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
+                      Garage keeps the two newest snapshots. Disabled by default. Changing it restarts the nodes one at a time.
                     maxLength: 63
                     minLength: 2
                     pattern: ^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$
                     type: string
                   metadataFsync:
                     description: |-
-                      metadataFsync has the database write through to its disk before it answers. Without it the database of a node whose machine loses its
-                      power may be damaged. When unset it is true with a replication factor of 1 or 2, unless database.engine is fjall, which has no such
-                      setting, and else false. A change restarts the nodes one at a time.
+                      metadataFsync flushes metadata to disk before a write is acknowledged. Without it, a power failure can corrupt
+                      the database. Defaults to true if the replication factor is 1 or 2 and the engine is not fjall, and to false
+                      otherwise. Changing it restarts the nodes one at a time.
                     type: boolean
                   metadataSnapshotsDir:
                     description: |-
-                      metadataSnapshotsDir is the folder for snapshots of the database, in the container and on one of the node's volumes;
-                      /data/metadata/snapshots when unset. A change restarts the nodes one at a time.
+                      metadataSnapshotsDir is the container directory for metadata snapshots. It must be on one of the node's volumes.
+                      Defaults to /data/metadata/snapshots. Changing it restarts the nodes one at a time.
                     maxLength: 255
                     minLength: 2
                     pattern: ^(/[A-Za-z0-9._@%+=,-]+)+$
                     type: string
                     x-kubernetes-validations:
-                    - message: a path has no parts . or ..
-                      rule: '!self.split(''/'').exists(s, s == ''.'' || s == ''..'')'
+                    - message: path must not contain . or .. segments
+                      rule: '!self.matches(''(^|/)[.][.]?(/|$)'')'
                   nodeSelector:
                     additionalProperties:
                       type: string
-                    description: nodeSelector are labels of the Kubernetes nodes that
-                      the Pods may run on, at most 64. A change restarts nodes.
+                    description: |-
+                      nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                      one at a time.
                     maxProperties: 64
                     type: object
                   podAnnotations:
                     additionalProperties:
                       type: string
-                    description: podAnnotations are annotations of the Pods, at most
-                      64. A change restarts nodes.
+                    description: podAnnotations are added to the Pods. Changing it
+                      restarts the affected nodes one at a time.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: annotations that begin with garage.rajsingh.info/ are
-                        the controller's own; drop them
+                    - message: annotations with the prefix garage.rajsingh.info/ are
+                        reserved for the operator
                       rule: self.all(k, !k.startsWith('garage.rajsingh.info/'))
                   podDisruptionBudget:
-                    description: podDisruptionBudget is how many nodes evictions may
-                      take at a time; one when unset. It may change.
+                    description: podDisruptionBudget limits concurrent evictions.
+                      Defaults to one Pod at a time. Mutable.
                     properties:
                       enabled:
                         default: true
-                        description: enabled is true when unset; false makes no PodDisruptionBudget.
+                        description: enabled creates a PodDisruptionBudget. Defaults
+                          to true. Mutable.
                         type: boolean
                       maxUnavailable:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: maxUnavailable is how many nodes (1), or percent
-                          of them (25%), may be away, in place of minAvailable.
+                        description: |-
+                          maxUnavailable is the number (1) or percentage (25%) of Pods that can be unavailable, as an alternative to
+                          minAvailable. Mutable.
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: give a number of nodes, or a percentage such as
-                            50%
+                        - message: must be a non-negative integer or a percentage
+                            such as 50%
                           rule: 'type(self) == int ? self >= 0 : self.matches(''^([0-9]|[1-9][0-9]|100)%$'')'
                       minAvailable:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: minAvailable is how many nodes (2), or percent
-                          of them (50%), have to stay; all but one when unset and
-                          there are several.
+                        description: |-
+                          minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
+                          cluster with several nodes. Mutable.
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: give a number of nodes, or a percentage such as
-                            50%
+                        - message: must be a non-negative integer or a percentage
+                            such as 50%
                           rule: 'type(self) == int ? self >= 0 : self.matches(''^([0-9]|[1-9][0-9]|100)%$'')'
                     type: object
                     x-kubernetes-validations:
-                    - message: minAvailable and maxUnavailable exclude each other;
-                        drop one
+                    - message: minAvailable and maxUnavailable are mutually exclusive
                       rule: '!(has(self.minAvailable) && has(self.maxUnavailable))'
                   podLabels:
                     additionalProperties:
                       type: string
-                    description: podLabels are labels of the Pods, at most 64. A change
-                      restarts nodes.
+                    description: podLabels are added to the Pods. Changing it restarts
+                      the affected nodes one at a time.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: labels that begin with garage.rajsingh.info/, and app.kubernetes.io/name,
-                        instance, component and managed-by, are the controller's own;
-                        drop them
+                    - message: the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component,managed-by}
+                        are reserved for the operator
                       rule: self.all(k, !k.startsWith('garage.rajsingh.info/') &&
                         !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance',
                         'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))
                   priorityClassName:
-                    description: priorityClassName is the Pods' priority class; the
-                      Kubernetes cluster's default when unset. A change restarts nodes.
+                    description: |-
+                      priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
+                      the affected nodes one at a time.
                     maxLength: 253
                     minLength: 1
                     type: string
                   pvcRetentionPolicy:
-                    description: pvcRetentionPolicy says what becomes of claims whose
-                      nodes go; they are kept when unset. It may change.
+                    description: |-
+                      pvcRetentionPolicy selects whether the PVCs of removed nodes are kept or deleted. They are kept by default.
+                      Mutable.
                     properties:
                       whenDeleted:
                         default: Retain
                         description: |-
-                          whenDeleted is what becomes of a node's claims when its GarageNode or the GarageCluster is deleted; Retain when unset. It
-                          may change.
+                          whenDeleted applies to a node's PVCs when its GarageNode or the GarageCluster is deleted. Defaults to Retain.
+                          Mutable.
                         enum:
                         - Retain
                         - Delete
@@ -1839,8 +1848,8 @@ spec:
                       whenScaled:
                         default: Retain
                         description: |-
-                          whenScaled is what becomes of the claims of nodes that a smaller storage.replicas has taken away, once they are drained; Retain
-                          when unset. It may change.
+                          whenScaled applies to the PVCs of a node that was drained by lowering storage.replicas. Defaults to Retain.
+                          Mutable.
                         enum:
                         - Retain
                         - Delete
@@ -1849,16 +1858,17 @@ spec:
                   replicas:
                     default: 3
                     description: |-
-                      replicas is the number of nodes that the controller makes, 0 to 50; 3 when unset. 0 is for a GarageCluster whose
-                      nodes users make, from its beginning or with the layout policy Manual. More nodes are added one settled layout at a time; of fewer, the last one
-                      goes first, once what it holds is elsewhere. Not looked at with the layout policy Manual.
+                      replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
+                      previous layout change to settle. Scaling down drains and removes the highest ordinal first, and cannot reach 0.
+                      Start with 0 to create all GarageNodes yourself. Ignored when the layout policy is Manual.
                     format: int32
                     maximum: 50
                     minimum: 0
                     type: integer
                   resources:
-                    description: resources are requests and limits of the container
-                      garage; none when unset. A change restarts nodes.
+                    description: |-
+                      resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
+                      affected nodes one at a time.
                     properties:
                       claims:
                         items:
@@ -1893,16 +1903,16 @@ spec:
                     type: object
                   rpcPublicAddr:
                     description: |-
-                      rpcPublicAddr is the host:port under which the other nodes reach a node; {ordinal} in it becomes the node's number. It
-                      goes before network.rpcPublicAddr. Without it they use the Pod's address. A change restarts the nodes one at a time.
+                      rpcPublicAddr is the host:port that each node advertises, with {ordinal} replaced by the node's ordinal. Defaults
+                      to network.rpcPublicAddr, or else the Pod's address. Changing it restarts the nodes one at a time.
                     maxLength: 262
                     minLength: 3
                     pattern: ^(\[[0-9A-Fa-f:.]+\]|([A-Za-z0-9._-]|\{ordinal\})+):([0-9]|\{ordinal\})+$
                     type: string
                   securityContext:
                     description: |-
-                      securityContext replaces the Pods' whole one, which is user, group and fsGroup 1000, not root, and the runtime's
-                      seccomp profile. A change restarts nodes.
+                      securityContext replaces the default Pod security context: non-root, with user, group and fsGroup 1000 and the
+                      RuntimeDefault seccomp profile. Changing it restarts the affected nodes one at a time.
                     properties:
                       appArmorProfile:
                         properties:
@@ -1982,8 +1992,8 @@ spec:
                         type: object
                     type: object
                   tolerations:
-                    description: tolerations are the Pods', at most 64. A change restarts
-                      nodes.
+                    description: tolerations are added to the Pods. Changing it restarts
+                      the affected nodes one at a time.
                     items:
                       properties:
                         effect:
@@ -2002,8 +2012,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: topologySpreadConstraints are the Pods', at most
-                      16. A change restarts nodes.
+                    description: topologySpreadConstraints are added to the Pods.
+                      Changing it restarts the affected nodes one at a time.
                     items:
                       properties:
                         labelSelector:
@@ -2061,15 +2071,13 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
                 x-kubernetes-validations:
-                - message: 'storage.metadata cannot be removed, and its type cannot
-                    change, once there are nodes: they would lose who they are; put
-                    it back, or make a new GarageCluster'
+                - message: storage.metadata cannot be removed or change type once
+                    nodes exist, because they would lose their node IDs
                   rule: 'oldSelf.replicas == 0 || !has(oldSelf.metadata) || (has(self.metadata)
                     && (has(self.metadata.type) ? self.metadata.type : ''-'') == (has(oldSelf.metadata.type)
                     ? oldSelf.metadata.type : ''-''))'
-                - message: 'storageClassName, accessModes, selector, labels and annotations
-                    of storage.metadata cannot change once there are nodes: claims
-                    that exist do not change; only size may grow'
+                - message: storageClassName, accessModes, selector, labels and annotations
+                    of storage.metadata are immutable once nodes exist
                   rule: oldSelf.replicas == 0 || !has(oldSelf.metadata) || !has(self.metadata)
                     || (has(self.metadata.storageClassName) == has(oldSelf.metadata.storageClassName)
                     && (!has(self.metadata.storageClassName) || self.metadata.storageClassName
@@ -2083,15 +2091,13 @@ spec:
                     && has(self.metadata.annotations) == has(oldSelf.metadata.annotations)
                     && (!has(self.metadata.annotations) || self.metadata.annotations
                     == oldSelf.metadata.annotations))
-                - message: 'storage.data cannot be removed, and its type cannot change,
-                    once there are nodes: they would lose what they hold; put it back,
-                    or make a new GarageCluster'
+                - message: storage.data cannot be removed or change type once nodes
+                    exist, because they would lose their data
                   rule: 'oldSelf.replicas == 0 || !has(oldSelf.data) || (has(self.data)
                     && (has(self.data.type) ? self.data.type : ''-'') == (has(oldSelf.data.type)
                     ? oldSelf.data.type : ''-''))'
-                - message: 'storageClassName, accessModes, selector, labels and annotations
-                    of storage.data cannot change once there are nodes: claims that
-                    exist do not change; only size may grow'
+                - message: storageClassName, accessModes, selector, labels and annotations
+                    of storage.data are immutable once nodes exist
                   rule: oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data)
                     || (has(self.data.storageClassName) == has(oldSelf.data.storageClassName)
                     && (!has(self.data.storageClassName) || self.data.storageClassName
@@ -2103,44 +2109,48 @@ spec:
                     == has(oldSelf.data.labels) && (!has(self.data.labels) || self.data.labels
                     == oldSelf.data.labels) && has(self.data.annotations) == has(oldSelf.data.annotations)
                     && (!has(self.data.annotations) || self.data.annotations == oldSelf.data.annotations))
-                - message: 'storage.data.paths cannot be added, moved or removed once
-                    there are nodes: a path is a disk''s identity; grow a size, mark
-                    a path readOnly, or make a new GarageCluster'
+                - message: storage.data.paths cannot be added, changed, reordered
+                    or removed once nodes exist; increase a size, mark a path readOnly,
+                    or create a new GarageCluster
                   rule: 'oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data)
-                    || (has(self.data.paths) ? self.data.paths.map(p, p.path) : [])
-                    == (has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path)
-                    : [])'
+                    || [has(self.data.paths) ? self.data.paths.map(p, p.path) : []]
+                    == [has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path)
+                    : []]'
               webApi:
-                description: webApi is the listener that serves buckets as web sites;
-                  it is on when unset. A change restarts the nodes one at a time.
+                description: |-
+                  webApi configures static website hosting from buckets. Enabled by default. Changing it restarts the nodes one at
+                  a time.
                 properties:
                   addHostToMetrics:
-                    description: addHostToMetrics adds the host name of a request
-                      to the metrics; false when unset.
+                    description: |-
+                      addHostToMetrics labels website metrics with the requested host name. Defaults to false. Changing it restarts the
+                      nodes one at a time.
                     type: boolean
                   bindAddress:
-                    description: bindAddress is 0.0.0.0 or [::] with a port, and goes
-                      before bindPort; [::] and bindPort when unset.
+                    description: |-
+                      bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
+                      [::]:<bindPort>. Changing it restarts the nodes one at a time.
                     maxLength: 13
                     minLength: 6
                     pattern: ^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$
                     type: string
                   bindPort:
                     default: 3902
-                    description: bindPort is the port, 1 to 65535; 3902 when unset.
+                    description: bindPort is the website port. Defaults to 3902. Changing
+                      it restarts the nodes one at a time.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   enabled:
                     default: true
-                    description: enabled is true when unset; false has no listener.
-                      A change restarts the nodes one at a time.
+                    description: enabled turns on website hosting. Defaults to true.
+                      Changing it restarts the nodes one at a time.
                     type: boolean
                   rootDomain:
                     description: |-
-                      rootDomain is the domain under which a bucket's name is a site's host name; .<name>.<namespace>.svc when unset. A
-                      change restarts the nodes one at a time.
+                      rootDomain is the domain suffix that follows the bucket name in a website's host name. Defaults to
+                      .<name>.<namespace>.svc. Changing it restarts the nodes one at a time.
                     maxLength: 253
                     minLength: 1
                     pattern: ^\.?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$
@@ -2148,30 +2158,30 @@ spec:
                 type: object
               workers:
                 description: |-
-                  workers are settings of Garage's background workers. They are written to each node while it runs, and restart nothing. What is
-                  unset is left as each node has it.
+                  workers tunes Garage's background workers. Changes apply without a restart. For an unset field, each node keeps
+                  its current value.
                 minProperties: 1
                 properties:
                   resyncTranquility:
-                    description: resyncTranquility is how long the workers that check
-                      blocks rest after each, as a multiple of the time that it took,
-                      0 to 1000.
+                    description: |-
+                      resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it. If
+                      unset, each node keeps its value. Mutable.
                     format: int32
                     maximum: 1000
                     minimum: 0
                     type: integer
                   resyncWorkerCount:
                     description: |-
-                      resyncWorkerCount is how many workers of a node check blocks, fetch those that it lacks and give away those that it is not to
-                      keep, 1 to 8.
+                      resyncWorkerCount is the number of resync workers per node, from 1 to 8. They fetch missing blocks and hand off
+                      blocks that belong on other nodes. If unset, each node keeps its value. Mutable.
                     format: int32
                     maximum: 8
                     minimum: 1
                     type: integer
                   scrubTranquility:
                     description: |-
-                      scrubTranquility is how long the worker that looks for broken blocks rests after each, as a multiple of the time that it took, 0
-                      to 1000.
+                      scrubTranquility is how long the scrub worker pauses after each block, as a multiple of the time spent on it. If
+                      unset, each node keeps its value. Mutable.
                     format: int32
                     maximum: 1000
                     minimum: 0
@@ -2179,8 +2189,8 @@ spec:
                 type: object
               zone:
                 description: |-
-                  zone is the zone in the layout of every node that the controller makes; default when unset. Garage spreads
-                  copies over zones. It may change, which moves data.
+                  zone is the layout zone of operator-created nodes. Garage spreads replicas across zones. Defaults to "default".
+                  Changing it rebalances data.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
@@ -2189,28 +2199,25 @@ spec:
             - storage
             type: object
             x-kubernetes-validations:
-            - message: storage.metadata and storage.data are needed while storage.replicas
-                is above 0; give both, or set storage.replicas to 0 when the GarageCluster
-                is made
+            - message: storage.metadata and storage.data are required when storage.replicas
+                is above 0 and the layout policy is Auto
               rule: '(has(self.storage.layoutPolicy) ? self.storage.layoutPolicy :
                 self.layoutPolicy) == ''Manual'' || self.storage.replicas == 0 ||
                 (has(self.storage.metadata) && has(self.storage.data))'
-            - message: 'storage.replicas cannot go down to 0: the last node would
-                have nobody to give its data to; delete the GarageCluster, or keep
-                at least as many nodes as replication.factor'
+            - message: storage.replicas cannot decrease to 0, because the last node
+                cannot be drained; keep at least replication.factor nodes or delete
+                the GarageCluster
               rule: 'self.storage.replicas > 0 || oldSelf.storage.replicas == 0 ||
                 (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy : self.layoutPolicy)
                 == ''Manual'''
-            - message: 'the storage group cannot go back from Manual to Auto: the
-                GarageNodes are somebody else''s by now; keep Manual, or make a new
-                GarageCluster'
+            - message: layoutPolicy cannot change from Manual to Auto, because the
+                GarageNodes are now user-managed
               rule: '(has(oldSelf.storage.layoutPolicy) ? oldSelf.storage.layoutPolicy
                 : oldSelf.layoutPolicy) != ''Manual'' || (has(self.storage.layoutPolicy)
                 ? self.storage.layoutPolicy : self.layoutPolicy) == ''Manual'''
-            - message: 'rpc, s3, web, admin and k2v listen in one Pod and each needs
-                a port of its own: change one of network.rpcBindPort (3901), s3Api.bindPort
-                (3900), webApi.bindPort (3902), admin.bindPort (3903), k2vApi.bindPort
-                (3904), or the bindAddress that stands for it'
+            - message: listener ports must be distinct; change network.rpcBindPort
+                (3901), s3Api.bindPort (3900), webApi.bindPort (3902), admin.bindPort
+                (3903), k2vApi.bindPort (3904) or the corresponding bind address
               rule: '[[has(self.network) ? (has(self.network.rpcBindAddress) ? int(self.network.rpcBindAddress.substring(self.network.rpcBindAddress.lastIndexOf('':'')
                 + 1)) : self.network.rpcBindPort) : 3901, has(self.s3Api) ? (has(self.s3Api.bindAddress)
                 ? int(self.s3Api.bindAddress.substring(self.s3Api.bindAddress.lastIndexOf('':'')
@@ -2222,51 +2229,49 @@ spec:
                 ? int(self.k2vApi.bindAddress.substring(self.k2vApi.bindAddress.lastIndexOf('':'')
                 + 1)) : self.k2vApi.bindPort) : -2]].all(ports, ports.all(p, ports.exists_one(q,
                 q == p)))'
-            - message: 'the port of the Admin API cannot change: the controller proves
-                by it what each node holds; put the old port back, or make a new GarageCluster'
+            - message: the Admin API port is immutable, because the operator must
+                reach every node during a rollout or drain
               rule: '(has(self.admin) ? (has(self.admin.bindAddress) ? int(self.admin.bindAddress.substring(self.admin.bindAddress.lastIndexOf('':'')
                 + 1)) : self.admin.bindPort) : 3903) == (has(oldSelf.admin) ? (has(oldSelf.admin.bindAddress)
                 ? int(oldSelf.admin.bindAddress.substring(oldSelf.admin.bindAddress.lastIndexOf('':'')
                 + 1)) : oldSelf.admin.bindPort) : 3903)'
-            - message: 'network.rpcSecretRef cannot be added, changed or removed:
-                nodes with two RPC secrets do not find each other; put the old one
-                back, or make a new GarageCluster'
+            - message: network.rpcSecretRef cannot be added, changed or removed, because
+                nodes with different RPC secrets cannot connect
               rule: '(has(self.network) && has(self.network.rpcSecretRef) ? self.network.rpcSecretRef.name
                 + ''/'' + (has(self.network.rpcSecretRef.key) ? self.network.rpcSecretRef.key
                 : ''rpc-secret'') : ''-'') == (has(oldSelf.network) && has(oldSelf.network.rpcSecretRef)
                 ? oldSelf.network.rpcSecretRef.name + ''/'' + (has(oldSelf.network.rpcSecretRef.key)
                 ? oldSelf.network.rpcSecretRef.key : ''rpc-secret'') : ''-'')'
-            - message: 'database.engine cannot change: every node would begin with
-                an empty database; put the old engine back, or make a new GarageCluster
-                and copy the buckets over'
+            - message: database.engine is immutable, because every node would start
+                with an empty database; create a new GarageCluster and copy the buckets
               rule: '(has(self.database) ? self.database.engine : ''lmdb'') == (has(oldSelf.database)
                 ? oldSelf.database.engine : ''lmdb'')'
           status:
-            description: status is what the controller last saw.
+            description: status is the most recently observed state.
             minProperties: 1
             properties:
               buildInfo:
-                description: buildInfo is what the nodes run.
+                description: buildInfo describes the running Garage build.
                 minProperties: 1
                 properties:
                   version:
-                    description: version is Garage's version as the first node that
-                      is up reports it.
+                    description: version is the Garage version reported by the first
+                      connected node.
                     maxLength: 128
                     minLength: 1
                     type: string
                 type: object
               clusterId:
-                description: 'clusterId stands for the store: the identity of one
-                  of its nodes, kept for as long as that node is there.'
+                description: clusterId identifies the cluster. It is the ID of one
+                  node and is stable while that node exists.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[0-9a-f]{64}$
                 type: string
               conditions:
                 description: |-
-                  conditions are Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady, StorageRolloutReady and
-                  StorageDrainReady, and Suspended while nothing is changed on a person's order.
+                  conditions include Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady,
+                  StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance.
                 items:
                   properties:
                     lastTransitionTime:
@@ -2307,9 +2312,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               credentialSnapshots:
-                description: credentialSnapshots are the Secrets with the tokens that
-                  nodes are, or were, started with. One that nothing names any more
-                  goes.
+                description: |-
+                  credentialSnapshots lists the Secrets that contain copies of the tokens that nodes were started with. The
+                  operator deletes a Secret once it is no longer referenced.
                 items:
                   maxLength: 253
                   minLength: 1
@@ -2318,13 +2323,13 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               drainingNodes:
-                description: drainingNodes is the number of nodes that still give
-                  data away, or that a drain looks at.
+                description: drainingNodes is the number of nodes that are still handing
+                  off data or whose drain is being verified.
                 format: int32
                 minimum: 0
                 type: integer
               endpoints:
-                description: endpoints are the addresses of the store.
+                description: endpoints are the network addresses of the Garage cluster.
                 minProperties: 1
                 properties:
                   admin:
@@ -2333,8 +2338,8 @@ spec:
                     minLength: 1
                     type: string
                   rpc:
-                    description: rpc is the host:port under which the nodes' addresses
-                      are found.
+                    description: rpc is the host:port that resolves to the RPC addresses
+                      of the nodes.
                     maxLength: 512
                     minLength: 1
                     type: string
@@ -2345,7 +2350,7 @@ spec:
                     type: string
                 type: object
               health:
-                description: health is Garage's own view of itself.
+                description: health is the cluster health that Garage reports.
                 properties:
                   available:
                     description: available is true while every partition can be read
@@ -2360,8 +2365,8 @@ spec:
                     description: healthy is true while every storage node is up.
                     type: boolean
                   knownNodes:
-                    description: knownNodes is the number of nodes that were ever
-                      seen.
+                    description: knownNodes is the number of nodes that Garage has
+                      seen, connected or not.
                     format: int32
                     minimum: 0
                     type: integer
@@ -2372,8 +2377,8 @@ spec:
                     minimum: 0
                     type: integer
                   partitionsAllOk:
-                    description: partitionsAllOk is the number of partitions with
-                      every node up.
+                    description: partitionsAllOk is the number of partitions whose
+                      replicas are all on connected nodes.
                     format: int32
                     minimum: 0
                     type: integer
@@ -2384,20 +2389,19 @@ spec:
                     minimum: 0
                     type: integer
                   status:
-                    description: 'status is Garage''s word for it: healthy, degraded
-                      or unavailable.'
+                    description: status is healthy, degraded or unavailable.
                     maxLength: 64
                     minLength: 1
                     type: string
                   storageNodes:
-                    description: storageNodes is the number of nodes of the layout
-                      that hold data.
+                    description: storageNodes is the number of storage nodes in the
+                      layout.
                     format: int32
                     minimum: 0
                     type: integer
                   storageNodesOk:
-                    description: storageNodesOk is the number of nodes of the layout
-                      that hold data and are up.
+                    description: storageNodesOk is the number of connected storage
+                      nodes in the layout.
                     format: int32
                     minimum: 0
                     type: integer
@@ -2414,41 +2418,41 @@ spec:
                 - storageNodesOk
                 type: object
               lastOperation:
-                description: lastOperation is the last order by annotation, and how
-                  it ended.
+                description: lastOperation is the most recent operation requested
+                  by annotation, with its result.
                 properties:
                   consumed:
-                    description: 'consumed says that its annotation was taken away:
-                      one like it is another order.'
+                    description: consumed reports whether the annotation has been
+                      removed. After that, an identical annotation is a new request.
                     type: boolean
                   error:
-                    description: error says why not.
+                    description: error describes why the operation failed.
                     maxLength: 1024
                     minLength: 1
                     type: string
                   hash:
-                    description: hash is of what an order about the layout is carried
-                      out on.
+                    description: hash identifies the layout state that a layout operation
+                      applies to.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
                   succeeded:
-                    description: succeeded says whether it did what it was to do;
-                      unset while it is being carried out.
+                    description: succeeded reports whether the operation succeeded.
+                      It is unset while the operation is running.
                     type: boolean
                   triggeredAt:
-                    description: triggeredAt is when it was begun.
+                    description: triggeredAt is when the operation started.
                     format: date-time
                     type: string
                   type:
-                    description: type is the annotation without its prefix.
+                    description: type is the annotation name without its prefix.
                     maxLength: 63
                     minLength: 1
                     type: string
                   value:
-                    description: value is the annotation's, or what there is room
-                      for of it.
+                    description: value is the annotation value, truncated to fit this
+                      field.
                     maxLength: 1024
                     minLength: 0
                     type: string
@@ -2459,24 +2463,24 @@ spec:
                 type: object
               layoutChange:
                 description: |-
-                  layoutChange is the change of the layout that was last begun. It is written before the change is, so that what is staged in
-                  the layout is known as the controller's own afterwards.
+                  layoutChange records the operator's most recent layout change. It is written before the change is staged, so that
+                  the operator can recognize its own staged changes after a restart.
                 properties:
                   hash:
-                    description: hash is of its content.
+                    description: hash is a hash of the staged changes.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
                   refused:
-                    description: refused is Garage's reason for not making it. It
-                      is not tried again before the layout or the change is another
-                      one.
+                    description: |-
+                      refused is the error with which Garage rejected the change. The operator retries only after the layout or the
+                      desired change differs.
                     maxLength: 1024
                     minLength: 1
                     type: string
                   version:
-                    description: version is the number of the layout that it makes.
+                    description: version is the layout version that the change creates.
                     format: int64
                     minimum: 1
                     type: integer
@@ -2485,50 +2489,50 @@ spec:
                 - version
                 type: object
               layoutDiagnosis:
-                description: layoutDiagnosis says in a sentence what the layout waits
-                  for.
+                description: layoutDiagnosis explains what the layout is waiting for.
                 maxLength: 4096
                 minLength: 1
                 type: string
               layoutHistory:
-                description: layoutHistory are the layouts that Garage still knows.
+                description: layoutHistory lists the layout versions that Garage still
+                  tracks.
                 properties:
                   currentVersion:
-                    description: currentVersion is the version that is applied.
+                    description: currentVersion is the version of the applied layout.
                     format: int64
                     minimum: 0
                     type: integer
                   minAck:
-                    description: minAck is the version that every node knows.
+                    description: minAck is the highest layout version that every node
+                      has acknowledged.
                     format: int64
                     minimum: 0
                     type: integer
                   versions:
-                    description: versions are the newest layouts, at most 64, oldest
-                      first.
+                    description: versions lists up to 64 of the most recent layout
+                      versions, oldest first.
                     items:
-                      description: LayoutVersion is one layout.
+                      description: LayoutVersion summarizes one version of the layout.
                       properties:
                         gatewayNodes:
-                          description: gatewayNodes is the number of its nodes that
-                            hold none.
+                          description: gatewayNodes is the number of gateway nodes
+                            in the layout. Gateways store no data.
                           format: int32
                           minimum: 0
                           type: integer
                         status:
-                          description: 'status is Garage''s word for it: Current,
-                            Draining or Historical.'
+                          description: status is Current, Draining or Historical.
                           maxLength: 64
                           minLength: 1
                           type: string
                         storageNodes:
-                          description: storageNodes is the number of its nodes that
-                            hold data.
+                          description: storageNodes is the number of storage nodes
+                            in the layout.
                           format: int32
                           minimum: 0
                           type: integer
                         version:
-                          description: version is its number.
+                          description: version is the layout version number.
                           format: int64
                           minimum: 0
                           type: integer
@@ -2548,19 +2552,19 @@ spec:
                 - minAck
                 type: object
               layoutVersion:
-                description: layoutVersion is the version of the layout that is applied.
+                description: layoutVersion is the version of the applied layout.
                 format: int64
                 minimum: 0
                 type: integer
               observedGeneration:
-                description: observedGeneration is the generation that the rest of
-                  the status speaks of.
+                description: observedGeneration is the metadata.generation that this
+                  status describes.
                 format: int64
                 minimum: 1
                 type: integer
               phase:
-                description: 'phase sums the status up in a word: Pending with no
-                  node ready, Degraded with some, Running with all.'
+                description: 'phase summarizes the status: Pending if no node is ready,
+                  Degraded if some are, and Running if all are.'
                 enum:
                 - Pending
                 - Creating
@@ -2573,32 +2577,32 @@ spec:
                 - Unknown
                 type: string
               readyReplicas:
-                description: readyReplicas is the number of nodes that are known,
-                  connected and in the layout.
+                description: readyReplicas is the number of nodes that have a known
+                  ID, are connected and have a layout role.
                 format: int32
                 minimum: 0
                 type: integer
               replicas:
-                description: replicas is the number of nodes that are wanted.
+                description: replicas is the desired number of nodes.
                 format: int32
                 minimum: 0
                 type: integer
               scaleReplicas:
-                description: scaleReplicas is the number of nodes that the controller
-                  made, for the scale subresource.
+                description: scaleReplicas is the number of operator-created nodes,
+                  as reported by the scale subresource.
                 format: int32
                 minimum: 0
                 type: integer
               scaleSelector:
-                description: scaleSelector selects the Pods of the nodes that the
-                  controller made, for the scale subresource.
+                description: scaleSelector is the label selector for the Pods of operator-created
+                  nodes, as reported by the scale subresource.
                 maxLength: 512
                 minLength: 1
                 type: string
               storageDrain:
                 description: |-
-                  storageDrain is the removal of one node that is under way. It is written before anything is touched, and stays until the
-                  node is gone, or has its role again.
+                  storageDrain records the drain in progress. It is written before the drain starts, and cleared when the node is
+                  deleted or its role is restored.
                 properties:
                   blocks:
                     description: blocks is how many lie on the node's disks, as a
@@ -3047,42 +3051,40 @@ spec:
                 - targetHash
                 type: object
               storageReadyReplicas:
-                description: storageReadyReplicas is the number of ready nodes that
-                  hold data.
+                description: storageReadyReplicas is the number of ready storage nodes.
                 format: int32
                 minimum: 0
                 type: integer
               storageReplicas:
-                description: storageReplicas is the number of wanted nodes that hold
-                  data.
+                description: storageReplicas is the desired number of storage nodes.
                 format: int32
                 minimum: 0
                 type: integer
               storageRollout:
-                description: storageRollout is the replacement of one node's Pod that
-                  is under way. It is written before anything is touched.
+                description: storageRollout records the Pod replacement in progress.
+                  It is written before the replacement starts.
                 properties:
                   desiredConfigHash:
-                    description: desiredConfigHash is of the garage.toml that the
-                      new Pod starts with.
+                    description: desiredConfigHash is the hash of the new Pod's garage.toml.
                     maxLength: 64
                     minLength: 1
                     type: string
                   desiredPodSpecHash:
-                    description: desiredPodSpecHash is of everything else that the
-                      new Pod starts with.
+                    description: desiredPodSpecHash is the hash of the new Pod's template,
+                      excluding garage.toml.
                     maxLength: 64
                     minLength: 1
                     type: string
                   garageNodeId:
-                    description: garageNodeId is the identity that the new Pod has
-                      to have.
+                    description: garageNodeId is the node ID that the new Pod must
+                      report.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
                   garageNodeName:
-                    description: garageNodeName is the node's name.
+                    description: garageNodeName is the name of the GarageNode being
+                      restarted.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -3092,19 +3094,19 @@ spec:
                     minLength: 1
                     type: string
                   persistentVolumeClaims:
-                    description: persistentVolumeClaims are the node's claims, which
-                      are held until the new Pod is back.
+                    description: persistentVolumeClaims lists the node's PVCs. A finalizer
+                      protects them until the new Pod has rejoined.
                     items:
-                      description: KeptClaim is a claim that is held while its node's
-                        Pod is replaced.
+                      description: KeptClaim identifies a PVC that is protected from
+                        deletion while its Pod is replaced.
                       properties:
                         name:
-                          description: name is the claim's name.
+                          description: name is the name of the PVC.
                           maxLength: 253
                           minLength: 1
                           type: string
                         uid:
-                          description: uid is its UID.
+                          description: uid is the UID of the PVC.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -3118,19 +3120,20 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   previousPodUid:
-                    description: previousPodUid is the Pod that goes, or has gone.
+                    description: previousPodUid is the UID of the Pod being replaced.
                     maxLength: 63
                     minLength: 1
                     type: string
                   recoveryRequest:
-                    description: recoveryRequest is the value of the annotation recover-storage-rollout
-                      that was last obeyed.
+                    description: recoveryRequest is the last handled value of the
+                      recover-storage-rollout annotation.
                     maxLength: 253
                     minLength: 1
                     type: string
                   retiredWorkloadUids:
-                    description: retiredWorkloadUids are StatefulSets of the node
-                      that were replaced meanwhile. At 32 the replacement stops.
+                    description: |-
+                      retiredWorkloadUids lists the UIDs of the node's StatefulSets that were replaced during this restart. The rollout
+                      stops at 32 entries.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -3139,8 +3142,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   workloadUid:
-                    description: workloadUid is the StatefulSet that makes the new
-                      Pod.
+                    description: workloadUid is the UID of the StatefulSet that creates
+                      the new Pod.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -3158,25 +3161,24 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: 'the name is at most 41 characters: the names of nodes are built
-            from it, and the label with a StatefulSet''s revision ends at 63'
+        - message: name must be at most 41 characters, so that the names and labels
+            derived from it fit in 63
           rule: size(self.metadata.name) <= 41
-        - message: 'the name begins with a letter and has no dots: Services are named
-            after it'
+        - message: name must start with a letter and contain no dots, because it is
+            used as a Service name
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$')
-        - message: 'the spec stays as it is while a node is being taken away: wait
-            until status.storageDrain is gone, or call that off, by storage.replicas
-            back to the number with which that node is the last one, or by taking
-            the annotation garage.rajsingh.info/drain off it'
+        - message: spec cannot change during a drain; wait until status.storageDrain
+            is cleared, or cancel the drain by raising storage.replicas to the node's
+            ordinal plus one or by removing its garage.rajsingh.info/drain annotation
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec
             == oldSelf.spec || (self.spec.storage.replicas > oldSelf.spec.storage.replicas
             && oldSelf.status.storageDrain.garageNodeName.matches(''-storage-[0-9]{1,2}$'')
             && int(oldSelf.status.storageDrain.garageNodeName.substring(oldSelf.status.storageDrain.garageNodeName.lastIndexOf(''-'')
             + 1)) == self.spec.storage.replicas - 1)'
-        - message: 'storage.replicas, storage.capacityReservePercent, zone, defaultNodeTags,
-            the zone redundancy and the layout policies stay as they are while a Pod
-            is being replaced: wait until status.storageRollout is gone; where that
-            is stuck, correct what the Pods run, such as the image'
+        - message: storage.replicas, storage.capacityReservePercent, zone, defaultNodeTags,
+            zone redundancy and layoutPolicy cannot change while a Pod is being replaced;
+            wait until status.storageRollout is cleared, or fix the image or configuration
+            if the rollout is stuck
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageRollout)) || ((self.spec.storage.replicas
             == oldSelf.spec.storage.replicas || has(oldSelf.status.storageDrain))
             && (has(self.spec.layoutPolicy) ? [self.spec.layoutPolicy] : []) == (has(oldSelf.spec.layoutPolicy)
@@ -3192,10 +3194,9 @@ spec:
             ? [oldSelf.spec.storage.layoutPolicy] : []) && (has(self.spec.storage.capacityReservePercent)
             ? [self.spec.storage.capacityReservePercent] : []) == (has(oldSelf.spec.storage.capacityReservePercent)
             ? [oldSelf.spec.storage.capacityReservePercent] : []))'
-        - message: 'storage.replicas can go down when every node runs what the spec
-            asks for, the store is healthy, and replication.consistencyMode is consistent:
-            wait for the condition StorageRolloutReady and for status.health, and
-            lower it then'
+        - message: storage.replicas can decrease only when StorageRolloutReady is
+            True, status.health.healthy is true and replication.consistencyMode is
+            consistent
           rule: self.spec.storage.replicas >= oldSelf.spec.storage.replicas || !has(oldSelf.status)
             || !has(oldSelf.status.layoutVersion) || (self.spec.replication.consistencyMode
             == 'consistent' && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,

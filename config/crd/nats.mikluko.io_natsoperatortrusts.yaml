@@ -28,8 +28,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          NatsOperatorTrust is whom a NATS cluster trusts: a NATS operator and its system account (nats-operator v1 design,
-          5.1 Keys and trust). It holds public material only.
+          NatsOperatorTrust provides the JWTs of the NATS operator and system account that a NatsCluster trusts. It contains no
+          private keys.
         properties:
           apiVersion:
             description: |-
@@ -49,7 +49,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says whom to trust.
+            description: spec identifies the trusted NATS operator.
             minProperties: 1
             properties:
               operatorJWT:
@@ -61,8 +61,8 @@ spec:
                 type: string
               operatorRef:
                 description: |-
-                  operatorRef names a NatsOperator of the same Kubernetes cluster, whose controller writes both JWTs into the
-                  status. No such controller comes with this version: set operatorJWT and systemAccountJWT.
+                  operatorRef names a NatsOperator whose controller writes both JWTs to status. This release does not include that
+                  controller, so set operatorJWT and systemAccountJWT instead. Mutable.
                 properties:
                   name:
                     description: name is the object's name.
@@ -71,8 +71,8 @@ spec:
                     type: string
                   namespace:
                     description: |-
-                      namespace is the object's namespace; the referrer's own when unset. Another namespace has to admit the
-                      reference by a NatsReferenceGrant.
+                      namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                      allow the reference with a NatsReferenceGrant.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -81,23 +81,24 @@ spec:
                 type: object
               systemAccountJWT:
                 description: |-
-                  systemAccountJWT is the JWT of the NATS operator's system account, signed by the operator. A change restarts
-                  nothing: running servers take it as a claims update, and starting ones read it from their configuration.
+                  systemAccountJWT is the system account's JWT, signed by the NATS operator. Changing it causes no restart: running
+                  servers accept it as a JWT claims update, and new servers read it from their configuration.
                 maxLength: 65536
                 minLength: 1
                 type: string
             type: object
             x-kubernetes-validations:
-            - message: 'operatorJWT and systemAccountJWT go together: set both'
+            - message: operatorJWT and systemAccountJWT must be set together
               rule: has(self.operatorJWT) == has(self.systemAccountJWT)
             - message: set either operatorRef, or operatorJWT and systemAccountJWT
               rule: has(self.operatorRef) != has(self.operatorJWT)
           status:
-            description: status is filled in for a spec with operatorRef.
+            description: status contains the resolved JWTs when spec.operatorRef is
+              set.
             minProperties: 1
             properties:
               conditions:
-                description: conditions are Ready.
+                description: conditions include Ready.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -158,8 +159,8 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               observedGeneration:
-                description: observedGeneration is the generation that the rest of
-                  the status speaks of.
+                description: observedGeneration is the metadata.generation that this
+                  status describes.
                 format: int64
                 minimum: 1
                 type: integer
@@ -169,7 +170,7 @@ spec:
                 minLength: 1
                 type: string
               systemAccountJWT:
-                description: systemAccountJWT is the JWT of its system account.
+                description: systemAccountJWT is the system account's JWT.
                 maxLength: 65536
                 minLength: 1
                 type: string

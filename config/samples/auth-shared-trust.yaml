@@ -1,6 +1,6 @@
-# One trust for the NatsClusters of several namespaces: it lies with the platform team, whose grant says who may name
-# it. Without the grant NatsCluster guarded reads Progressing False, NoGrant; the JWTs are yours to put in, as in
-# auth.yaml. The namespaces nats-system and apps have to be there.
+# A NatsOperatorTrust shared across namespaces. Without the NatsReferenceGrant, the NatsCluster reports
+# Progressing=False with reason NoGrant. Create the namespaces nats-system and apps first, and replace the placeholder
+# JWTs as described in auth.yaml.
 apiVersion: nats.mikluko.io/v1beta1
 kind: NatsOperatorTrust
 metadata:

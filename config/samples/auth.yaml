@@ -1,10 +1,7 @@
-# Only users of accounts that your NATS operator signed may connect, and the controller speaks to the servers as a user
-# of the system account: it reloads what a running server can take over, instead of restarting it.
-#
-# Put your own JWTs in, as nsc prints them (docs/natscluster.md, "Auth"). As it stands NatsCluster guarded reads
-# Progressing False, TrustInvalid, and nothing is created. The Secret with the system user's credentials is yours to
-# make:
-#
+# JWT authentication. Only users of accounts signed by your NATS operator can connect. The controller connects as a
+# system account user, which lets it reload configuration without restarting servers.
+# Replace the placeholder JWTs with your own from nsc. Until then, the NatsCluster reports Progressing=False with
+# reason TrustInvalid and has no servers. Create the Secret with the system user's credentials first:
 #   kubectl create secret generic guarded-system --from-file=user.creds=system.creds
 apiVersion: nats.mikluko.io/v1beta1
 kind: NatsOperatorTrust

@@ -1,5 +1,5 @@
-# Clients connect with TLS. The Secret, of type kubernetes.io/tls, is yours to make; until it is there nothing is
-# created. A certificate for the names relay.<namespace>.svc and *.relay-headless.<namespace>.svc fits.
+# TLS for client connections. No server starts until you create the kubernetes.io/tls Secret. The certificate should
+# cover relay.<namespace>.svc and *.relay-headless.<namespace>.svc.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

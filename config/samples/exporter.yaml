@@ -1,4 +1,4 @@
-# The exporter from a registry of your own, with more memory, and reachable for Prometheus in another namespace.
+# An exporter from a private registry, with more memory and access for Prometheus in another namespace.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

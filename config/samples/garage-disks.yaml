@@ -1,4 +1,4 @@
-# Nodes with three disks each, of which one is being emptied: Garage reads from it and writes to the others.
+# Three data volumes per node. One is read-only, so Garage writes new blocks to the other two.
 apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster
 metadata:

@@ -1,4 +1,4 @@
-# Three nodes, three copies of everything; secrets are the controller's.
+# Three nodes with replication factor 3. The operator generates the RPC secret and admin token.
 apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster
 metadata:

@@ -1,5 +1,5 @@
-# What else can be asked for: another database, listeners, a Service for clients outside, what the Pods get besides.
-# The Admin API's token is yours to make first:
+# Optional settings: database engine, listeners, an external Service and Pod customization.
+# Create the admin token first:
 #   kubectl create secret generic garage-admin --from-literal=admin-token=$(openssl rand -hex 32)
 apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster

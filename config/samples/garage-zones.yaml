@@ -1,5 +1,5 @@
-# Nodes that users make, each in a zone of its own and one of them elsewhere; every object is in two zones or more.
-# The claims garage-b-metadata and garage-b-hdd2 are yours to make first, and so is the RPC secret, which the node elsewhere has, too:
+# User-managed GarageNodes in separate zones, one of them external. Every object is stored in at least two zones.
+# First create the PVCs garage-b-metadata and garage-b-hdd2, and the RPC secret, which the external node must share:
 #   kubectl create secret generic garage-rpc --from-literal=rpc-secret=$(openssl rand -hex 32)
 apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster

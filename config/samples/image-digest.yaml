@@ -1,5 +1,5 @@
-# The servers' image from a registry of your own, pinned by its digest. The tag is still the version, and the digest
-# must be that of the version's image: put yours in.
+# A nats-server image from a private registry, pinned by digest. Replace the digest with that of your image for
+# spec.version.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

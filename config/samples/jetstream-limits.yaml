@@ -1,4 +1,4 @@
-# JetStream's limits by hand, and claims with labels, of a storage class of your own.
+# Explicit JetStream limits, and PVCs with custom labels and a StorageClass.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,4 +1,4 @@
-# Only the servers: no exporter beside them, and no NetworkPolicy around the monitoring port.
+# Servers without the exporter sidecar and without a NetworkPolicy for the monitoring port.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

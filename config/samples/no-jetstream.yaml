@@ -1,4 +1,4 @@
-# Three servers that pass messages on and keep none.
+# Three Core NATS servers without persistence.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,4 +1,4 @@
-# What the Pods get besides: labels, a place among the nodes, another environment variable for the server.
+# Pod customization: labels, scheduling and an extra environment variable.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,6 +1,4 @@
-# Three servers with JetStream, on the defaults: TLS between them with a certificate that the controller keeps,
-# clients in clear text. This is the cluster that `make demo` makes, on the version before,
-# and brings to this one.
+# Three servers with JetStream. Routes use TLS with a controller-managed certificate. Clients connect without TLS.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

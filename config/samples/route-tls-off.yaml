@@ -1,4 +1,4 @@
-# The servers' own connections are in clear text and unauthenticated: for networks that do this themselves.
+# Unencrypted, unauthenticated routes. Use this only if the network already secures traffic between Pods.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

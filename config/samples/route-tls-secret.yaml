@@ -1,5 +1,5 @@
-# The servers' own connections use a certificate of yours: a Secret of type kubernetes.io/tls with ca.crt, for the
-# name *.relay-headless.<namespace>.svc, good for both ends of a connection.
+# Route TLS with your own certificate. The kubernetes.io/tls Secret must include ca.crt. The certificate must cover
+# *.relay-headless.<namespace>.svc and allow both server and client authentication.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,4 +1,4 @@
-# Tags that every server carries; streams are placed by them.
+# Server tags for stream placement.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -1,4 +1,4 @@
-# One standalone server. With JetStream it stays one: a server that finds itself among others deletes its streams.
+# One standalone server. With JetStream it cannot scale up, because joining a cluster would delete its streams.
 apiVersion: cluster.nats.mikluko.io/v1beta1
 kind: NatsCluster
 metadata:

@@ -29,6 +29,7 @@ var verbs = map[string]verb{
 	"deploy":   deploy,
 	"undeploy": undeploy,
 	"dist":     dist,
+	"compat":   compat,
 	"clean":    cleanVerb,
 }
 

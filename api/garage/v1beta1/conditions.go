@@ -2,42 +2,42 @@ package v1beta1
 
 // Condition types of a GarageNode.
 const (
-	// ConditionReady says whether the node is known, connected and in the layout.
+	// ConditionReady reports whether the node has a known ID, is connected and has a role in the layout.
 	ConditionReady = "Ready"
-	// ConditionDrainPrepared says whether the node holds nothing that is needed, and may be deleted.
+	// ConditionDrainPrepared reports whether the node can be deleted without losing data.
 	ConditionDrainPrepared = "DrainPrepared"
-	// ConditionSuspended is there, and True, while the controller does not change the node on a person's order.
+	// ConditionSuspended is True while maintenance mode suspends changes to the node. It is absent otherwise.
 	ConditionSuspended = "Suspended"
 )
 
-// Reasons of Suspended.
+// Reasons for the Suspended condition.
 const (
-	// ReasonMaintenanceSuspended says that spec.maintenance.suspended is true.
+	// ReasonMaintenanceSuspended (True) means that spec.maintenance.suspended is set on the GarageNode.
 	ReasonMaintenanceSuspended = "MaintenanceSuspended"
-	// ReasonClusterMaintenanceSuspended says that it is that of the GarageCluster.
+	// ReasonClusterMaintenanceSuspended (True) means that spec.maintenance.suspended is set on the GarageCluster.
 	ReasonClusterMaintenanceSuspended = "ClusterMaintenanceSuspended"
 )
 
-// Reasons of Ready.
+// Reasons for the Ready condition.
 const (
-	// ReasonReconcileFailed is False: something could not be read or written.
+	// ReasonReconcileFailed (False) means that the last reconcile returned an error.
 	ReasonReconcileFailed = "ReconcileFailed"
-	// ReasonNodeDisconnected is False: the other nodes do not reach it.
+	// ReasonNodeDisconnected (False) means that the other nodes cannot reach this node.
 	ReasonNodeDisconnected = "NodeDisconnected"
-	// ReasonNotInLayout is False: the node has no role in the layout that is applied.
+	// ReasonNotInLayout (False) means that the node has no role in the applied layout.
 	ReasonNotInLayout = "NotInLayout"
-	// ReasonNodeReady is True.
+	// ReasonNodeReady (True) means that the node is connected and has a role in the applied layout.
 	ReasonNodeReady = "NodeReady"
 )
 
-// Reasons of DrainPrepared.
+// Reasons for the DrainPrepared condition.
 const (
-	// ReasonPreparedNotInLayout is True: the node never had a role.
+	// ReasonPreparedNotInLayout (True) means that the node never had a layout role, so it needs no drain.
 	ReasonPreparedNotInLayout = "PreparedNotInLayout"
-	// ReasonPreparationBlocked is False: it cannot begin to.
+	// ReasonPreparationBlocked (False) means that a precondition of the drain is not met.
 	ReasonPreparationBlocked = "PreparationBlocked"
-	// ReasonPreparedForDeletion is True: everything is on the other nodes.
+	// ReasonPreparedForDeletion (True) means that the node's data is verified to be on the remaining nodes.
 	ReasonPreparedForDeletion = "PreparedForDeletion"
-	// ReasonPreparing is False: the node gives its data away.
+	// ReasonPreparing (False) means that the drain is in progress.
 	ReasonPreparing = "Preparing"
 )

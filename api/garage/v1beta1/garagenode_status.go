@@ -8,104 +8,105 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// GarageNodeStatus is what the controller last saw of a node.
-//
+// GarageNodeStatus is the observed state of a GarageNode.
 // +kubebuilder:validation:MinProperties=1
 type GarageNodeStatus struct {
-	// conditions are Ready, DrainPrepared while the node is to be taken away, and Suspended while it is to stay as it is.
+	// conditions include Ready, DrainPrepared once a drain is requested, and Suspended during maintenance.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// observedGeneration is the generation that the rest of the status speaks of.
+	// observedGeneration is the metadata.generation that this status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// phase sums the status up in a word: Pending, Ready, Failed or Deleting.
+	// phase summarizes the status as Pending, Ready, Failed or Deleting.
 	// +optional
 	Phase v1beta2.Phase `json:"phase,omitempty"`
-	// nodeId is the node's identity, 64 hexadecimal digits. It is written before the node is first given a role, and stays.
+	// nodeId is the Garage node ID, 64 hexadecimal digits. It is recorded before the node gets its first layout role
+	// and does not change afterwards.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	NodeID string `json:"nodeId,omitempty"`
-	// observedPodUid is the UID of the Pod that was last asked for its identity and answered with nodeId.
+	// observedPodUid is the UID of the most recent Pod that was verified to report nodeId.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	ObservedPodUID types.UID `json:"observedPodUid,omitempty"`
-	// connected says whether the others reach the node.
+	// connected reports whether the other nodes can reach this node.
 	// +optional
 	Connected *bool `json:"connected,omitempty"`
-	// inLayout says whether the node has a role in the layout that is applied.
+	// inLayout reports whether the node has a role in the applied layout.
 	// +optional
 	InLayout *bool `json:"inLayout,omitempty"`
-	// everInLayout is true from before the node is first given a role, and stays so. A node that never had one holds nothing that
-	// others do not have.
+	// everInLayout is set just before the node gets its first layout role and is never cleared. A node that never had a
+	// role stores no unique data.
 	// +optional
 	EverInLayout *bool `json:"everInLayout,omitempty"`
-	// roleVersion is the version of the layout since which the node has, or had, a role; or that which is to give it the first one. A
-	// node without a role in that version or a later one has lost its role.
+	// roleVersion is the layout version that assigned, or is about to assign, the node's role. If the node has no role
+	// in this version or a later one, the role has been removed.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	RoleVersion int64 `json:"roleVersion,omitempty"`
-	// teardownSince is since when the GarageCluster is seen to be deleted or gone. The node may be deleted with it, although what it
-	// holds is nowhere else. It goes away when the node runs again.
+	// teardownSince is when the operator observed the deletion of the GarageCluster. While it is set, the GarageNode
+	// can be deleted without a drain. It is cleared if the node runs again.
 	// +optional
 	TeardownSince *metav1.Time `json:"teardownSince,omitempty"`
-	// drainProof is there once everything on the node is on the others.
+	// drainProof is set once a drain has verified that the node's data is on the remaining nodes.
 	// +optional
 	DrainProof DrainProof `json:"drainProof,omitzero"`
-	// address is the host:port under which the other nodes reach this one.
+	// address is the host:port at which the other nodes reach this node.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=262
 	Address string `json:"address,omitempty"`
-	// hostname is the node's name for itself.
+	// hostname is the host name that the node reports.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Hostname string `json:"hostname,omitempty"`
-	// version is Garage's version on it.
+	// version is the Garage version that the node reports.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	Version string `json:"version,omitempty"`
-	// newestVersion is the newest version of Garage that the node has run, as 2.4.1. It does not go back to an earlier minor version.
+	// newestVersion is the highest Garage version that the node has run, such as 2.4.1. The operator blocks a downgrade
+	// to an earlier minor version.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	NewestVersion string `json:"newestVersion,omitempty"`
-	// zone is the zone of its role.
+	// zone is the zone of the node's layout role.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Zone string `json:"zone,omitempty"`
-	// tags are the tags of its role.
+	// tags are the tags of the node's layout role.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=128
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=512
 	Tags []string `json:"tags,omitempty"`
-	// partitions is the number of partitions of its role.
+	// partitions is the number of layout partitions assigned to the node.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Partitions *int32 `json:"partitions,omitempty"`
-	// layoutVersion is the version of the layout that inLayout, zone, tags and partitions speak of.
+	// layoutVersion is the layout version that inLayout, zone, tags and partitions describe.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	LayoutVersion *int64 `json:"layoutVersion,omitempty"`
-	// dataPartition is the file system with its blocks.
+	// dataPartition is the disk usage of the file system that stores data blocks.
 	// +optional
 	DataPartition *Partition `json:"dataPartition,omitempty"`
-	// metadataPartition is the file system with its tables.
+	// metadataPartition is the disk usage of the file system that stores metadata.
 	// +optional
 	MetadataPartition *Partition `json:"metadataPartition,omitempty"`
-	// managedPVCs are the claims that are this node's and no other's, at most 33. Claims of a user's are none of them.
+	// managedPVCs lists the PVCs that the operator manages for this node. It excludes PVCs named by existingClaim.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
@@ -113,29 +114,29 @@ type GarageNodeStatus struct {
 	ManagedPVCs []ManagedPVC `json:"managedPVCs,omitempty"`
 }
 
-// Partition is a file system of a node.
+// Partition is the disk usage of one file system.
 type Partition struct {
-	// total is its size, in bytes.
+	// total is the size of the file system in bytes.
 	// +required
 	Total *resource.Quantity `json:"total,omitempty"`
-	// available is what is free of it, in bytes.
+	// available is the free space in bytes.
 	// +required
 	Available *resource.Quantity `json:"available,omitempty"`
-	// usedPercent is what is taken, in percent.
+	// usedPercent is the used space as a percentage of total.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
 	UsedPercent *int32 `json:"usedPercent,omitempty"`
 }
 
-// ManagedPVC is a claim of a node.
+// ManagedPVC identifies a PVC that belongs to a node.
 type ManagedPVC struct {
-	// name is the claim's name.
+	// name is the name of the PVC.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name,omitempty"`
-	// uid is the claim's UID. Another claim of the name is not the node's.
+	// uid is the UID of the PVC. A recreated PVC with the same name does not belong to the node.
 	// +required
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
@@ -143,35 +144,35 @@ type ManagedPVC struct {
 	UID types.UID `json:"uid,omitempty"`
 }
 
-// DrainProof says that a node holds nothing that is needed, and of which one it was seen.
+// DrainProof records a completed drain, with the node ID, Pod and layout for which it is valid.
 type DrainProof struct {
-	// transactionId is the drain that it ends.
+	// transactionId identifies the drain that produced this proof.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	TransactionID string `json:"transactionId,omitempty"`
-	// nodeId is the identity that was drained. Of another one it proves nothing.
+	// nodeId is the ID of the drained node. The proof is valid only for this ID.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	NodeID string `json:"nodeId,omitempty"`
-	// podUid is the Pod whose process was asked; unset of a node that runs elsewhere.
+	// podUid is the UID of the Pod that was verified. It is unset for an external node.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	PodUID types.UID `json:"podUid,omitempty"`
-	// layoutVersion is the layout, without the node, that everything was seen in.
+	// layoutVersion is the layout version in which the drain was verified. The node has no role in it.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	LayoutVersion int64 `json:"layoutVersion,omitempty"`
-	// roleHash is a digest of that layout's roles.
+	// roleHash is a hash of the roles in that layout version.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	RoleHash string `json:"roleHash,omitempty"`
-	// completedAt is when the last of it was seen.
+	// completedAt is when the final check passed.
 	// +required
 	CompletedAt *metav1.Time `json:"completedAt,omitempty"`
 }

@@ -8,11 +8,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// GarageNode is one node of a Garage store: an identity, what it holds, and its role in the layout. The controller makes those of a
-// GarageCluster with the layout policy Auto; others are made by users.
-// ---
-// Additive node-local pools, Membership state machine.
-//
+// GarageNode is one member of a Garage cluster, with its node ID, volumes and layout role. The operator creates
+// GarageNodes when the layout policy is Auto. With Manual, the user creates them.
 // +kubebuilder:object:root=true
 // +kubebuilder:storageversion
 // +kubebuilder:subresource:status
@@ -23,19 +20,19 @@ import (
 // +kubebuilder:printcolumn:name="Connected",type=boolean,JSONPath=`.status.connected`
 // +kubebuilder:printcolumn:name="InLayout",type=boolean,JSONPath=`.status.inLayout`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 52",message="the name is at most 52 characters: the label with a StatefulSet's revision is built from it and ends at 63"
-// +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z0-9][-a-z0-9]*$')",message="the name has no dots: the Pod's host name is built from it"
+// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 52",message="name must be at most 52 characters, so that the StatefulSet revision label fits in 63"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z0-9][-a-z0-9]*$')",message="name must not contain dots, because it is part of the Pod's host name"
 type GarageNode struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec is the wanted state. What is unset of the Pod's settings, from affinity to topologySpreadConstraints, is as spec.storage of
-	// the GarageCluster says; env, podLabels and podAnnotations are added to those there, and replace what has the same name.
+	// spec is the desired state. Unset Pod settings, such as affinity and resources, are inherited from spec.storage of
+	// the GarageCluster. env, podLabels and podAnnotations are merged by name, and this node's entries take precedence.
 	// +required
 	Spec GarageNodeSpec `json:"spec,omitzero"`
-	// status is what the controller last saw.
+	// status is the most recently observed state.
 	// +optional
 	Status GarageNodeStatus `json:"status,omitzero"`
 }
@@ -49,133 +46,140 @@ type GarageNodeList struct {
 	Items           []GarageNode `json:"items"`
 }
 
-// GarageNodeSpec is the wanted state of a node.
-//
-// +kubebuilder:validation:XValidation:rule="has(self.storage) != has(self.external)",message="give either storage, for a node that runs here, or external, for one that runs elsewhere; not both and not neither"
-// +kubebuilder:validation:XValidation:rule="!has(self.external) || has(self.nodeId)",message="an external node needs nodeId: give what garage node id -q prints there"
-// +kubebuilder:validation:XValidation:rule="has(self.external) == has(oldSelf.external)",message="a node cannot move out of the Kubernetes cluster or into it; make another GarageNode and drain this one"
-// +kubebuilder:validation:XValidation:rule="has(self.nodeId) == has(oldSelf.nodeId) && (!has(self.nodeId) || self.nodeId == oldSelf.nodeId)",message="nodeId cannot be added, changed or removed: it is who the node is; make another GarageNode and drain this one"
+// GarageNodeSpec is the desired state of a GarageNode.
+// +kubebuilder:validation:XValidation:rule="has(self.storage) != has(self.external)",message="exactly one of storage and external must be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.external) || has(self.nodeId)",message="nodeId is required for an external node; run 'garage node id -q' on that node and use the part before any @"
+// +kubebuilder:validation:XValidation:rule="has(self.external) == has(oldSelf.external)",message="a node cannot switch between storage and external; create a new GarageNode and drain this one"
+// +kubebuilder:validation:XValidation:rule="has(self.nodeId) == has(oldSelf.nodeId) && (!has(self.nodeId) || self.nodeId == oldSelf.nodeId)",message="nodeId cannot be added, changed or removed; create a new GarageNode and drain this one"
 type GarageNodeSpec struct {
-	// clusterRef is the GarageCluster that the node belongs to, in its namespace. It cannot change.
+	// clusterRef names the GarageCluster that the node belongs to, in the same namespace. Immutable.
 	// +required
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterRef cannot change: a node's data belongs to one store; make another GarageNode and drain this one"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterRef is immutable; create a new GarageNode and drain this one"
 	ClusterRef ClusterReference `json:"clusterRef,omitzero"`
 
-	// zone is the node's zone in the layout. Garage spreads copies over zones. It may change, which moves data.
+	// zone is the node's failure domain in the layout. Garage spreads replicas across zones. Changing it rebalances
+	// data.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`
 	Zone string `json:"zone,omitempty"`
 
-	// capacity is the capacity of the node's role in the layout, in bytes, at least 1Ki: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi.
-	// Garage fills nodes in proportion to it. It may change, which moves data.
+	// capacity is the node's capacity in the layout in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
+	// Mi, Gi, Ti or Pi). The minimum is 1Ki. Garage assigns data in proportion to capacity. Changing it rebalances
+	// data.
 	// +required
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
-	// +kubebuilder:validation:XValidation:rule="double(self.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.find('[a-zA-Z]*$')] >= 1024.0",message="capacity is at least 1Ki: Garage refuses less"
+	// +kubebuilder:validation:XValidation:rule="double(self.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.find('[a-zA-Z]*$')] >= 1024.0",message="capacity must be at least 1Ki"
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
 
-	// tags are tags of the node's role besides the controller's own and spec.defaultNodeTags of the GarageCluster, at most 32. They
-	// may change.
+	// tags are added to the node's layout role, along with the operator's tags and the GarageCluster's
+	// spec.defaultNodeTags. Mutable.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:', 'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))",message="tags that begin with cluster:, cluster-uid:, tier:, rpc-address:, node-local-pool: or kubernetes-node: are the controller's own; name the tag otherwise"
+	// +kubebuilder:validation:XValidation:rule="self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:', 'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))",message="the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:, node-local-pool: and kubernetes-node: are reserved for the operator"
 	Tags []string `json:"tags,omitempty"`
 
-	// storage is where a node that runs here keeps what it holds. A node has either this or external, and that cannot change.
+	// storage configures the volumes of a node that the operator runs. Set exactly one of storage and external. The
+	// choice is immutable.
 	// +optional
 	Storage *NodeStorage `json:"storage,omitempty"`
 
-	// external is where a node is reached that runs elsewhere, with the same RPC secret. The controller connects to it and gives it a
-	// role. It is drained only with AssumeConsistent as the GarageCluster's layoutManagement.drain.unverifiedPeersPolicy.
+	// external is the address of a node that the operator does not run. The node must use the cluster's RPC secret. The
+	// operator connects to it and assigns its layout role. Draining it requires
+	// layoutManagement.drain.unverifiedPeersPolicy: AssumeConsistent on the GarageCluster.
 	// +optional
 	External *ExternalNode `json:"external,omitempty"`
 
-	// nodeId is the node's identity, 64 hexadecimal digits. An external node needs it; one that runs here makes its own, and is
-	// held when it is another than this. It cannot change.
+	// nodeId is the expected Garage node ID, 64 hexadecimal digits. It is required for an external node. A managed node
+	// generates its own ID and is blocked if that differs from this value. Immutable.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[a-fA-F0-9]{64}$`
 	NodeID string `json:"nodeId,omitempty"`
 
-	// image is Garage's image with its tag or digest; it goes before imageRepository, and both before the GarageCluster's. A change
-	// restarts the node.
+	// image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to the GarageCluster
+	// setting. Changing it restarts the node.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$`
 	Image string `json:"image,omitempty"`
 
-	// imageRepository is Garage's image without tag and digest, such as dxflrs/garage; those are the ones of the controller's default
-	// image. A change restarts the node.
+	// imageRepository replaces the repository of the operator's default Garage image, keeping its tag and digest. It
+	// overrides the GarageCluster's image. Changing it restarts the node.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	// +kubebuilder:validation:Pattern=`^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$`
 	ImageRepository string `json:"imageRepository,omitempty"`
 
-	// imagePullPolicy is when the kubelet pulls the image; the GarageCluster's when unset. A change restarts the node.
+	// imagePullPolicy is the pull policy of the Garage image. Defaults to the GarageCluster setting. Changing it
+	// restarts the node.
 	// +optional
 	// +kubebuilder:validation:Enum=Always;IfNotPresent;Never
 	ImagePullPolicy corev1.PullPolicy `json:"imagePullPolicy,omitempty"`
 
-	// imagePullSecrets are Secrets of the namespace with which the image is pulled, at most 16; the GarageCluster's when unset. A change
-	// restarts the node.
+	// imagePullSecrets are the Secrets used to pull the Garage image. Defaults to the GarageCluster setting. Changing
+	// it restarts the node.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	ImagePullSecrets []corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 
-	// serviceAccountName is the ServiceAccount of the Pod; the GarageCluster's when unset. A change restarts the node.
+	// serviceAccountName is the ServiceAccount of the Pod. Defaults to the GarageCluster setting. Changing it restarts
+	// the node.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	ServiceAccountName string `json:"serviceAccountName,omitempty"`
 
-	// PodTemplate goes before the GarageCluster's, field by field: what is set here replaces it, except that env, podLabels and
-	// podAnnotations are merged by name.
+	// PodTemplate overrides the GarageCluster's Pod settings field by field. env, podLabels and podAnnotations are
+	// merged by name.
 	v1beta2.PodTemplate `json:",inline"`
 
-	// network is how the other nodes reach this one.
+	// network configures how the other nodes reach this node.
 	// +optional
 	Network NodeNetwork `json:"network,omitzero"`
 
-	// logging is what the node logs and where to; each field that is unset is as the GarageCluster's. A change restarts the node.
+	// logging configures the node's logs. Unset fields are inherited from the GarageCluster. Changing it restarts the
+	// node.
 	// +optional
 	Logging v1beta2.Logging `json:"logging,omitzero"`
 
-	// maintenance stops the controller from changing this node: its StatefulSet and Pod are neither made nor replaced, its claims do not
-	// grow, its role and the settings of its workers stay, and it is not taken away. A drain that has begun goes on, and so do the other nodes.
+	// maintenance suspends changes to this node. The operator does not create or replace its StatefulSet or Pod, expand
+	// its PVCs, change its role or worker settings, or start draining it. A drain in progress continues, and other
+	// nodes are not affected. Mutable.
 	// +optional
 	Maintenance v1beta2.Maintenance `json:"maintenance,omitzero"`
 }
 
 // ClusterReference names a GarageCluster in the same namespace.
 type ClusterReference struct {
-	// name is its name.
+	// name is the name of the GarageCluster.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name,omitempty"`
 }
 
-// ExternalNode is where a node is reached that runs elsewhere.
+// ExternalNode is the RPC endpoint of a node that the operator does not run.
 type ExternalNode struct {
-	// address is its host name or IP address. It may change.
+	// address is the node's host name or IP address. Mutable.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[0-9A-Za-z:._-]+$`
 	Address string `json:"address,omitempty"`
-	// port is its RPC port, 1 to 65535; 3901 when unset. It may change.
+	// port is the node's RPC port. Defaults to 3901. Mutable.
 	// +optional
 	// +kubebuilder:default=3901
 	// +kubebuilder:validation:Minimum=1
@@ -183,12 +187,11 @@ type ExternalNode struct {
 	Port int32 `json:"port,omitempty"`
 }
 
-// NodeNetwork is how a node is reached.
-//
+// NodeNetwork configures the address that a node advertises.
 // +kubebuilder:validation:MinProperties=1
 type NodeNetwork struct {
-	// rpcPublicAddr is the host:port under which the other nodes reach this one; it goes before the GarageCluster's. A change
-	// restarts the node.
+	// rpcPublicAddr is the host:port that this node advertises to the other nodes. Defaults to the GarageCluster
+	// setting. Changing it restarts the node.
 	// +optional
 	// +kubebuilder:validation:MinLength=3
 	// +kubebuilder:validation:MaxLength=262

@@ -1,6 +1,4 @@
-// Package v1beta1 is the version v1beta1 of the API group garage.rajsingh.info: GarageNode (Additive node-local pools, API
-// contract). It borrows value types from v1beta2, the version that the group's other kinds are stored in.
-//
+// Package v1beta1 defines GarageNode in the garage.rajsingh.info API group. It shares field types with v1beta2.
 // +kubebuilder:object:generate=true
 // +groupName=garage.rajsingh.info
 package v1beta1
@@ -14,10 +12,10 @@ import (
 // GroupVersion is the group and version of every kind in this package.
 var GroupVersion = schema.GroupVersion{Group: "garage.rajsingh.info", Version: "v1beta1"}
 
-// KindGarageNode is the kind's name, as owner references and events spell it.
+// KindGarageNode is the kind name used in owner references and events.
 const KindGarageNode = "GarageNode"
 
-// AddToScheme makes the package's kinds known to a scheme.
+// AddToScheme registers the kinds of this package with scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion, &GarageNode{}, &GarageNodeList{})
 	metav1.AddToGroupVersion(scheme, GroupVersion)

@@ -2,107 +2,111 @@ package v1beta2
 
 // Condition types of a GarageCluster.
 const (
-	// ConditionReady says whether every node is ready and the layout is as wanted.
+	// ConditionReady reports whether every node is ready and the layout matches the spec.
 	ConditionReady = "Ready"
-	// ConditionQuorumAtRisk says whether there are partitions that cannot be read or written.
+	// ConditionQuorumAtRisk reports whether any partition has lost quorum.
 	ConditionQuorumAtRisk = "QuorumAtRisk"
-	// ConditionPeerUnreachable says whether a node has been away for ten minutes or more.
+	// ConditionPeerUnreachable reports whether a node has been unreachable for at least ten minutes.
 	ConditionPeerUnreachable = "PeerUnreachable"
-	// ConditionStorageScaleDownBlocked says whether fewer nodes are wanted than copies.
+	// ConditionStorageScaleDownBlocked reports whether a scale-down would leave fewer nodes than the replication
+	// factor.
 	ConditionStorageScaleDownBlocked = "StorageScaleDownBlocked"
-	// ConditionStorageTopologyReady says whether the nodes of the default group are those that are wanted.
+	// ConditionStorageTopologyReady reports whether the membership of the default storage group matches the spec.
 	ConditionStorageTopologyReady = "StorageTopologyReady"
-	// ConditionStorageRolloutReady says whether every node runs what was rendered last.
+	// ConditionStorageRolloutReady reports whether every node runs the desired configuration and Pod template.
 	ConditionStorageRolloutReady = "StorageRolloutReady"
-	// ConditionStorageDrainReady says whether a node is being taken away, or why it is not.
+	// ConditionStorageDrainReady is False while a drain is running or blocked.
 	ConditionStorageDrainReady = "StorageDrainReady"
-	// ConditionSuspended is there, and True, while the controller changes nothing on a person's order.
+	// ConditionSuspended is True while maintenance mode suspends changes to the cluster. It is absent otherwise.
 	ConditionSuspended = "Suspended"
 )
 
-// ReasonMaintenanceSuspended is the reason of Suspended: spec.maintenance.suspended is true.
+// ReasonMaintenanceSuspended is the reason of the Suspended condition when spec.maintenance.suspended is set.
 const ReasonMaintenanceSuspended = "MaintenanceSuspended"
 
-// Reasons of Ready.
+// Reasons for the Ready condition.
 const (
-	// ReasonDeleting is False: the GarageCluster is being deleted.
+	// ReasonDeleting (False) means that the GarageCluster is being deleted.
 	ReasonDeleting = "Deleting"
-	// ReasonReconcileFailed is False: something could not be read or written.
+	// ReasonReconcileFailed (False) means that the last reconcile returned an error.
 	ReasonReconcileFailed = "ReconcileFailed"
-	// ReasonNotAllReplicasReady is False: a node is not ready.
+	// ReasonNotAllReplicasReady (False) means that at least one node is not ready.
 	ReasonNotAllReplicasReady = "NotAllReplicasReady"
-	// ReasonStorageScaleDownBlocked is False: StorageScaleDownBlocked is True.
+	// ReasonStorageScaleDownBlocked (False) means that the StorageScaleDownBlocked condition is True.
 	ReasonStorageScaleDownBlocked = "StorageScaleDownBlocked"
-	// ReasonStorageTopologyNotReady is False: StorageTopologyReady is.
+	// ReasonStorageTopologyNotReady (False) means that the StorageTopologyReady condition is False.
 	ReasonStorageTopologyNotReady = "StorageTopologyNotReady"
-	// ReasonStorageRolloutNotReady is False: StorageRolloutReady is.
+	// ReasonStorageRolloutNotReady (False) means that the StorageRolloutReady condition is False.
 	ReasonStorageRolloutNotReady = "StorageRolloutNotReady"
-	// ReasonLayoutNotReady is False: not every node of the layout is up.
+	// ReasonLayoutNotReady (False) means that at least one node in the layout is down.
 	ReasonLayoutNotReady = "LayoutNotReady"
-	// ReasonClusterReady is True.
+	// ReasonClusterReady (True) means that every node is ready and the layout matches the spec.
 	ReasonClusterReady = "ClusterReady"
 )
 
-// Reasons of QuorumAtRisk.
+// Reasons for the QuorumAtRisk condition.
 const (
-	// ReasonPartitionsBelowQuorum is True.
+	// ReasonPartitionsBelowQuorum (True) means that some partitions have too few connected nodes to serve requests.
 	ReasonPartitionsBelowQuorum = "PartitionsBelowQuorum"
-	// ReasonAllPartitionsQuorate is False.
+	// ReasonAllPartitionsQuorate (False) means that every partition has quorum.
 	ReasonAllPartitionsQuorate = "AllPartitionsQuorate"
 )
 
-// Reasons of PeerUnreachable.
+// Reasons for the PeerUnreachable condition.
 const (
-	// ReasonSustainedUnreachable is True.
+	// ReasonSustainedUnreachable (True) means that a node has been unreachable for at least ten minutes.
 	ReasonSustainedUnreachable = "SustainedUnreachable"
-	// ReasonAllReachable is False.
+	// ReasonAllReachable (False) means that no node has been unreachable for ten minutes.
 	ReasonAllReachable = "AllReachable"
 )
 
-// Reasons of StorageScaleDownBlocked; the first one is also one of StorageTopologyReady, False.
+// Reasons for the StorageScaleDownBlocked condition.
 const (
-	// ReasonWouldDropBelowReplicationFactor is True.
+	// ReasonWouldDropBelowReplicationFactor (True) means that too few nodes would remain to store every replica. It is
+	// also a reason for StorageTopologyReady=False.
 	ReasonWouldDropBelowReplicationFactor = "WouldDropBelowReplicationFactor"
-	// ReasonScaleDownSafe is False.
+	// ReasonScaleDownSafe (False) means that enough nodes remain for the replication factor.
 	ReasonScaleDownSafe = "ScaleDownSafe"
 )
 
-// Reasons of StorageTopologyReady, and Converged of StorageRolloutReady, too.
+// Reasons for the StorageTopologyReady condition.
 const (
-	// ReasonDrainingMember is False: a node is being taken away.
+	// ReasonDrainingMember (False) means that a node is being drained.
 	ReasonDrainingMember = "DrainingMember"
-	// ReasonAddingMembers is False: nodes are being added.
+	// ReasonAddingMembers (False) means that new nodes are joining the cluster.
 	ReasonAddingMembers = "AddingMembers"
-	// ReasonWaitingForLayoutSync is False: Garage still brings data to where a layout has it, or claims grow before it can.
+	// ReasonWaitingForLayoutSync (False) means that Garage is still moving data after a layout change, or that the
+	// change is waiting for PVC expansion.
 	ReasonWaitingForLayoutSync = "WaitingForLayoutSync"
-	// ReasonConverged is True.
+	// ReasonConverged (True) means that the nodes match the spec. StorageRolloutReady also uses it.
 	ReasonConverged = "Converged"
 )
 
-// Reasons of StorageRolloutReady.
+// Reasons for the StorageRolloutReady condition.
 const (
-	// ReasonRollingOut is False: a node is being restarted.
+	// ReasonRollingOut (False) means that a node is restarting.
 	ReasonRollingOut = "RollingOut"
-	// ReasonWaiting is False: a restart cannot begin now.
+	// ReasonWaiting (False) means that the next restart is blocked.
 	ReasonWaiting = "Waiting"
-	// ReasonInitializing is False: nodes have not been seen in the layout yet.
+	// ReasonInitializing (False) means that some nodes have not joined the layout yet.
 	ReasonInitializing = "Initializing"
 )
 
-// Reasons of StorageDrainReady.
+// Reasons for the StorageDrainReady condition.
 const (
-	// ReasonIdle is True: no node is being taken away.
+	// ReasonIdle (True) means that no drain is in progress.
 	ReasonIdle = "Idle"
-	// ReasonUnsupportedConsistencyMode is False: the consistency mode is not consistent.
+	// ReasonUnsupportedConsistencyMode (False) means that the drain requires consistencyMode: consistent.
 	ReasonUnsupportedConsistencyMode = "UnsupportedConsistencyMode"
-	// ReasonUnverifiedPeersBlocked is False: spec.layoutManagement.drain.unverifiedPeersPolicy refuses it.
+	// ReasonUnverifiedPeersBlocked (False) means that unverifiedPeersPolicy blocks the drain, because the operator
+	// cannot inspect every node.
 	ReasonUnverifiedPeersBlocked = "UnverifiedPeersBlocked"
-	// ReasonWaitingForStorageRollout is False.
+	// ReasonWaitingForStorageRollout (False) means that the drain is waiting for a rollout to finish.
 	ReasonWaitingForStorageRollout = "WaitingForStorageRollout"
-	// ReasonWaitingForClusterHealth is False.
+	// ReasonWaitingForClusterHealth (False) means that the drain is waiting for the cluster to become healthy.
 	ReasonWaitingForClusterHealth = "WaitingForClusterHealth"
-	// ReasonDraining is False.
+	// ReasonDraining (False) means that a drain is in progress.
 	ReasonDraining = "Draining"
-	// ReasonCompleted is True: the proof that a node holds nothing that is needed is there.
+	// ReasonCompleted (True) means that the drained node's data is verified to be on the remaining nodes.
 	ReasonCompleted = "Completed"
 )

@@ -5,126 +5,125 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// GarageClusterStatus is what the controller last saw (Additive node-local pools, Status).
-//
+// GarageClusterStatus is the observed state of a GarageCluster.
 // +kubebuilder:validation:MinProperties=1
 type GarageClusterStatus struct {
-	// conditions are Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady, StorageRolloutReady and
-	// StorageDrainReady, and Suspended while nothing is changed on a person's order.
+	// conditions include Ready, QuorumAtRisk, PeerUnreachable, StorageScaleDownBlocked, StorageTopologyReady,
+	// StorageRolloutReady and StorageDrainReady. Suspended is present during maintenance.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=32
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// observedGeneration is the generation that the rest of the status speaks of.
+	// observedGeneration is the metadata.generation that this status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// phase sums the status up in a word: Pending with no node ready, Degraded with some, Running with all.
+	// phase summarizes the status: Pending if no node is ready, Degraded if some are, and Running if all are.
 	// +optional
 	Phase Phase `json:"phase,omitempty"`
-	// replicas is the number of nodes that are wanted.
+	// replicas is the desired number of nodes.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Replicas *int32 `json:"replicas,omitempty"`
-	// readyReplicas is the number of nodes that are known, connected and in the layout.
+	// readyReplicas is the number of nodes that have a known ID, are connected and have a layout role.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	ReadyReplicas *int32 `json:"readyReplicas,omitempty"`
-	// storageReplicas is the number of wanted nodes that hold data.
+	// storageReplicas is the desired number of storage nodes.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	StorageReplicas *int32 `json:"storageReplicas,omitempty"`
-	// storageReadyReplicas is the number of ready nodes that hold data.
+	// storageReadyReplicas is the number of ready storage nodes.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	StorageReadyReplicas *int32 `json:"storageReadyReplicas,omitempty"`
-	// scaleReplicas is the number of nodes that the controller made, for the scale subresource.
+	// scaleReplicas is the number of operator-created nodes, as reported by the scale subresource.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	ScaleReplicas *int32 `json:"scaleReplicas,omitempty"`
-	// scaleSelector selects the Pods of the nodes that the controller made, for the scale subresource.
+	// scaleSelector is the label selector for the Pods of operator-created nodes, as reported by the scale subresource.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	ScaleSelector string `json:"scaleSelector,omitempty"`
-	// health is Garage's own view of itself.
+	// health is the cluster health that Garage reports.
 	// +optional
 	Health *ClusterHealth `json:"health,omitempty"`
-	// layoutVersion is the version of the layout that is applied.
+	// layoutVersion is the version of the applied layout.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	LayoutVersion *int64 `json:"layoutVersion,omitempty"`
-	// layoutHistory are the layouts that Garage still knows.
+	// layoutHistory lists the layout versions that Garage still tracks.
 	// +optional
 	LayoutHistory *LayoutHistory `json:"layoutHistory,omitempty"`
-	// layoutChange is the change of the layout that was last begun. It is written before the change is, so that what is staged in
-	// the layout is known as the controller's own afterwards.
+	// layoutChange records the operator's most recent layout change. It is written before the change is staged, so that
+	// the operator can recognize its own staged changes after a restart.
 	// +optional
 	LayoutChange LayoutChange `json:"layoutChange,omitzero"`
-	// storageRollout is the replacement of one node's Pod that is under way. It is written before anything is touched.
+	// storageRollout records the Pod replacement in progress. It is written before the replacement starts.
 	// +optional
 	StorageRollout StorageRollout `json:"storageRollout,omitzero"`
-	// storageDrain is the removal of one node that is under way. It is written before anything is touched, and stays until the
-	// node is gone, or has its role again.
+	// storageDrain records the drain in progress. It is written before the drain starts, and cleared when the node is
+	// deleted or its role is restored.
 	// +optional
 	StorageDrain StorageDrain `json:"storageDrain,omitzero"`
-	// layoutDiagnosis says in a sentence what the layout waits for.
+	// layoutDiagnosis explains what the layout is waiting for.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=4096
 	LayoutDiagnosis string `json:"layoutDiagnosis,omitempty"`
-	// endpoints are the addresses of the store.
+	// endpoints are the network addresses of the Garage cluster.
 	// +optional
 	Endpoints Endpoints `json:"endpoints,omitzero"`
-	// buildInfo is what the nodes run.
+	// buildInfo describes the running Garage build.
 	// +optional
 	BuildInfo BuildInfo `json:"buildInfo,omitzero"`
-	// clusterId stands for the store: the identity of one of its nodes, kept for as long as that node is there.
+	// clusterId identifies the cluster. It is the ID of one node and is stable while that node exists.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	ClusterID string `json:"clusterId,omitempty"`
-	// credentialSnapshots are the Secrets with the tokens that nodes are, or were, started with. One that nothing names any more goes.
+	// credentialSnapshots lists the Secrets that contain copies of the tokens that nodes were started with. The
+	// operator deletes a Secret once it is no longer referenced.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=253
 	CredentialSnapshots []string `json:"credentialSnapshots,omitempty"`
-	// drainingNodes is the number of nodes that still give data away, or that a drain looks at.
+	// drainingNodes is the number of nodes that are still handing off data or whose drain is being verified.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	DrainingNodes *int32 `json:"drainingNodes,omitempty"`
-	// lastOperation is the last order by annotation, and how it ended.
+	// lastOperation is the most recent operation requested by annotation, with its result.
 	// +optional
 	LastOperation *LastOperation `json:"lastOperation,omitempty"`
 }
 
-// Phase sums a status up in a word.
-//
+// Phase is a one-word summary of a resource's status.
 // +kubebuilder:validation:Enum=Pending;Creating;Running;Ready;Degraded;Updating;Deleting;Failed;Unknown
 type Phase string
 
 const (
-	// PhasePending is before anything is ready.
+	// PhasePending means that the resource has no ready node yet.
 	PhasePending Phase = "Pending"
-	// PhaseRunning is a GarageCluster with every node ready.
+	// PhaseRunning means that every node of a GarageCluster is ready.
 	PhaseRunning Phase = "Running"
-	// PhaseReady is a GarageNode that is ready.
+	// PhaseReady means that a GarageNode is ready.
 	PhaseReady Phase = "Ready"
-	// PhaseDegraded is a GarageCluster with some nodes ready.
+	// PhaseDegraded means that only some nodes of a GarageCluster are ready.
 	PhaseDegraded Phase = "Degraded"
-	// PhaseDeleting is on the way out.
+	// PhaseDeleting means that the resource is being deleted.
 	PhaseDeleting Phase = "Deleting"
-	// PhaseFailed is after something could not be read or written.
+	// PhaseFailed means that the last reconcile returned an error.
 	PhaseFailed Phase = "Failed"
 )
 
-// ClusterHealth is Garage's own view of itself.
+// ClusterHealth is the cluster health that Garage reports.
 type ClusterHealth struct {
-	// status is Garage's word for it: healthy, degraded or unavailable.
+	// status is healthy, degraded or unavailable.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
@@ -135,7 +134,7 @@ type ClusterHealth struct {
 	// available is true while every partition can be read and written.
 	// +required
 	Available *bool `json:"available,omitempty"`
-	// knownNodes is the number of nodes that were ever seen.
+	// knownNodes is the number of nodes that Garage has seen, connected or not.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	KnownNodes *int32 `json:"knownNodes,omitempty"`
@@ -143,11 +142,11 @@ type ClusterHealth struct {
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	ConnectedNodes *int32 `json:"connectedNodes,omitempty"`
-	// storageNodes is the number of nodes of the layout that hold data.
+	// storageNodes is the number of storage nodes in the layout.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	StorageNodes *int32 `json:"storageNodes,omitempty"`
-	// storageNodesOk is the number of nodes of the layout that hold data and are up.
+	// storageNodesOk is the number of connected storage nodes in the layout.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	StorageNodesOK *int32 `json:"storageNodesOk,omitempty"`
@@ -159,23 +158,23 @@ type ClusterHealth struct {
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	PartitionsQuorum *int32 `json:"partitionsQuorum,omitempty"`
-	// partitionsAllOk is the number of partitions with every node up.
+	// partitionsAllOk is the number of partitions whose replicas are all on connected nodes.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	PartitionsAllOK *int32 `json:"partitionsAllOk,omitempty"`
 }
 
-// LayoutHistory are the layouts that Garage still knows.
+// LayoutHistory lists the layout versions that Garage still tracks.
 type LayoutHistory struct {
-	// currentVersion is the version that is applied.
+	// currentVersion is the version of the applied layout.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	CurrentVersion *int64 `json:"currentVersion,omitempty"`
-	// minAck is the version that every node knows.
+	// minAck is the highest layout version that every node has acknowledged.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	MinAck *int64 `json:"minAck,omitempty"`
-	// versions are the newest layouts, at most 64, oldest first.
+	// versions lists up to 64 of the most recent layout versions, oldest first.
 	// +optional
 	// +listType=map
 	// +listMapKey=version
@@ -183,28 +182,29 @@ type LayoutHistory struct {
 	Versions []LayoutVersion `json:"versions,omitempty"`
 }
 
-// LayoutChange is a change of the layout.
+// LayoutChange records a layout change that the operator started.
 type LayoutChange struct {
-	// version is the number of the layout that it makes.
+	// version is the layout version that the change creates.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	Version int64 `json:"version,omitempty"`
-	// hash is of its content.
+	// hash is a hash of the staged changes.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	Hash string `json:"hash,omitempty"`
-	// refused is Garage's reason for not making it. It is not tried again before the layout or the change is another one.
+	// refused is the error with which Garage rejected the change. The operator retries only after the layout or the
+	// desired change differs.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	Refused string `json:"refused,omitempty"`
 }
 
-// StorageRollout is the replacement of one node's Pod (Additive node-local pools, Parent-controlled workload rollout).
+// StorageRollout records the replacement of one node's Pod, so that it can resume after an operator restart.
 type StorageRollout struct {
-	// garageNodeName is the node's name.
+	// garageNodeName is the name of the GarageNode being restarted.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -215,62 +215,63 @@ type StorageRollout struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	GarageNodeUID types.UID `json:"garageNodeUid,omitempty"`
-	// garageNodeId is the identity that the new Pod has to have.
+	// garageNodeId is the node ID that the new Pod must report.
 	// +required
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	GarageNodeID string `json:"garageNodeId,omitempty"`
-	// previousPodUid is the Pod that goes, or has gone.
+	// previousPodUid is the UID of the Pod being replaced.
 	// +required
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	PreviousPodUID types.UID `json:"previousPodUid,omitempty"`
-	// workloadUid is the StatefulSet that makes the new Pod.
+	// workloadUid is the UID of the StatefulSet that creates the new Pod.
 	// +required
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	WorkloadUID types.UID `json:"workloadUid,omitempty"`
-	// desiredConfigHash is of the garage.toml that the new Pod starts with.
+	// desiredConfigHash is the hash of the new Pod's garage.toml.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	DesiredConfigHash string `json:"desiredConfigHash,omitempty"`
-	// desiredPodSpecHash is of everything else that the new Pod starts with.
+	// desiredPodSpecHash is the hash of the new Pod's template, excluding garage.toml.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	DesiredPodSpecHash string `json:"desiredPodSpecHash,omitempty"`
-	// persistentVolumeClaims are the node's claims, which are held until the new Pod is back.
+	// persistentVolumeClaims lists the node's PVCs. A finalizer protects them until the new Pod has rejoined.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=64
 	PersistentVolumeClaims []KeptClaim `json:"persistentVolumeClaims,omitempty"`
-	// retiredWorkloadUids are StatefulSets of the node that were replaced meanwhile. At 32 the replacement stops.
+	// retiredWorkloadUids lists the UIDs of the node's StatefulSets that were replaced during this restart. The rollout
+	// stops at 32 entries.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=63
 	RetiredWorkloadUIDs []string `json:"retiredWorkloadUids,omitempty"`
-	// recoveryRequest is the value of the annotation recover-storage-rollout that was last obeyed.
+	// recoveryRequest is the last handled value of the recover-storage-rollout annotation.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	RecoveryRequest string `json:"recoveryRequest,omitempty"`
 }
 
-// KeptClaim is a claim that is held while its node's Pod is replaced.
+// KeptClaim identifies a PVC that is protected from deletion while its Pod is replaced.
 type KeptClaim struct {
-	// name is the claim's name.
+	// name is the name of the PVC.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name,omitempty"`
-	// uid is its UID.
+	// uid is the UID of the PVC.
 	// +required
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MinLength=1
@@ -278,29 +279,28 @@ type KeptClaim struct {
 	UID types.UID `json:"uid,omitempty"`
 }
 
-// LayoutVersion is one layout.
+// LayoutVersion summarizes one version of the layout.
 type LayoutVersion struct {
-	// version is its number.
+	// version is the layout version number.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	Version *int64 `json:"version,omitempty"`
-	// status is Garage's word for it: Current, Draining or Historical.
+	// status is Current, Draining or Historical.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	Status string `json:"status,omitempty"`
-	// storageNodes is the number of its nodes that hold data.
+	// storageNodes is the number of storage nodes in the layout.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	StorageNodes *int32 `json:"storageNodes,omitempty"`
-	// gatewayNodes is the number of its nodes that hold none.
+	// gatewayNodes is the number of gateway nodes in the layout. Gateways store no data.
 	// +required
 	// +kubebuilder:validation:Minimum=0
 	GatewayNodes *int32 `json:"gatewayNodes,omitempty"`
 }
 
-// Endpoints are the addresses of a store.
-//
+// Endpoints are the network addresses of the Garage cluster.
 // +kubebuilder:validation:MinProperties=1
 type Endpoints struct {
 	// s3 is the URL of the S3 API.
@@ -313,55 +313,54 @@ type Endpoints struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	Admin string `json:"admin,omitempty"`
-	// rpc is the host:port under which the nodes' addresses are found.
+	// rpc is the host:port that resolves to the RPC addresses of the nodes.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	RPC string `json:"rpc,omitempty"`
 }
 
-// BuildInfo is what the nodes run.
-//
+// BuildInfo describes the running Garage build.
 // +kubebuilder:validation:MinProperties=1
 type BuildInfo struct {
-	// version is Garage's version as the first node that is up reports it.
+	// version is the Garage version reported by the first connected node.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	Version string `json:"version,omitempty"`
 }
 
-// LastOperation is the last order by annotation. It is written before the order is carried out, which happens once: whether it
-// succeeds or not, the annotation is taken away afterwards, and to set it again is another order.
+// LastOperation records an operation requested by annotation. It is written before the operation runs, so that each
+// request runs once. The operator then removes the annotation, even after a failure. Set it again to retry.
 type LastOperation struct {
-	// type is the annotation without its prefix.
+	// type is the annotation name without its prefix.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Type string `json:"type,omitempty"`
-	// value is the annotation's, or what there is room for of it.
+	// value is the annotation value, truncated to fit this field.
 	// +required
 	// +kubebuilder:validation:MinLength=0
 	// +kubebuilder:validation:MaxLength=1024
 	Value *string `json:"value,omitempty"`
-	// hash is of what an order about the layout is carried out on.
+	// hash identifies the layout state that a layout operation applies to.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:Pattern=`^[0-9a-f]{64}$`
 	Hash string `json:"hash,omitempty"`
-	// triggeredAt is when it was begun.
+	// triggeredAt is when the operation started.
 	// +required
 	TriggeredAt metav1.Time `json:"triggeredAt,omitzero"`
-	// succeeded says whether it did what it was to do; unset while it is being carried out.
+	// succeeded reports whether the operation succeeded. It is unset while the operation is running.
 	// +optional
 	Succeeded *bool `json:"succeeded,omitempty"`
-	// error says why not.
+	// error describes why the operation failed.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	Error string `json:"error,omitempty"`
-	// consumed says that its annotation was taken away: one like it is another order.
+	// consumed reports whether the annotation has been removed. After that, an identical annotation is a new request.
 	// +optional
 	Consumed *bool `json:"consumed,omitempty"`
 }

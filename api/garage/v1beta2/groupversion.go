@@ -1,5 +1,6 @@
-// Package v1beta2 is the version v1beta2 of the API group garage.rajsingh.info: GarageCluster, and the value types that
-// the group's other kinds share with it (Additive node-local pools, API contract).
+// Package v1beta2 defines GarageCluster and the shared field types of the garage.rajsingh.info API group.
+// CEL rules in this group must fit the cost budget of Kubernetes 1.25, which "make compat" checks. Some rules compare
+// [a] == [b] instead of a == b, because older API servers estimate an unbounded size for enums and map() results.
 //
 // +kubebuilder:object:generate=true
 // +groupName=garage.rajsingh.info
@@ -14,10 +15,10 @@ import (
 // GroupVersion is the group and version of every kind in this package.
 var GroupVersion = schema.GroupVersion{Group: "garage.rajsingh.info", Version: "v1beta2"}
 
-// KindGarageCluster is the kind's name, as owner references and events spell it.
+// KindGarageCluster is the kind name used in owner references and events.
 const KindGarageCluster = "GarageCluster"
 
-// AddToScheme makes the package's kinds known to a scheme.
+// AddToScheme registers the kinds of this package with scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion, &GarageCluster{}, &GarageClusterList{})
 	metav1.AddToGroupVersion(scheme, GroupVersion)

@@ -4,91 +4,94 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// PodTemplate is what users add to the Pods of nodes. A change restarts them one at a time.
+// PodTemplate customizes the Garage Pods. Changing it restarts the affected nodes one at a time.
 type PodTemplate struct {
-	// resources are requests and limits of the container garage; none when unset. A change restarts nodes.
+	// resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
+	// affected nodes one at a time.
 	// +optional
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
-	// nodeSelector are labels of the Kubernetes nodes that the Pods may run on, at most 64. A change restarts nodes.
+	// nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+	// one at a time.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	NodeSelector map[string]string `json:"nodeSelector,omitempty"`
-	// tolerations are the Pods', at most 64. A change restarts nodes.
+	// tolerations are added to the Pods. Changing it restarts the affected nodes one at a time.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
-	// affinity is the Pods'; when unset they prefer Kubernetes nodes that have none of them. A change restarts nodes.
+	// affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
+	// restarts the affected nodes one at a time.
 	// +optional
 	Affinity *corev1.Affinity `json:"affinity,omitempty"`
-	// podAnnotations are annotations of the Pods, at most 64. A change restarts nodes.
+	// podAnnotations are added to the Pods. Changing it restarts the affected nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
-	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('garage.rajsingh.info/'))",message="annotations that begin with garage.rajsingh.info/ are the controller's own; drop them"
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('garage.rajsingh.info/'))",message="annotations with the prefix garage.rajsingh.info/ are reserved for the operator"
 	PodAnnotations map[string]string `json:"podAnnotations,omitempty"`
-	// podLabels are labels of the Pods, at most 64. A change restarts nodes.
+	// podLabels are added to the Pods. Changing it restarts the affected nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
-	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('garage.rajsingh.info/') && !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))",message="labels that begin with garage.rajsingh.info/, and app.kubernetes.io/name, instance, component and managed-by, are the controller's own; drop them"
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('garage.rajsingh.info/') && !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))",message="the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component,managed-by} are reserved for the operator"
 	PodLabels map[string]string `json:"podLabels,omitempty"`
-	// priorityClassName is the Pods' priority class; the Kubernetes cluster's default when unset. A change restarts nodes.
+	// priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
+	// the affected nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	PriorityClassName string `json:"priorityClassName,omitempty"`
-	// securityContext replaces the Pods' whole one, which is user, group and fsGroup 1000, not root, and the runtime's
-	// seccomp profile. A change restarts nodes.
+	// securityContext replaces the default Pod security context: non-root, with user, group and fsGroup 1000 and the
+	// RuntimeDefault seccomp profile. Changing it restarts the affected nodes one at a time.
 	// +optional
 	SecurityContext *corev1.PodSecurityContext `json:"securityContext,omitempty"`
-	// containerSecurityContext replaces the container's whole one, which is no more privileges, none of the capabilities, and
-	// a root file system that is only read. A change restarts nodes.
+	// containerSecurityContext replaces the default container security context: no privilege escalation, no
+	// capabilities and a read-only root file system. Changing it restarts the affected nodes one at a time.
 	// +optional
 	ContainerSecurityContext *corev1.SecurityContext `json:"containerSecurityContext,omitempty"`
-	// topologySpreadConstraints are the Pods', at most 16. A change restarts nodes.
+	// topologySpreadConstraints are added to the Pods. Changing it restarts the affected nodes one at a time.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
-	// env are further variables of the container garage, at most 256. The names by which it gets its configuration and
-	// secrets are taken. A change restarts nodes.
+	// env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
+	// are reserved. Changing it restarts the affected nodes one at a time.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=256
-	// +kubebuilder:validation:XValidation:rule="self.all(e, !(e.name in ['GARAGE_CONFIG_FILE', 'GARAGE_RPC_SECRET', 'GARAGE_RPC_SECRET_FILE', 'GARAGE_ADMIN_TOKEN', 'GARAGE_ADMIN_TOKEN_FILE', 'GARAGE_METRICS_TOKEN', 'GARAGE_METRICS_TOKEN_FILE']))",message="GARAGE_CONFIG_FILE, and GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN and GARAGE_METRICS_TOKEN with and without _FILE, are the controller's own; use network.rpcSecretRef, admin.adminTokenSecretRef or admin.metricsTokenSecretRef"
+	// +kubebuilder:validation:XValidation:rule="self.all(e, !(e.name in ['GARAGE_CONFIG_FILE', 'GARAGE_RPC_SECRET', 'GARAGE_RPC_SECRET_FILE', 'GARAGE_ADMIN_TOKEN', 'GARAGE_ADMIN_TOKEN_FILE', 'GARAGE_METRICS_TOKEN', 'GARAGE_METRICS_TOKEN_FILE']))",message="GARAGE_CONFIG_FILE, GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN, GARAGE_METRICS_TOKEN and their _FILE variants are reserved; use network.rpcSecretRef, admin.adminTokenSecretRef or admin.metricsTokenSecretRef"
 	Env []corev1.EnvVar `json:"env,omitempty"`
-	// envFrom are sources of further variables, at most 32, each with a prefix that keeps them apart from Garage's own. A
-	// change restarts nodes.
+	// envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
+	// name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
-	// +kubebuilder:validation:XValidation:rule="self.all(e, has(e.prefix) && e.prefix != '' && !(e.prefix in ['G', 'GA', 'GAR', 'GARA', 'GARAG', 'GARAGE']) && !e.prefix.startsWith('GARAGE_'))",message="each needs a prefix with which no variable can begin with GARAGE_, such as EXTRA_: the controller gives Garage its secrets by those"
+	// +kubebuilder:validation:XValidation:rule="self.all(e, has(e.prefix) && e.prefix != '' && !(e.prefix in ['G', 'GA', 'GAR', 'GARA', 'GARAG', 'GARAGE']) && !e.prefix.startsWith('GARAGE_'))",message="each source needs a prefix, such as EXTRA_, that cannot produce a reserved GARAGE_ variable"
 	EnvFrom []corev1.EnvFromSource `json:"envFrom,omitempty"`
 }
 
-// Logging is what a node logs and where to.
-//
+// Logging configures Garage's log level and destination.
 // +kubebuilder:validation:MinProperties=1
 type Logging struct {
-	// level is the filter of the log as RUST_LOG has it, such as garage=debug; garage=info when unset.
+	// level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts the
+	// affected nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	Level string `json:"level,omitempty"`
-	// syslog sends the log to syslog; false when unset.
+	// syslog sends logs to syslog. Defaults to false. Changing it restarts the affected nodes one at a time.
 	// +optional
 	Syslog *bool `json:"syslog,omitempty"`
-	// journald sends the log to journald; false when unset.
+	// journald sends logs to journald. Defaults to false. Changing it restarts the affected nodes one at a time.
 	// +optional
 	Journald *bool `json:"journald,omitempty"`
 }
 
-// Maintenance stops the controller.
-//
+// Maintenance suspends the operator's changes to a resource.
 // +kubebuilder:validation:MinProperties=1
 type Maintenance struct {
-	// suspended stops the controller from changing anything here but a deletion; false when unset. It may change at any time, that of a
-	// GarageCluster but while a node is being taken away.
+	// suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
+	// Mutable, except on a GarageCluster during a drain.
 	// +optional
 	Suspended *bool `json:"suspended,omitempty"`
 }
@@ -100,7 +103,8 @@ type SecretKeyRef struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name,omitempty"`
-	// key is the key in it. When unset it is rpc-secret, admin-token or metrics-token, after what is referred to.
+	// key is the key in the Secret. Defaults to rpc-secret, admin-token or metrics-token, depending on the referring
+	// field.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253

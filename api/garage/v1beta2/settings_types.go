@@ -2,87 +2,83 @@ package v1beta2
 
 import "k8s.io/apimachinery/pkg/api/resource"
 
-// ReplicationSpec says how many copies there are and where.
-//
+// ReplicationSpec configures the number and placement of data replicas.
 // +kubebuilder:validation:MinProperties=1
-// +kubebuilder:validation:XValidation:rule="(has(self.zoneRedundancyMode) && self.zoneRedundancyMode == 'AtLeast') == has(self.zoneRedundancyMinZones)",message="zoneRedundancyMinZones belongs to zoneRedundancyMode AtLeast, and that needs it; give both, or drop both"
-// +kubebuilder:validation:XValidation:rule="!has(self.zoneRedundancyMinZones) || self.zoneRedundancyMinZones <= self.factor",message="zoneRedundancyMinZones cannot be above factor: there are only so many copies"
+// +kubebuilder:validation:XValidation:rule="(has(self.zoneRedundancyMode) && self.zoneRedundancyMode == 'AtLeast') == has(self.zoneRedundancyMinZones)",message="zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
+// +kubebuilder:validation:XValidation:rule="!has(self.zoneRedundancyMinZones) || self.zoneRedundancyMinZones <= self.factor",message="zoneRedundancyMinZones must not exceed the replication factor"
 type ReplicationSpec struct {
-	// factor is the number of copies, 1 to 7; 3 when unset. It is chosen when the GarageCluster is made, and stays.
+	// factor is the number of replicas of each object, from 1 to 7. Defaults to 3. Immutable.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=7
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="replication.factor cannot change: Garage nodes with different factors refuse each other; put the old one back, or make a new GarageCluster and copy the buckets over"
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="replication.factor is immutable, because nodes with different factors reject each other; create a new GarageCluster and copy the buckets"
 	Factor int32 `json:"factor,omitempty"`
-	// consistencyMode is consistent, which it is when unset, degraded or dangerous. With the latter two fewer copies have to
-	// answer, and no node is drained. A change restarts the nodes one at a time.
+	// consistencyMode is consistent (the default), degraded or dangerous. The last two lower the quorums and block
+	// drains. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:default=consistent
 	ConsistencyMode ConsistencyMode `json:"consistencyMode,omitempty"`
-	// zoneRedundancyMode is Maximum, over as many zones as there are, or AtLeast, over zoneRedundancyMinZones; Garage's own,
-	// which is Maximum, when unset. A change moves data.
+	// zoneRedundancyMode selects how many zones the replicas span. Maximum, Garage's default, uses as many as possible.
+	// AtLeast requires zoneRedundancyMinZones. Changing it rebalances data.
 	// +optional
 	ZoneRedundancyMode ZoneRedundancyMode `json:"zoneRedundancyMode,omitempty"`
-	// zoneRedundancyMinZones is the number of zones that every object has to be in, 1 to 7. A change moves data.
+	// zoneRedundancyMinZones is the minimum number of zones that store each object, from 1 to factor. It requires
+	// zoneRedundancyMode AtLeast. Changing it rebalances data.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=7
 	ZoneRedundancyMinZones int32 `json:"zoneRedundancyMinZones,omitempty"`
 }
 
-// ConsistencyMode is how many copies have to answer.
-//
+// ConsistencyMode selects the read and write quorums.
 // +kubebuilder:validation:Enum=consistent;degraded;dangerous
 type ConsistencyMode string
 
 const (
-	// ConsistencyConsistent reads what was written.
+	// ConsistencyConsistent guarantees read-after-write consistency.
 	ConsistencyConsistent ConsistencyMode = "consistent"
-	// ConsistencyDegraded reads from one copy.
+	// ConsistencyDegraded lowers the read quorum to one replica.
 	ConsistencyDegraded ConsistencyMode = "degraded"
-	// ConsistencyDangerous writes to one copy, too.
+	// ConsistencyDangerous lowers both the read and write quorums to one replica.
 	ConsistencyDangerous ConsistencyMode = "dangerous"
 )
 
-// ZoneRedundancyMode is over how many zones copies are spread.
-//
+// ZoneRedundancyMode selects how many zones the replicas of an object span.
 // +kubebuilder:validation:Enum=Maximum;AtLeast
 type ZoneRedundancyMode string
 
 const (
-	// ZoneRedundancyMaximum spreads over as many zones as there are.
+	// ZoneRedundancyMaximum spreads replicas across as many zones as possible.
 	ZoneRedundancyMaximum ZoneRedundancyMode = "Maximum"
-	// ZoneRedundancyAtLeast spreads over a number of zones.
+	// ZoneRedundancyAtLeast spreads replicas across at least zoneRedundancyMinZones zones.
 	ZoneRedundancyAtLeast ZoneRedundancyMode = "AtLeast"
 )
 
-// DatabaseEngine is what keeps a node's metadata.
-//
+// DatabaseEngine is the storage engine of the metadata database.
 // +kubebuilder:validation:Enum=lmdb;sqlite;fjall
 type DatabaseEngine string
 
 const (
-	// DatabaseLMDB is LMDB.
+	// DatabaseLMDB stores metadata in LMDB, the default engine.
 	DatabaseLMDB DatabaseEngine = "lmdb"
-	// DatabaseSQLite is SQLite.
+	// DatabaseSQLite stores metadata in SQLite.
 	DatabaseSQLite DatabaseEngine = "sqlite"
-	// DatabaseFjall is Fjall.
+	// DatabaseFjall stores metadata in Fjall, an experimental engine.
 	DatabaseFjall DatabaseEngine = "fjall"
 )
 
-// DatabaseSpec is the engine of each node's metadata.
-//
-// +kubebuilder:validation:XValidation:rule="!has(self.fjallBlockCacheSize) || self.engine == 'fjall'",message="fjallBlockCacheSize is for engine fjall; drop it"
-// +kubebuilder:validation:XValidation:rule="!has(self.lmdbMapSize) || self.engine == 'lmdb'",message="lmdbMapSize is for engine lmdb; drop it"
+// DatabaseSpec configures the metadata database of each node.
+// +kubebuilder:validation:XValidation:rule="!has(self.fjallBlockCacheSize) || self.engine == 'fjall'",message="fjallBlockCacheSize requires engine fjall"
+// +kubebuilder:validation:XValidation:rule="!has(self.lmdbMapSize) || self.engine == 'lmdb'",message="lmdbMapSize requires engine lmdb"
 type DatabaseSpec struct {
-	// engine is lmdb, which it is when unset, sqlite or fjall. fjall needs Garage 2.1 and is experimental; a node that runs it is
-	// not drained. It is chosen when the GarageCluster is made, and stays.
+	// engine is lmdb (the default), sqlite or fjall. fjall is experimental, requires Garage 2.1 and does not support
+	// drains. Immutable.
 	// +optional
 	// +kubebuilder:default=lmdb
 	Engine DatabaseEngine `json:"engine,omitempty"`
-	// lmdbMapSize is the most that an LMDB database may grow to, in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi; 1Ti when
-	// unset. A change restarts the nodes one at a time.
+	// lmdbMapSize is the maximum size of the LMDB database in bytes, as a string with an optional suffix (k, M, G, T,
+	// P, Ki, Mi, Gi, Ti or Pi). Defaults to 1Ti. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
@@ -90,8 +86,8 @@ type DatabaseSpec struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
 	LMDBMapSize *resource.Quantity `json:"lmdbMapSize,omitempty"`
-	// fjallBlockCacheSize is the memory of Fjall's cache, in bytes, written as lmdbMapSize is; Fjall's own when unset. A change
-	// restarts the nodes one at a time.
+	// fjallBlockCacheSize is the size of Fjall's memory cache in bytes, such as 64Mi. Defaults to Fjall's built-in
+	// value. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
@@ -101,11 +97,11 @@ type DatabaseSpec struct {
 	FjallBlockCacheSize *resource.Quantity `json:"fjallBlockCacheSize,omitempty"`
 }
 
-// BlocksSpec is about the blocks that objects are cut into.
-//
+// BlocksSpec configures how Garage splits objects into blocks and stores them.
 // +kubebuilder:validation:MinProperties=1
 type BlocksSpec struct {
-	// size is the size of the blocks of new objects, in bytes: a number with k, M, G or Ki, Mi, Gi; 1Mi when unset.
+	// size is the block size for new objects in bytes, as a string with an optional suffix (k, M, G, Ki, Mi or Gi).
+	// Defaults to 1Mi. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
@@ -113,7 +109,8 @@ type BlocksSpec struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$`
 	Size *resource.Quantity `json:"size,omitempty"`
-	// ramBufferMax is the most memory for blocks on their way to other nodes, in bytes, written as size is; 256Mi when unset.
+	// ramBufferMax limits the memory, in bytes, for blocks waiting to be sent to other nodes. Defaults to 256Mi.
+	// Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
@@ -121,93 +118,97 @@ type BlocksSpec struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,9}(\.[0-9]{1,3})?([kMG]|[KMG]i)?$`
 	RAMBufferMax *resource.Quantity `json:"ramBufferMax,omitempty"`
-	// maxConcurrentReads is how many blocks a node reads at a time; 16 when unset. It needs Garage 2.1.
+	// maxConcurrentReads limits concurrent block reads per node. It requires Garage 2.1. Defaults to 16. Changing it
+	// restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65536
 	MaxConcurrentReads int32 `json:"maxConcurrentReads,omitempty"`
-	// maxConcurrentWritesPerRequest is how many blocks of one request a node writes at a time; 3 when unset. It needs Garage 2.2.
+	// maxConcurrentWritesPerRequest limits concurrent block writes per request. It requires Garage 2.2. Defaults to 3.
+	// Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65536
 	MaxConcurrentWritesPerRequest int32 `json:"maxConcurrentWritesPerRequest,omitempty"`
-	// compressionLevel is none, or the level of zstd from -99 to 22; 1 when unset, and zstd's own when 0.
+	// compressionLevel is "none" or a zstd level from -99 to 22, where 0 selects zstd's default. Defaults to 1.
+	// Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=4
 	// +kubebuilder:validation:Pattern=`^(none|0|-?[1-9][0-9]*)$`
-	// +kubebuilder:validation:XValidation:rule="!self.matches('^-?[0-9]+$') || (int(self) >= -99 && int(self) <= 22)",message="give none, or a level from -99 to 22"
+	// +kubebuilder:validation:XValidation:rule="!self.matches('^-?[0-9]+$') || (int(self) >= -99 && int(self) <= 22)",message="must be none or a level from -99 to 22"
 	CompressionLevel string `json:"compressionLevel,omitempty"`
-	// disableScrub stops nodes from reading all their blocks from time to time to find broken ones; false when unset.
+	// disableScrub turns off the periodic scan for corrupt blocks. Defaults to false. Changing it restarts the nodes
+	// one at a time.
 	// +optional
 	DisableScrub *bool `json:"disableScrub,omitempty"`
-	// useLocalTZ has lifecycle rules begin their days in the node's own time zone; false, which is UTC, when unset.
+	// useLocalTZ runs lifecycle rules at midnight in the node's time zone instead of UTC. Defaults to false. Changing
+	// it restarts the nodes one at a time.
 	// +optional
 	UseLocalTZ *bool `json:"useLocalTZ,omitempty"`
 }
 
-// SecuritySpec are settings that loosen Garage's own checks.
-//
+// SecuritySpec relaxes Garage's built-in security checks.
 // +kubebuilder:validation:MinProperties=1
 type SecuritySpec struct {
-	// allowPunycode admits names of buckets that look like other ones; false when unset.
+	// allowPunycode allows Punycode bucket names, which can imitate other names. Defaults to false. Changing it
+	// restarts the nodes one at a time.
 	// +optional
 	AllowPunycode *bool `json:"allowPunycode,omitempty"`
-	// allowInsecureSecretPermissions has Garage read files with secrets that others could read, too; false when unset. The
-	// controller's own secrets are no files.
+	// allowInsecureSecretPermissions lets Garage use world-readable secret files. The operator does not pass its own
+	// secrets as files. Defaults to false. Changing it restarts the nodes one at a time.
 	// +optional
 	AllowInsecureSecretPermissions *bool `json:"allowInsecureSecretPermissions,omitempty"`
 }
 
-// WorkersSpec are settings of Garage's background workers. What is unset is left as each node has it.
-//
+// WorkersSpec tunes Garage's background workers. For an unset field, each node keeps its current value.
 // +kubebuilder:validation:MinProperties=1
 type WorkersSpec struct {
-	// resyncWorkerCount is how many workers of a node check blocks, fetch those that it lacks and give away those that it is not to
-	// keep, 1 to 8.
+	// resyncWorkerCount is the number of resync workers per node, from 1 to 8. They fetch missing blocks and hand off
+	// blocks that belong on other nodes. If unset, each node keeps its value. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=8
 	ResyncWorkerCount int32 `json:"resyncWorkerCount,omitempty"`
-	// resyncTranquility is how long the workers that check blocks rest after each, as a multiple of the time that it took, 0 to 1000.
+	// resyncTranquility is how long a resync worker pauses after each block, as a multiple of the time spent on it. If
+	// unset, each node keeps its value. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1000
 	ResyncTranquility *int32 `json:"resyncTranquility,omitempty"`
-	// scrubTranquility is how long the worker that looks for broken blocks rests after each, as a multiple of the time that it took, 0
-	// to 1000.
+	// scrubTranquility is how long the scrub worker pauses after each block, as a multiple of the time spent on it. If
+	// unset, each node keeps its value. Mutable.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=1000
 	ScrubTranquility *int32 `json:"scrubTranquility,omitempty"`
 }
 
-// LayoutManagementSpec is about changes of the layout.
-//
+// LayoutManagementSpec configures how the operator changes the layout.
 // +kubebuilder:validation:MinProperties=1
 type LayoutManagementSpec struct {
-	// drain is about taking nodes away.
+	// drain configures how nodes are drained before removal.
 	// +optional
 	Drain *DrainSpec `json:"drain,omitempty"`
 }
 
-// DrainSpec is about taking nodes away.
+// DrainSpec configures how nodes are drained before removal.
 type DrainSpec struct {
-	// unverifiedPeersPolicy says what a drain does about nodes whose configuration and process the controller cannot see: Block,
-	// which it is when unset, refuses it, AssumeConsistent takes the user's word for them. It may change.
+	// unverifiedPeersPolicy applies when the operator cannot inspect a node's configuration and process, as with
+	// external nodes. Block (the default) blocks drains. AssumeConsistent assumes that those nodes run in consistent
+	// mode. Mutable.
 	// +optional
 	// +kubebuilder:default=Block
 	UnverifiedPeersPolicy UnverifiedPeersPolicy `json:"unverifiedPeersPolicy,omitempty"`
 }
 
-// UnverifiedPeersPolicy says what a drain does about nodes that the controller cannot see into.
-//
+// UnverifiedPeersPolicy selects how a drain treats nodes that the operator cannot inspect.
 // +kubebuilder:validation:Enum=Block;AssumeConsistent
 type UnverifiedPeersPolicy string
 
 const (
-	// UnverifiedPeersBlock refuses the drain.
+	// UnverifiedPeersBlock blocks drains while the operator cannot inspect every node.
 	UnverifiedPeersBlock UnverifiedPeersPolicy = "Block"
-	// UnverifiedPeersAssumeConsistent takes the user's word for them.
+	// UnverifiedPeersAssumeConsistent assumes that nodes the operator cannot inspect run in consistent mode.
 	UnverifiedPeersAssumeConsistent UnverifiedPeersPolicy = "AssumeConsistent"
 )

@@ -7,86 +7,86 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// StorageSpec are the nodes that hold data.
-//
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.metadata) || (has(self.metadata) && (has(self.metadata.type) ? self.metadata.type : '-') == (has(oldSelf.metadata.type) ? oldSelf.metadata.type : '-'))",message="storage.metadata cannot be removed, and its type cannot change, once there are nodes: they would lose who they are; put it back, or make a new GarageCluster"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.metadata) || !has(self.metadata) || (has(self.metadata.storageClassName) == has(oldSelf.metadata.storageClassName) && (!has(self.metadata.storageClassName) || self.metadata.storageClassName == oldSelf.metadata.storageClassName) && has(self.metadata.accessModes) == has(oldSelf.metadata.accessModes) && (!has(self.metadata.accessModes) || self.metadata.accessModes == oldSelf.metadata.accessModes) && has(self.metadata.selector) == has(oldSelf.metadata.selector) && (!has(self.metadata.selector) || self.metadata.selector == oldSelf.metadata.selector) && has(self.metadata.labels) == has(oldSelf.metadata.labels) && (!has(self.metadata.labels) || self.metadata.labels == oldSelf.metadata.labels) && has(self.metadata.annotations) == has(oldSelf.metadata.annotations) && (!has(self.metadata.annotations) || self.metadata.annotations == oldSelf.metadata.annotations))",message="storageClassName, accessModes, selector, labels and annotations of storage.metadata cannot change once there are nodes: claims that exist do not change; only size may grow"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || (has(self.data) && (has(self.data.type) ? self.data.type : '-') == (has(oldSelf.data.type) ? oldSelf.data.type : '-'))",message="storage.data cannot be removed, and its type cannot change, once there are nodes: they would lose what they hold; put it back, or make a new GarageCluster"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data) || (has(self.data.storageClassName) == has(oldSelf.data.storageClassName) && (!has(self.data.storageClassName) || self.data.storageClassName == oldSelf.data.storageClassName) && has(self.data.accessModes) == has(oldSelf.data.accessModes) && (!has(self.data.accessModes) || self.data.accessModes == oldSelf.data.accessModes) && has(self.data.selector) == has(oldSelf.data.selector) && (!has(self.data.selector) || self.data.selector == oldSelf.data.selector) && has(self.data.labels) == has(oldSelf.data.labels) && (!has(self.data.labels) || self.data.labels == oldSelf.data.labels) && has(self.data.annotations) == has(oldSelf.data.annotations) && (!has(self.data.annotations) || self.data.annotations == oldSelf.data.annotations))",message="storageClassName, accessModes, selector, labels and annotations of storage.data cannot change once there are nodes: claims that exist do not change; only size may grow"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data) || (has(self.data.paths) ? self.data.paths.map(p, p.path) : []) == (has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path) : [])",message="storage.data.paths cannot be added, moved or removed once there are nodes: a path is a disk's identity; grow a size, mark a path readOnly, or make a new GarageCluster"
+// StorageSpec configures the storage nodes.
+// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.metadata) || (has(self.metadata) && (has(self.metadata.type) ? self.metadata.type : '-') == (has(oldSelf.metadata.type) ? oldSelf.metadata.type : '-'))",message="storage.metadata cannot be removed or change type once nodes exist, because they would lose their node IDs"
+// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.metadata) || !has(self.metadata) || (has(self.metadata.storageClassName) == has(oldSelf.metadata.storageClassName) && (!has(self.metadata.storageClassName) || self.metadata.storageClassName == oldSelf.metadata.storageClassName) && has(self.metadata.accessModes) == has(oldSelf.metadata.accessModes) && (!has(self.metadata.accessModes) || self.metadata.accessModes == oldSelf.metadata.accessModes) && has(self.metadata.selector) == has(oldSelf.metadata.selector) && (!has(self.metadata.selector) || self.metadata.selector == oldSelf.metadata.selector) && has(self.metadata.labels) == has(oldSelf.metadata.labels) && (!has(self.metadata.labels) || self.metadata.labels == oldSelf.metadata.labels) && has(self.metadata.annotations) == has(oldSelf.metadata.annotations) && (!has(self.metadata.annotations) || self.metadata.annotations == oldSelf.metadata.annotations))",message="storageClassName, accessModes, selector, labels and annotations of storage.metadata are immutable once nodes exist"
+// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || (has(self.data) && (has(self.data.type) ? self.data.type : '-') == (has(oldSelf.data.type) ? oldSelf.data.type : '-'))",message="storage.data cannot be removed or change type once nodes exist, because they would lose their data"
+// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data) || (has(self.data.storageClassName) == has(oldSelf.data.storageClassName) && (!has(self.data.storageClassName) || self.data.storageClassName == oldSelf.data.storageClassName) && has(self.data.accessModes) == has(oldSelf.data.accessModes) && (!has(self.data.accessModes) || self.data.accessModes == oldSelf.data.accessModes) && has(self.data.selector) == has(oldSelf.data.selector) && (!has(self.data.selector) || self.data.selector == oldSelf.data.selector) && has(self.data.labels) == has(oldSelf.data.labels) && (!has(self.data.labels) || self.data.labels == oldSelf.data.labels) && has(self.data.annotations) == has(oldSelf.data.annotations) && (!has(self.data.annotations) || self.data.annotations == oldSelf.data.annotations))",message="storageClassName, accessModes, selector, labels and annotations of storage.data are immutable once nodes exist"
+// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data) || [has(self.data.paths) ? self.data.paths.map(p, p.path) : []] == [has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path) : []]",message="storage.data.paths cannot be added, changed, reordered or removed once nodes exist; increase a size, mark a path readOnly, or create a new GarageCluster"
 type StorageSpec struct {
-	// replicas is the number of nodes that the controller makes, 0 to 50; 3 when unset. 0 is for a GarageCluster whose
-	// nodes users make, from its beginning or with the layout policy Manual. More nodes are added one settled layout at a time; of fewer, the last one
-	// goes first, once what it holds is elsewhere. Not looked at with the layout policy Manual.
+	// replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
+	// previous layout change to settle. Scaling down drains and removes the highest ordinal first, and cannot reach 0.
+	// Start with 0 to create all GarageNodes yourself. Ignored when the layout policy is Manual.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=50
 	Replicas *int32 `json:"replicas,omitempty"`
 
-	// layoutPolicy says who makes the GarageNodes: the controller with Auto, users with Manual; spec.layoutPolicy when unset. Auto may
-	// become Manual, Manual stays.
+	// layoutPolicy selects who creates the storage GarageNodes: the operator (Auto) or the user (Manual). Defaults to
+	// spec.layoutPolicy. It cannot change from Manual to Auto.
 	// +optional
 	LayoutPolicy LayoutPolicy `json:"layoutPolicy,omitempty"`
 
-	// metadata is where each node keeps its identity and its tables. Needed while replicas is above 0 and nodes are made
-	// by the controller. Once there are nodes only its size may change, and only grow.
+	// metadata is the volume for each node's key and metadata database. It is required if the operator creates nodes.
+	// Immutable once nodes exist, except that size can increase.
 	// +optional
 	Metadata *VolumeConfig `json:"metadata,omitempty"`
 
-	// data is where each node keeps the blocks of objects. Needed while replicas is above 0 and nodes are made by the controller. Once
-	// there are nodes, sizes may grow, and capacity and readOnly of a path may change.
+	// data configures the volumes for each node's data blocks. It is required if the operator creates nodes. Once nodes
+	// exist, sizes can increase and only the capacity and readOnly fields of a path are otherwise mutable.
 	// +optional
 	Data *DataVolumeConfig `json:"data,omitempty"`
 
-	// PodTemplate is what users add to the Pods.
+	// PodTemplate customizes the Pods of the storage nodes.
 	PodTemplate `json:",inline"`
 
-	// capacityReservePercent is how much of the data volumes a node's role in the layout leaves free, in percent, 0 to 50;
-	// 0 when unset. A change moves data.
+	// capacityReservePercent is the percentage of the data volumes that is excluded from a node's layout capacity, from
+	// 0 to 50. Defaults to 0. Changing it rebalances data.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=50
 	CapacityReservePercent *int32 `json:"capacityReservePercent,omitempty"`
 
-	// metadataFsync has the database write through to its disk before it answers. Without it the database of a node whose machine loses its
-	// power may be damaged. When unset it is true with a replication factor of 1 or 2, unless database.engine is fjall, which has no such
-	// setting, and else false. A change restarts the nodes one at a time.
+	// metadataFsync flushes metadata to disk before a write is acknowledged. Without it, a power failure can corrupt
+	// the database. Defaults to true if the replication factor is 1 or 2 and the engine is not fjall, and to false
+	// otherwise. Changing it restarts the nodes one at a time.
 	// +optional
 	MetadataFsync *bool `json:"metadataFsync,omitempty"`
 
-	// dataFsync has blocks written through to their disk before a node answers; false when unset. A change restarts the nodes
-	// one at a time.
+	// dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to false. Changing it restarts the
+	// nodes one at a time.
 	// +optional
 	DataFsync *bool `json:"dataFsync,omitempty"`
 
-	// metadataAutoSnapshotInterval is how often a node takes a snapshot of its database, as numbers with units (6h, 1d 12h),
-	// at least 10m; never when unset. Garage keeps the newest two. A change restarts the nodes one at a time.
+	// metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
+	// Garage keeps the two newest snapshots. Disabled by default. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$`
 	MetadataAutoSnapshotInterval string `json:"metadataAutoSnapshotInterval,omitempty"`
 
-	// metadataSnapshotsDir is the folder for snapshots of the database, in the container and on one of the node's volumes;
-	// /data/metadata/snapshots when unset. A change restarts the nodes one at a time.
+	// metadataSnapshotsDir is the container directory for metadata snapshots. It must be on one of the node's volumes.
+	// Defaults to /data/metadata/snapshots. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=255
 	// +kubebuilder:validation:Pattern=`^(/[A-Za-z0-9._@%+=,-]+)+$`
-	// +kubebuilder:validation:XValidation:rule="!self.split('/').exists(s, s == '.' || s == '..')",message="a path has no parts . or .."
+	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|/)[.][.]?(/|$)')",message="path must not contain . or .. segments"
 	MetadataSnapshotsDir string `json:"metadataSnapshotsDir,omitempty"`
 
-	// podDisruptionBudget is how many nodes evictions may take at a time; one when unset. It may change.
+	// podDisruptionBudget limits concurrent evictions. Defaults to one Pod at a time. Mutable.
 	// +optional
 	PodDisruptionBudget *PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
 
-	// pvcRetentionPolicy says what becomes of claims whose nodes go; they are kept when unset. It may change.
+	// pvcRetentionPolicy selects whether the PVCs of removed nodes are kept or deleted. They are kept by default.
+	// Mutable.
 	// +optional
 	PVCRetentionPolicy *PVCRetentionPolicy `json:"pvcRetentionPolicy,omitempty"`
 
-	// rpcPublicAddr is the host:port under which the other nodes reach a node; {ordinal} in it becomes the node's number. It
-	// goes before network.rpcPublicAddr. Without it they use the Pod's address. A change restarts the nodes one at a time.
+	// rpcPublicAddr is the host:port that each node advertises, with {ordinal} replaced by the node's ordinal. Defaults
+	// to network.rpcPublicAddr, or else the Pod's address. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=3
 	// +kubebuilder:validation:MaxLength=262
@@ -94,100 +94,98 @@ type StorageSpec struct {
 	RPCPublicAddr string `json:"rpcPublicAddr,omitempty"`
 }
 
-// VolumeType is what a volume is made of.
-//
+// VolumeType selects the Kubernetes volume source.
 // +kubebuilder:validation:Enum=PersistentVolumeClaim;EmptyDir
 type VolumeType string
 
 const (
 	// VolumeTypeClaim is a PersistentVolumeClaim.
 	VolumeTypeClaim VolumeType = "PersistentVolumeClaim"
-	// VolumeTypeEmptyDir is a folder that goes with its Pod, and with it the node's identity or data: for tests.
+	// VolumeTypeEmptyDir is an emptyDir volume, for testing only. The node's ID or data is lost with the Pod.
 	VolumeTypeEmptyDir VolumeType = "EmptyDir"
 )
 
-// VolumeShape is what a volume is like.
+// VolumeShape contains the settings common to all volumes of a GarageCluster.
 type VolumeShape struct {
-	// type is PersistentVolumeClaim, which it is when unset, or EmptyDir. It cannot change once there are nodes.
+	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable once nodes exist.
 	// +optional
 	Type VolumeType `json:"type,omitempty"`
-	// size is the claim's size in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may grow, where the storage class can. A
-	// node's role in the layout takes its capacity from the size of its data, so that a larger one moves data; of an EmptyDir the size
-	// is used for nothing else.
+	// size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
+	// It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
+	// node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
-	// +kubebuilder:validation:XValidation:rule="double(self.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.find('[a-zA-Z]*$')] >= double(oldSelf.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[oldSelf.find('[a-zA-Z]*$')]",message="size can only grow: a claim does not shrink; put the old size back, or move the data to nodes with smaller volumes"
+	// +kubebuilder:validation:XValidation:rule="double(self.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.find('[a-zA-Z]*$')] >= double(oldSelf.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[oldSelf.find('[a-zA-Z]*$')]",message="size cannot decrease, because PVCs cannot shrink; move the data to nodes with smaller volumes instead"
 	Size *resource.Quantity `json:"size,omitempty"`
-	// accessModes are the claim's; [ReadWriteOnce] when unset. They cannot change once there are nodes.
+	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. Immutable once nodes exist.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=2
 	// +kubebuilder:validation:items:Enum=ReadWriteOnce;ReadWriteOncePod;ReadWriteMany
 	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
-	// storageClassName is the claim's; the Kubernetes cluster's default class when unset. It cannot change once there are
-	// nodes.
+	// storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
+	// exist.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName *string `json:"storageClassName,omitempty"`
-	// selector chooses among volumes that exist. It cannot change once there are nodes.
+	// selector restricts the PersistentVolumes that the PVC can bind to. Immutable once nodes exist.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
-	// labels are the claim's besides the controller's own, at most 64. They cannot change once there are nodes.
+	// labels are added to the PVC. Immutable once nodes exist.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
-	// annotations are the claim's, at most 64. They cannot change once there are nodes.
+	// annotations are added to the PVC. Immutable once nodes exist.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// VolumeConfig is a volume that each node has one of.
-//
+// VolumeConfig is the template for one volume of each node.
 // +kubebuilder:validation:MinProperties=1
-// +kubebuilder:validation:XValidation:rule="has(self.type) && self.type == 'EmptyDir' || has(self.size)",message="a claim needs a size; give size, such as 100Gi"
-// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations are of claims; drop them, or type: EmptyDir"
+// +kubebuilder:validation:XValidation:rule="has(self.type) && self.type == 'EmptyDir' || has(self.size)",message="size is required for a PVC"
+// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type VolumeConfig struct {
 	VolumeShape `json:",inline"`
 }
 
-// DataVolumeConfig is where a node keeps blocks: on one volume, or on one for each path.
-//
-// +kubebuilder:validation:XValidation:rule="has(self.paths) != has(self.size)",message="give either size, for one volume, or paths, for several; not both and not neither"
-// +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="with paths each path has a volume of its own: move type, storageClassName, selector, accessModes, labels and annotations to paths[].volume"
-// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations are of claims; drop them, or type: EmptyDir"
+// DataVolumeConfig configures block storage as either a single volume or one volume per path.
+// +kubebuilder:validation:XValidation:rule="has(self.paths) != has(self.size)",message="exactly one of size and paths must be set"
+// +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="when paths is set, type, storageClassName, selector, accessModes, labels and annotations belong in paths[].volume"
+// +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type DataVolumeConfig struct {
 	VolumeShape `json:",inline"`
-	// paths are one volume for each disk, at most 32, in place of size. A node's role takes the sum of their capacities. Paths
-	// cannot be added, moved or removed once there are nodes.
+	// paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
+	// their capacities. Entries cannot be added, removed or reordered once nodes exist.
 	// +optional
 	// +listType=map
 	// +listMapKey=path
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=32
-	// +kubebuilder:validation:XValidation:rule="self.exists(p, !has(p.readOnly) || !p.readOnly)",message="Garage needs a path that it can write to: leave at least one without readOnly"
-	// +kubebuilder:validation:XValidation:rule="self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path + '/')))",message="a path cannot lie inside another: each is a disk of its own"
+	// +kubebuilder:validation:XValidation:rule="self.exists(p, !has(p.readOnly) || !p.readOnly)",message="at least one path must not be readOnly"
+	// +kubebuilder:validation:XValidation:rule="self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path + '/')))",message="paths must not be nested inside each other"
 	Paths []DataPath `json:"paths,omitempty"`
 }
 
 // DataPath is one of several disks of a node.
 type DataPath struct {
-	// path is where the disk is in the container: absolute, without . or .., and not in or above /data/metadata, /etc/garage
-	// or /secrets. It is the disk's identity and cannot change.
+	// path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or
+	// overlap /data/metadata, /etc/garage or /secrets. Immutable.
 	// +required
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=255
 	// +kubebuilder:validation:Pattern=`^(/[A-Za-z0-9._@%+=,-]+)+$`
-	// +kubebuilder:validation:XValidation:rule="!self.split('/').exists(s, s == '.' || s == '..')",message="a path has no parts . or .."
-	// +kubebuilder:validation:XValidation:rule="['/data/metadata/', '/etc/garage/', '/secrets/'].all(r, !r.startsWith(self + '/') && !(self + '/').startsWith(r))",message="the path is in the way of /data/metadata, /etc/garage or /secrets, which have other contents; choose one such as /data/hdd1"
+	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|/)[.][.]?(/|$)')",message="path must not contain . or .. segments"
+	// +kubebuilder:validation:XValidation:rule="['/data/metadata/', '/etc/garage/', '/secrets/'].all(r, !r.startsWith(self + '/') && !(self + '/').startsWith(r))",message="path must not overlap /data/metadata, /etc/garage or /secrets; use a path such as /data/hdd1"
 	Path string `json:"path,omitempty"`
-	// capacity is how much of the disk Garage counts with, in bytes, written as volume.size is; that when unset. It
-	// weighs the disks of a node against each other, and adds to the role's capacity. It may change, which moves data.
+	// capacity is the space that Garage plans to use on this volume, in bytes and in the same format as volume.size. It
+	// sets the volume's share of the node's blocks and counts toward the layout capacity. Defaults to volume.size.
+	// Changing it rebalances data.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
@@ -195,56 +193,56 @@ type DataPath struct {
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
 	Capacity *resource.Quantity `json:"capacity,omitempty"`
-	// readOnly has Garage read from the disk and write to the others; false when unset. It may change.
+	// readOnly stops Garage from writing new blocks to this volume. Defaults to false. Mutable.
 	// +optional
 	ReadOnly *bool `json:"readOnly,omitempty"`
-	// volume is the disk. Only its size may change, and only grow.
+	// volume configures the volume mounted at path. Immutable, except that size can increase.
 	// +required
-	// +kubebuilder:validation:XValidation:rule="(has(self.type) ? self.type : '') == (has(oldSelf.type) ? oldSelf.type : '')",message="a disk's type cannot change: what is on it would be lost"
-	// +kubebuilder:validation:XValidation:rule="has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes) && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes) && has(self.selector) == has(oldSelf.selector) && (!has(self.selector) || self.selector == oldSelf.selector) && has(self.labels) == has(oldSelf.labels) && (!has(self.labels) || self.labels == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations) && (!has(self.annotations) || self.annotations == oldSelf.annotations)",message="storageClassName, accessModes, selector, labels and annotations cannot change: a claim that exists does not; only size may grow"
-	// +kubebuilder:validation:XValidation:rule="has(self.size)",message="a disk needs a size; give volume.size, such as 1Ti"
+	// +kubebuilder:validation:XValidation:rule="[has(self.type) ? self.type : ''] == [has(oldSelf.type) ? oldSelf.type : '']",message="volume.type is immutable, because the volume's data would be lost"
+	// +kubebuilder:validation:XValidation:rule="has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes) && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes) && has(self.selector) == has(oldSelf.selector) && (!has(self.selector) || self.selector == oldSelf.selector) && has(self.labels) == has(oldSelf.labels) && (!has(self.labels) || self.labels == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations) && (!has(self.annotations) || self.annotations == oldSelf.annotations)",message="storageClassName, accessModes, selector, labels and annotations cannot change; only size can increase"
+	// +kubebuilder:validation:XValidation:rule="has(self.size)",message="volume.size is required"
 	Volume VolumeConfig `json:"volume,omitzero"`
 }
 
-// PodDisruptionBudget is how many nodes an eviction may take at a time.
-//
-// +kubebuilder:validation:XValidation:rule="!(has(self.minAvailable) && has(self.maxUnavailable))",message="minAvailable and maxUnavailable exclude each other; drop one"
+// PodDisruptionBudget limits concurrent evictions of Garage Pods.
+// +kubebuilder:validation:XValidation:rule="!(has(self.minAvailable) && has(self.maxUnavailable))",message="minAvailable and maxUnavailable are mutually exclusive"
 type PodDisruptionBudget struct {
-	// enabled is true when unset; false makes no PodDisruptionBudget.
+	// enabled creates a PodDisruptionBudget. Defaults to true. Mutable.
 	// +optional
 	// +kubebuilder:default=true
 	Enabled *bool `json:"enabled,omitempty"`
-	// minAvailable is how many nodes (2), or percent of them (50%), have to stay; all but one when unset and there are several.
+	// minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
+	// cluster with several nodes. Mutable.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : self.matches('^([0-9]|[1-9][0-9]|100)%$')",message="give a number of nodes, or a percentage such as 50%"
+	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : self.matches('^([0-9]|[1-9][0-9]|100)%$')",message="must be a non-negative integer or a percentage such as 50%"
 	MinAvailable *intstr.IntOrString `json:"minAvailable,omitempty"`
-	// maxUnavailable is how many nodes (1), or percent of them (25%), may be away, in place of minAvailable.
+	// maxUnavailable is the number (1) or percentage (25%) of Pods that can be unavailable, as an alternative to
+	// minAvailable. Mutable.
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : self.matches('^([0-9]|[1-9][0-9]|100)%$')",message="give a number of nodes, or a percentage such as 50%"
+	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : self.matches('^([0-9]|[1-9][0-9]|100)%$')",message="must be a non-negative integer or a percentage such as 50%"
 	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
 }
 
-// RetentionPolicy says what becomes of a claim.
-//
+// RetentionPolicy selects whether a PVC is kept or deleted.
 // +kubebuilder:validation:Enum=Retain;Delete
 type RetentionPolicy string
 
 const (
-	// RetentionRetain keeps it.
+	// RetentionRetain keeps the PVC.
 	RetentionRetain RetentionPolicy = "Retain"
-	// RetentionDelete deletes it.
+	// RetentionDelete deletes the PVC.
 	RetentionDelete RetentionPolicy = "Delete"
 )
 
-// PVCRetentionPolicy says what becomes of claims.
+// PVCRetentionPolicy selects what happens to the PVCs of removed nodes.
 type PVCRetentionPolicy struct {
-	// whenDeleted is what becomes of a node's claims when its GarageNode or the GarageCluster is deleted; Retain when unset. It
-	// may change.
+	// whenDeleted applies to a node's PVCs when its GarageNode or the GarageCluster is deleted. Defaults to Retain.
+	// Mutable.
 	// +optional
 	// +kubebuilder:default=Retain
 	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
-	// whenScaled is what becomes of the claims of nodes that a smaller storage.replicas has taken away, once they are drained; Retain
-	// when unset. It may change.
+	// whenScaled applies to the PVCs of a node that was drained by lowering storage.replicas. Defaults to Retain.
+	// Mutable.
 	// +optional
 	// +kubebuilder:default=Retain
 	WhenScaled RetentionPolicy `json:"whenScaled,omitempty"`

@@ -20,10 +20,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// TestRatchet holds that an object which a new rule finds invalid can still be changed elsewhere, and that what is
-// wrong with it can be put right but not be exchanged for another wrong.
-func TestRatchet(t *testing.T) {
-	e := env.Start(t)
+// TestNATSRatchet checks an object that predates a rule it violates. Other fields stay editable, and the invalid value
+// can be corrected but not replaced with another invalid value.
+func TestNATSRatchet(t *testing.T) {
+	e := start(t)
 	ns := e.Namespace(t)
 	ratchet := copyOfCRD(t, e, clusterFile)
 	cases := map[string]struct{ invalid, other, valid fields }{
@@ -58,13 +58,13 @@ func TestRatchet(t *testing.T) {
 				return e.Client.Update(t.Context(), next, client.DryRunAll)
 			}
 			if err := update(c.invalid, "a"); err != nil {
-				t.Errorf("a change elsewhere: %v", err)
+				t.Errorf("updating an unrelated field: %v", err)
 			}
 			if err := update(c.other, "b"); !apierrors.IsInvalid(err) {
-				t.Errorf("another wrong in its place: %v, want it refused", err)
+				t.Errorf("setting another invalid value: got %v, want Invalid", err)
 			}
 			if err := update(c.valid, "c"); err != nil {
-				t.Errorf("put right: %v", err)
+				t.Errorf("correcting the value: %v", err)
 			}
 		})
 	}
@@ -103,13 +103,13 @@ func copyOfCRD(t *testing.T, e *env.Env, file string) *loose {
 	return l
 }
 
-// in puts an object into the copy's group.
+// in moves object to the API group of the copied CRD.
 func (l *loose) in(object *unstructured.Unstructured) *unstructured.Unstructured {
 	object.SetAPIVersion(l.group + "/" + object.GroupVersionKind().Version)
 	return object
 }
 
-// tighten brings the real schema, and returns when it is in force: when it refuses the probe.
+// tighten installs the real schema and waits until the API server rejects probe.
 func (l *loose) tighten(t *testing.T, e *env.Env, probe *unstructured.Unstructured) {
 	t.Helper()
 	patch := client.MergeFrom(l.crd.DeepCopy())
@@ -123,9 +123,8 @@ func (l *loose) tighten(t *testing.T, e *env.Env, probe *unstructured.Unstructur
 	}, wait).Should(gomega.BeTrue(), "the schema is in force")
 }
 
-// TestConditionOwners holds that each writer of conditions owns its own, by type.
-func TestConditionOwners(t *testing.T) {
-	e := env.Start(t)
+func TestNATSConditionsAreOwnedByType(t *testing.T) {
+	e := start(t)
 	ns := e.Namespace(t)
 	if err := e.Client.Create(t.Context(), cluster(ns, "x", nil)); err != nil {
 		t.Fatal(err)
@@ -148,7 +147,7 @@ func TestConditionOwners(t *testing.T) {
 		}
 	}
 	if err := apply("second", "Ready", "QuorumUnavailable"); !apierrors.IsConflict(err) {
-		t.Errorf("a second writer takes a condition over: %v, want a conflict", err)
+		t.Errorf("applying another owner's condition: got %v, want a conflict", err)
 	}
 	got := &natscluster.NatsCluster{}
 	if err := e.Client.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "x"}, got); err != nil {

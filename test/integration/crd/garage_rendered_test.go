@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,20 +16,14 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// TestGarageRendered holds that a real API server takes what is rendered from each sample, to the last field, and that the Pods meet the
-// restricted Pod Security Standard, which the namespace enforces.
-func TestGarageRendered(t *testing.T) {
-	e := env.Start(t)
+// TestGarageRenderedObjectsAreAccepted submits the objects rendered from each sample with strict field validation, in a
+// namespace that enforces the restricted Pod Security Standard.
+func TestGarageRenderedObjectsAreAccepted(t *testing.T) {
+	e := start(t)
 	ns := e.Namespace(t)
-	take := func(t *testing.T, object client.Object) {
-		t.Helper()
-		if err := e.Client.Create(t.Context(), object, client.DryRunAll, client.FieldValidation(metav1.FieldValidationStrict)); err != nil {
-			t.Errorf("%T %s: %v", object, object.GetName(), err)
-		}
-	}
 	clusters := 0
 	for file, objects := range env.Samples(t) {
-		cluster, nodes := garageOf(t, ns, objects)
+		cluster, nodes := decodeGarageSample(t, ns, objects)
 		if cluster == nil {
 			continue
 		}
@@ -48,14 +41,14 @@ func TestGarageRendered(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, node := range made {
-				take(t, node.DeepCopy())
+				expectAccepted(t, node.DeepCopy())
 			}
 			for _, object := range p.Shared(int32(len(made)+len(nodes)), true) {
-				take(t, object)
+				expectAccepted(t, object)
 			}
 			for _, node := range append(made, nodes...) {
-				for _, object := range objectsOf(t, p, node) {
-					take(t, object)
+				for _, object := range nodeObjects(t, p, node) {
+					expectAccepted(t, object)
 				}
 			}
 		})
@@ -65,8 +58,8 @@ func TestGarageRendered(t *testing.T) {
 	}
 }
 
-// objectsOf are what a node runs from, and its Pod; nothing for one that runs elsewhere.
-func objectsOf(t *testing.T, p *render.Plan, node *garagev1beta1.GarageNode) []client.Object {
+// nodeObjects returns a node's ConfigMap, Pod and StatefulSet, or nil for an external node.
+func nodeObjects(t *testing.T, p *render.Plan, node *garagev1beta1.GarageNode) []client.Object {
 	t.Helper()
 	if _, err := p.Role(node); err != nil {
 		t.Error(err)
@@ -81,8 +74,8 @@ func objectsOf(t *testing.T, p *render.Plan, node *garagev1beta1.GarageNode) []c
 	return []client.Object{out.ConfigMap, podOf(out), out.StatefulSet}
 }
 
-// garageOf are the GarageCluster and the GarageNodes of a sample as the API server would store them.
-func garageOf(t *testing.T, namespace string, objects []*unstructured.Unstructured) (*v1beta2.GarageCluster, []*garagev1beta1.GarageNode) {
+// decodeGarageSample returns the GarageCluster and GarageNodes of a sample, or nil for other samples.
+func decodeGarageSample(t *testing.T, namespace string, objects []*unstructured.Unstructured) (*v1beta2.GarageCluster, []*garagev1beta1.GarageNode) {
 	t.Helper()
 	var cluster *v1beta2.GarageCluster
 	var nodes []*garagev1beta1.GarageNode
@@ -107,11 +100,9 @@ func garageOf(t *testing.T, namespace string, objects []*unstructured.Unstructur
 	return cluster, nodes
 }
 
-// podOf is the Pod as the StatefulSet's controller makes it: with the claims that it makes.
+// podOf returns the Pod that the StatefulSet controller would create, including its PVC volumes.
 func podOf(node render.Node) *corev1.Pod {
-	template := node.StatefulSet.Spec.Template.DeepCopy()
-	pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
-	pod.Name, pod.Namespace = render.PodName(node.Name), node.StatefulSet.Namespace
+	pod := templatePod(node.StatefulSet)
 	for _, claim := range node.Claims {
 		if !claim.Existing {
 			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: claim.Volume, VolumeSource: corev1.VolumeSource{

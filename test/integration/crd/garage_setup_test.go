@@ -14,10 +14,9 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// garage is a GarageCluster whose spec is the smallest there is, changed: a key is a path, and nil takes what is there away.
+// garage returns a minimal GarageCluster with changes applied. Keys are paths under spec, and nil removes a field.
 func garage(namespace, name string, changes fields) *unstructured.Unstructured {
 	return changed(&unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": v1beta2.GroupVersion.String(), "kind": v1beta2.KindGarageCluster,
@@ -28,7 +27,7 @@ func garage(namespace, name string, changes fields) *unstructured.Unstructured {
 	}}, changes)
 }
 
-// node is a GarageNode of the same kind.
+// node returns a minimal GarageNode with changes applied.
 func node(namespace, name string, changes fields) *unstructured.Unstructured {
 	return changed(&unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": garagev1beta1.GroupVersion.String(), "kind": garagev1beta1.KindGarageNode,
@@ -41,7 +40,7 @@ func node(namespace, name string, changes fields) *unstructured.Unstructured {
 }
 
 func changed(object *unstructured.Unstructured, changes fields) *unstructured.Unstructured {
-	// What is above comes before what is below it.
+	// Sorting applies a parent path before its children.
 	for _, path := range slices.Sorted(maps.Keys(changes)) {
 		value := changes[path]
 		at := strings.Split("spec."+path, ".")
@@ -66,30 +65,30 @@ func changed(object *unstructured.Unstructured, changes fields) *unstructured.Un
 type (
 	creation struct {
 		changes fields
-		refused string // "" = accepted
+		wantErr string // "" = accepted
 	}
 	edit struct {
 		from, to fields
-		refused  string
+		wantErr  string
 	}
-	maker func(namespace, name string, changes fields) *unstructured.Unstructured
+	objectBuilder func(namespace, name string, changes fields) *unstructured.Unstructured
 )
 
-func testCreations(t *testing.T, of maker, cases map[string]creation) {
+func testCreations(t *testing.T, of objectBuilder, cases map[string]creation) {
 	t.Helper()
-	e := env.Start(t)
+	e := start(t)
 	ns := e.Namespace(t)
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			judge(t, e.Client.Create(t.Context(), of(ns, "x", c.changes), client.DryRunAll), c.refused)
+			checkValidation(t, e.Client.Create(t.Context(), of(ns, "x", c.changes), client.DryRunAll), c.wantErr)
 		})
 	}
 }
 
-// testEdits makes each object and tries the edit on it; to has all that is to be different from the smallest object.
-func testEdits(t *testing.T, of maker, prefix string, cases map[string]edit) {
+// testEdits creates an object for each case and tries to update it. Both from and to are relative to the minimal spec.
+func testEdits(t *testing.T, of objectBuilder, prefix string, cases map[string]edit) {
 	t.Helper()
-	e := env.Start(t)
+	e := start(t)
 	ns := e.Namespace(t)
 	n := 0
 	for name, c := range cases {
@@ -101,12 +100,12 @@ func testEdits(t *testing.T, of maker, prefix string, cases map[string]edit) {
 			}
 			next := of(ns, object.GetName(), c.to)
 			next.SetResourceVersion(object.GetResourceVersion())
-			judge(t, e.Client.Update(t.Context(), next, client.DryRunAll), c.refused)
+			checkValidation(t, e.Client.Update(t.Context(), next, client.DryRunAll), c.wantErr)
 		})
 	}
 }
 
-// and are both changes.
+// and merges sets of changes.
 func and(all ...fields) fields {
 	out := fields{}
 	for _, one := range all {
@@ -137,10 +136,10 @@ func nodeDisk(path, size string, more fields) map[string]any {
 	return out
 }
 
-// disks are spec.storage.data of several.
+// disks sets the data paths of a GarageCluster.
 func disks(all ...any) fields {
 	return fields{"storage.data": map[string]any{"paths": append([]any{}, all...)}}
 }
 
-// nodeDisks are a GarageNode's.
+// nodeDisks sets the data paths of a GarageNode.
 func nodeDisks(all ...any) fields { return fields{"storage.data": nil, "storage.dataPaths": all} }

@@ -15,15 +15,15 @@ import (
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
-// mostRoles is how many nodes with data a layout can have: one for each partition.
-const mostRoles = 256
+// maxStorageRoles is the maximum number of storage nodes in a layout, one per partition.
+const maxStorageRoles = 256
 
-// TestGarageStatusFits holds that the status of a GarageCluster has room for as many nodes as a layout can have, and stays far below the
-// 1.5 MiB that etcd takes, with every field as long as its schema lets it be: a drain that cannot be written cannot end.
+// TestGarageStatusFits checks that the largest valid status stays well below etcd's 1.5 MiB limit. A drain cannot
+// finish if its status cannot be written.
 func TestGarageStatusFits(t *testing.T) {
 	schema, _, _ := unstructured.NestedMap(version(t, garageFile), "schema", "openAPIV3Schema", "properties", "status")
 	status := longest(t, ".status", schema).(map[string]any)
-	// Of conditions the schema is Kubernetes' own, which has 32 KiB for each message; the controller's end before.
+	// The schema allows 32 KiB per condition message, but the operator truncates messages.
 	wanted := make([]metav1.Condition, len(status["conditions"].([]any)))
 	for i := range wanted {
 		wanted[i] = metav1.Condition{
@@ -34,8 +34,8 @@ func TestGarageStatusFits(t *testing.T) {
 
 	drain := status["storageDrain"].(map[string]any)
 	for _, list := range []string{"copies", "checks", "paced"} {
-		if entries := len(drain[list].([]any)); entries < mostRoles {
-			t.Errorf("status.storageDrain.%s has room for %d nodes, want %d", list, entries, mostRoles)
+		if entries := len(drain[list].([]any)); entries < maxStorageRoles {
+			t.Errorf("status.storageDrain.%s has room for %d nodes, want %d", list, entries, maxStorageRoles)
 		}
 	}
 	for field, c := range map[string]struct {
@@ -48,12 +48,12 @@ func TestGarageStatusFits(t *testing.T) {
 		}
 		t.Logf("%s: %d of %d bytes", field, len(text), c.most)
 		if len(text) > c.most {
-			t.Errorf("%s can have %d bytes, and %d are to be the most: lower a bound of its fields", field, len(text), c.most)
+			t.Errorf("%s can have %d bytes, want at most %d; tighten its field limits", field, len(text), c.most)
 		}
 	}
 }
 
-// longest is the longest value that a schema admits.
+// longest returns the longest value that a schema allows.
 func longest(t *testing.T, path string, schema map[string]any) any {
 	t.Helper()
 	if schema["x-kubernetes-int-or-string"] == true { // a quantity, which the API server writes in the shortest way
@@ -89,9 +89,9 @@ func longestText(t *testing.T, path string, schema map[string]any) string {
 	if schema["format"] == "date-time" {
 		return "2006-01-02T15:04:05Z"
 	}
-	if words, ok := schema["enum"].([]any); ok {
+	if values, ok := schema["enum"].([]any); ok {
 		most := ""
-		for _, word := range words {
+		for _, word := range values {
 			if len(word.(string)) > len(most) {
 				most = word.(string)
 			}

@@ -19,13 +19,15 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// oldest is the oldest Kubernetes that a CRD is for, where that is another one than the chart's.
-var oldest = map[string]*versions.Version{garageFile: versions.MajorMinor(1, 25), nodeFile: versions.MajorMinor(1, 25)}
+// oldest maps each Garage CRD file to the oldest Kubernetes version that it supports.
+var oldest = map[string]*versions.Version{
+	garageFile: versions.MajorMinor(1, 25),
+	nodeFile:   versions.MajorMinor(1, 25),
+}
 
-// TestRulesOfOldKubernetes compiles every rule with only the functions that the oldest API server has: one that it does not know would
-// keep the whole CRD out. Fields of rules that came later (fieldPath, reason, messageExpression) would be dropped there, or keep a
-// strict apply out.
-func TestRulesOfOldKubernetes(t *testing.T) {
+// TestRulesCompileOnOldestKubernetes compiles every rule with the CEL libraries of the oldest supported version, and
+// rejects rule fields that version lacks. Old servers estimate costs differently, which only "make compat" checks.
+func TestRulesCompileOnOldestKubernetes(t *testing.T) {
 	for file, of := range oldest {
 		t.Run(file, func(t *testing.T) {
 			rules, cost := 0, uint64(0)
@@ -47,15 +49,15 @@ func TestRulesOfOldKubernetes(t *testing.T) {
 					}
 				}
 			})
-			t.Logf("%d rules, the dearest at %d", rules, cost)
+			t.Logf("%d rules, maximum cost %d", rules, cost)
 			if rules < 20 {
-				t.Errorf("only %d rules were looked at", rules)
+				t.Errorf("only %d rules were checked", rules)
 			}
 		})
 	}
 }
 
-// eachNode visits each part of a CRD's schema.
+// eachNode visits every node of a CRD's schema.
 func eachNode(t *testing.T, file string, visit func(path string, node *schema.Structural, root bool)) {
 	t.Helper()
 	object, _ := env.CRD(t, file)
@@ -66,7 +68,7 @@ func eachNode(t *testing.T, file string, visit func(path string, node *schema.St
 	if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(crd.Spec.Versions[0].Schema.OpenAPIV3Schema, internal, nil); err != nil {
 		t.Fatal(err)
 	}
-	whole, err := schema.NewStructural(internal)
+	structural, err := schema.NewStructural(internal)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,5 +82,5 @@ func eachNode(t *testing.T, file string, visit func(path string, node *schema.St
 			walk(path+"[]", node.Items, false)
 		}
 	}
-	walk("", whole, true)
+	walk("", structural, true)
 }

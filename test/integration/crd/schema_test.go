@@ -22,13 +22,13 @@ const (
 	nodeFile    = "garage.rajsingh.info_garagenodes.yaml"
 )
 
-// maxSize is what kubectl apply can keep in its annotation.
+// maxSize is the size limit in bytes of the last-applied annotation that kubectl apply writes.
 const maxSize = 262144
 
-// everywhere are the parts of each object that Kubernetes describes and bounds itself.
-var everywhere = []string{".metadata", ".status.conditions[]", ".apiVersion", ".kind"}
+// standardFields are defined by Kubernetes for every kind.
+var standardFields = []string{".metadata", ".status.conditions[]", ".apiVersion", ".kind"}
 
-// embedded are Kubernetes' own types of a kind, which bound themselves.
+// embedded lists the embedded Kubernetes types, which are exempt from the schema checks.
 var embedded = map[string][]string{
 	clusterFile: {
 		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]", ".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
@@ -39,7 +39,7 @@ var embedded = map[string][]string{
 		".spec.storage.dataPaths[].selector."),
 }
 
-// podFields are the types of Kubernetes in Garage's Pod template.
+// podFields returns the paths of the Kubernetes types in Garage's Pod template.
 func podFields(at string) []string {
 	fields := strings.Fields(".affinity. .containerSecurityContext. .env[] .envFrom[] .resources. .securityContext. .tolerations[] .topologySpreadConstraints[]")
 	for i := range fields {
@@ -58,8 +58,7 @@ var unboundedMaps = []string{
 	".spec.storage.dataPaths[].labels", ".spec.storage.dataPaths[].annotations",
 }
 
-// defaults are the only ones. NatsCluster's are the keys of Secrets, whose names a reader expects where a reference says
-// nothing; Garage's are those that the published kinds have.
+// defaults lists every schema default, so that adding one is a deliberate API change.
 var defaults = map[string]any{
 	clusterFile + " .spec.auth.systemCredentials.secretKeyRef.key": "user.creds",
 
@@ -85,7 +84,7 @@ var defaults = map[string]any{
 	nodeFile + " .spec.external.port":                                  float64(3901),
 }
 
-// kinds have of every CRD the least number of fields that are looked at, and what kubectl get shows.
+// kinds lists each CRD's minimum number of checked fields and its printer columns.
 var kinds = map[string]struct {
 	fields  int
 	columns []string
@@ -111,14 +110,13 @@ var kinds = map[string]struct {
 	}},
 }
 
-// TestEveryKind wants each file in config/crd looked at here, and none that is not there.
-func TestEveryKind(t *testing.T) {
+func TestEveryCRDIsCovered(t *testing.T) {
 	if diff := cmp.Diff(slices.Sorted(maps.Keys(kinds)), env.CRDs(t)); diff != "" {
-		t.Errorf("CRDs (-looked at +there):\n%s", diff)
+		t.Errorf("CRDs (-tested +config):\n%s", diff)
 	}
 }
 
-// version is the one version of a CRD.
+// version returns the only version of a CRD.
 func version(t *testing.T, file string) map[string]any {
 	t.Helper()
 	crd, _ := env.CRD(t, file)
@@ -129,7 +127,7 @@ func version(t *testing.T, file string) map[string]any {
 	return versions[0].(map[string]any)
 }
 
-// BenchmarkCRD says how large each file is.
+// BenchmarkCRD reports the size of each CRD file.
 func BenchmarkCRD(b *testing.B) {
 	for file := range kinds {
 		crd, size := env.CRD(b, file)
@@ -138,8 +136,7 @@ func BenchmarkCRD(b *testing.B) {
 	}
 }
 
-// TestSchema holds the size of each file, and that every field of ours is described, bounded, and has no default but those
-// that are named here.
+// TestSchema checks each CRD's size, and that every field has a description, bounds and the expected default.
 func TestSchema(t *testing.T) {
 	for file, kind := range kinds {
 		t.Run(file, func(t *testing.T) {
@@ -149,20 +146,20 @@ func TestSchema(t *testing.T) {
 				t.Errorf("%d bytes; kubectl apply takes %d", size, maxSize)
 			}
 			if fields := checkFields(t, file); fields < kind.fields {
-				t.Errorf("only %d fields were looked at", fields)
+				t.Errorf("only %d fields were checked", fields)
 			}
 		})
 	}
 }
 
-// checkFields looks at each field of ours, and counts them.
+// checkFields checks the fields defined by this project and returns their number.
 func checkFields(t *testing.T, file string) int {
 	t.Helper()
 	schema, _, _ := unstructured.NestedMap(version(t, file), "schema", "openAPIV3Schema")
 	fields := 0
 	walk("", schema, func(path string, node map[string]any) {
 		within := func(prefix string) bool { return strings.HasPrefix(path, prefix) }
-		if slices.ContainsFunc(everywhere, within) || slices.ContainsFunc(embedded[file], within) {
+		if slices.ContainsFunc(standardFields, within) || slices.ContainsFunc(embedded[file], within) {
 			return
 		}
 		fields++
@@ -222,8 +219,7 @@ func unbounded(path string, node map[string]any) string {
 	return ""
 }
 
-// TestColumns holds what kubectl get shows.
-func TestColumns(t *testing.T) {
+func TestPrinterColumns(t *testing.T) {
 	for file, kind := range kinds {
 		t.Run(file, func(t *testing.T) {
 			columns, _, _ := unstructured.NestedSlice(version(t, file), "additionalPrinterColumns")

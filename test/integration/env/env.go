@@ -121,6 +121,9 @@ func start() (*Env, error) {
 		// Tests of other packages may be competing for the CPU.
 		ControlPlaneStartTimeout: 2 * time.Minute,
 	}}
+	if os.Getenv(CompatVariable) != "" {
+		e.plane.CRDDirectoryPaths = nil
+	}
 	e.plane.ControlPlane.Etcd = &envtest.Etcd{}
 	api := e.plane.ControlPlane.GetAPIServer()
 	if wrapperDir, err = os.MkdirTemp("", "holdfast-assets-"); err != nil {

@@ -134,13 +134,13 @@ func TestUpdatePolicy(t *testing.T) {
 		{settled, "fewer", 4, nil, ""},
 		{settled, "as many", 5, zone, ""},
 		{settled, "more", 6, fsync, ""},
-		{settled, "fewer in another zone", 4, zone, "together with fewer storage.replicas nothing else of the spec may change, and zone does"},
-		{settled, "fewer in no zone", 4, unzoned, "and zone does"},
-		{settled, "fewer with fsync", 4, fsync, "and storage.dataFsync does"},
-		{behind, "fewer too soon", 4, nil, "wait for the condition StorageRolloutReady of this generation"},
+		{settled, "fewer in another zone", 4, zone, "spec.zone cannot change together with a scale-down"},
+		{settled, "fewer in no zone", 4, unzoned, "spec.zone cannot change"},
+		{settled, "fewer with fsync", 4, fsync, "spec.storage.dataFsync cannot change"},
+		{behind, "fewer too soon", 4, nil, "Wait until StorageRolloutReady is True for the current generation"},
 		{behind, "more", 6, zone, ""},
 		{draining, "called off", 6, nil, ""},
-		{draining, "called off, in another zone", 6, zone, "while garage-storage-5 is being taken away nothing else of the spec may change, and zone does"},
+		{draining, "called off, in another zone", 6, zone, "spec.zone cannot change while garage-storage-5 is draining"},
 	} {
 		c.is()
 		switch err := edit(c.replicas, c.others); {

@@ -40,7 +40,7 @@ func TestSingleServer(t *testing.T) {
 
 	cluster.Spec.Replicas = 3
 	err := l.client.Update(t.Context(), cluster)
-	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.replicas") || !strings.Contains(err.Error(), "make a second NatsCluster") {
+	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.replicas") || !strings.Contains(err.Error(), "create a new NatsCluster") {
 		t.Errorf("1 to 3 servers: %v", err)
 	}
 

@@ -2,87 +2,87 @@ package v1beta1
 
 // Condition types of a NatsCluster.
 const (
-	// ConditionReady says whether enough servers are ready to serve.
+	// ConditionReady reports whether a majority of the servers is ready.
 	ConditionReady = "Ready"
-	// ConditionSettled says whether every Raft group has a leader and every member is online and current.
+	// ConditionSettled reports whether every Raft group has a leader and every member is online and current.
 	ConditionSettled = "Settled"
-	// ConditionProgressing says what the controller is doing, or why it does not.
+	// ConditionProgressing reports the change in progress, or why a change is blocked.
 	ConditionProgressing = "Progressing"
-	// ConditionDeleting is there only while the NatsCluster is held although it is to be deleted, and says what holds it.
+	// ConditionDeleting explains why deletion of the NatsCluster is blocked. It is absent otherwise.
 	ConditionDeleting = "Deleting"
 )
 
-// Reasons of Ready.
+// Reasons for the Ready condition.
 const (
-	// ReasonAllServersReady is True: every server is ready.
+	// ReasonAllServersReady (True) means that every server is ready.
 	ReasonAllServersReady = "AllServersReady"
-	// ReasonQuorumAvailable is True: more than half of the servers are ready.
+	// ReasonQuorumAvailable (True) means that more than half of the servers are ready.
 	ReasonQuorumAvailable = "QuorumAvailable"
-	// ReasonQuorumUnavailable is False: half of the servers or fewer are ready.
+	// ReasonQuorumUnavailable (False) means that half of the servers or fewer are ready.
 	ReasonQuorumUnavailable = "QuorumUnavailable"
-	// ReasonReconcileFailed is False, on Ready and Progressing: objects of rendered names exist and belong to
-	// somebody else, or the API server refused a write.
+	// ReasonReconcileFailed (False) means that the API server rejected a write, or that a required object name is in
+	// use by another owner. Progressing also uses it.
 	ReasonReconcileFailed = "ReconcileFailed"
 )
 
-// Reasons of Settled, worst first.
+// Reasons for the Settled condition, worst first.
 const (
-	// ReasonObservationFailed is Unknown: no server answered.
+	// ReasonObservationFailed (Unknown) means that no server responded.
 	ReasonObservationFailed = "ObservationFailed"
-	// ReasonServersSilent is False: a server did not answer.
+	// ReasonServersSilent (False) means that at least one server did not respond.
 	ReasonServersSilent = "ServersSilent"
-	// ReasonGroupsLeaderless is False: a Raft group has no leader.
+	// ReasonGroupsLeaderless (False) means that a Raft group has no leader.
 	ReasonGroupsLeaderless = "GroupsLeaderless"
-	// ReasonMembersOffline is False: a member of a Raft group is offline, or without JetStream a server has no route to another.
+	// ReasonMembersOffline (False) means that a member of a Raft group is offline, or without JetStream a server has no route to another.
 	ReasonMembersOffline = "MembersOffline"
-	// ReasonGroupsCatchingUp is False: a member of a Raft group is not current.
+	// ReasonGroupsCatchingUp (False) means that a member of a Raft group is not current.
 	ReasonGroupsCatchingUp = "GroupsCatchingUp"
-	// ReasonAllGroupsCurrent is True.
+	// ReasonAllGroupsCurrent (True) means that every Raft group has a leader and all members are current.
 	ReasonAllGroupsCurrent = "AllGroupsCurrent"
 )
 
-// Reasons of Progressing, the first that holds. ReconcileFailed comes before all of them, and ObservationFailed before those of
-// certificates.
+// Reasons for the Progressing condition, in order of precedence. ReconcileFailed precedes all of them, and ObservationFailed precedes
+// the certificate reasons.
 const (
-	// ReasonNoGrant is False: no NatsReferenceGrant admits spec.auth.trustRef.
+	// ReasonNoGrant (False) means that no NatsReferenceGrant allows the cross-namespace spec.auth.trustRef.
 	ReasonNoGrant = "NoGrant"
-	// ReasonTrustNotFound is False: there is no NatsOperatorTrust of the name in spec.auth.trustRef.
+	// ReasonTrustNotFound (False) means that the NatsOperatorTrust named by spec.auth.trustRef does not exist.
 	ReasonTrustNotFound = "TrustNotFound"
-	// ReasonTrustNotReady is False: the NatsOperatorTrust has no JWTs yet, or could not be read.
+	// ReasonTrustNotReady (False) means that the NatsOperatorTrust has no JWTs yet, or could not be read.
 	ReasonTrustNotReady = "TrustNotReady"
-	// ReasonTrustInvalid is False: nats-server would not run with what the NatsOperatorTrust holds.
+	// ReasonTrustInvalid (False) means that nats-server would reject the JWTs in the NatsOperatorTrust.
 	ReasonTrustInvalid = "TrustInvalid"
-	// ReasonUnsupportedSpec is False: the spec cannot be carried out as it stands.
+	// ReasonUnsupportedSpec (False) means that the controller cannot apply the spec as written.
 	ReasonUnsupportedSpec = "UnsupportedSpec"
-	// ReasonScaleDownBlocked is False: servers beyond spec.replicas cannot be removed safely.
+	// ReasonScaleDownBlocked (False) means that servers beyond spec.replicas cannot be removed safely.
 	ReasonScaleDownBlocked = "ScaleDownBlocked"
-	// ReasonReplacementBlocked is False: a changed volume claim template would replace disks, which cannot be
+	// ReasonReplacementBlocked (False) means that a changed volume claim template would replace disks, which cannot be
 	// done safely.
 	ReasonReplacementBlocked = "ReplacementBlocked"
-	// ReasonClientCertificateNotReady is True: the Secret named by spec.tls has no usable certificate yet.
+	// ReasonClientCertificateNotReady (True) means that the Secret named by spec.tls has no usable certificate yet.
 	ReasonClientCertificateNotReady = "ClientCertificateNotReady"
-	// ReasonRouteCertificateNotReady is True: the Secret named by spec.routes.tls has no usable certificate yet.
+	// ReasonRouteCertificateNotReady (True) means that the Secret named by spec.routes.tls has no usable certificate yet.
 	ReasonRouteCertificateNotReady = "RouteCertificateNotReady"
-	// ReasonClaimTerminating is True: an old claim of a server's name has to go before the server is created.
+	// ReasonClaimTerminating (True) means that a server cannot be created until its previous PVC is deleted.
 	ReasonClaimTerminating = "ClaimTerminating"
-	// ReasonCreating is True: servers are being created.
+	// ReasonCreating (True) means that servers are being created.
 	ReasonCreating = "Creating"
-	// ReasonRolloutPaused is True: spec.rollout.paused holds the next step.
+	// ReasonRolloutPaused (True) means that spec.rollout.paused blocks the next restart.
 	ReasonRolloutPaused = "RolloutPaused"
-	// ReasonGateBlocked is True: the gate to the next step has been closed for ten minutes or more.
+	// ReasonGateBlocked (True) means that a safety gate has blocked the next restart for at least ten minutes.
 	ReasonGateBlocked = "GateBlocked"
-	// ReasonScalingDown is True: servers beyond spec.replicas are being removed.
+	// ReasonScalingDown (True) means that servers beyond spec.replicas are being removed.
 	ReasonScalingDown = "ScalingDown"
-	// ReasonRollingRestart is True: servers are being restarted one at a time.
+	// ReasonRollingRestart (True) means that servers are being restarted one at a time.
 	ReasonRollingRestart = "RollingRestart"
-	// ReasonReloadPending is True: servers have been given a configuration to reload and do not run it yet.
+	// ReasonReloadPending (True) means that some servers have not reloaded the new configuration yet.
 	ReasonReloadPending = "ReloadPending"
-	// ReasonUpToDate is False: there is nothing to do.
+	// ReasonUpToDate (False) means that the servers match the spec.
 	ReasonUpToDate = "UpToDate"
 )
 
-// Reasons of Deleting, besides ObservationFailed, which is True there: what the servers hold is not known.
+// Reasons for the Deleting condition. ObservationFailed (True) is also used, when the controller cannot check for streams.
 const (
-	// ReasonJetStreamDataRemains is True: streams are on the servers.
+	// ReasonJetStreamDataRemains (True) means that deletion is blocked because streams still exist.
 	ReasonJetStreamDataRemains = "JetStreamDataRemains"
 )

@@ -1,5 +1,5 @@
-// Package v1beta1 is the API group cluster.nats.mikluko.io/v1beta1: the kinds of the cluster controller
-// (nats-operator v1 design, 2.1 Controllers and API groups).
+// Package v1beta1 defines NatsCluster in the cluster.nats.mikluko.io API group.
+// CEL rules in this group must compile on Kubernetes 1.29, so they cannot use the semver library.
 //
 // +kubebuilder:object:generate=true
 // +groupName=cluster.nats.mikluko.io
@@ -14,10 +14,10 @@ import (
 // GroupVersion is the group and version of every kind in this package.
 var GroupVersion = schema.GroupVersion{Group: "cluster.nats.mikluko.io", Version: "v1beta1"}
 
-// KindNatsCluster is the kind's name, as owner references and events spell it.
+// KindNatsCluster is the kind name used in owner references and events.
 const KindNatsCluster = "NatsCluster"
 
-// AddToScheme makes the package's kinds known to a scheme.
+// AddToScheme registers the kinds of this package with scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion, &NatsCluster{}, &NatsClusterList{})
 	metav1.AddToGroupVersion(scheme, GroupVersion)

@@ -5,21 +5,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// NatsClusterStatus is what the cluster controller last saw (nats-operator v1 design, 4.7 Status).
-//
+// NatsClusterStatus is the observed state of a NatsCluster.
 // +kubebuilder:validation:MinProperties=1
 type NatsClusterStatus struct {
-	// conditions are Ready, Settled and Progressing, and Deleting while the NatsCluster is held although it is to go.
+	// conditions include Ready, Settled and Progressing. Deleting is present while deletion is blocked.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// observedGeneration is the generation that the rest of the status speaks of.
+	// observedGeneration is the metadata.generation that this status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// version is the version that every planned server last reported; it moves when the last of them does.
+	// version is the last nats-server version that all desired servers reported. It changes when an upgrade completes.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
@@ -35,13 +34,13 @@ type NatsClusterStatus struct {
 	// endpoints are the addresses of the NATS cluster.
 	// +optional
 	Endpoints Endpoints `json:"endpoints,omitzero"`
-	// config is the configuration that the servers run or are being brought to.
+	// config describes the desired configuration revision and how it is applied.
 	// +optional
 	Config ConfigStatus `json:"config,omitzero"`
-	// rollout is there while servers are being restarted.
+	// rollout records the rolling restart in progress. It is absent otherwise.
 	// +optional
 	Rollout *RolloutStatus `json:"rollout,omitempty"`
-	// jetstream is there with spec.jetstream.
+	// jetstream is the state of JetStream. It is absent if JetStream is disabled.
 	// +optional
 	JetStream *JetStreamStatus `json:"jetstream,omitempty"`
 	// servers has one entry per server that exists or is planned.
@@ -61,61 +60,58 @@ type Endpoints struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	Client string `json:"client,omitempty"`
-	// monitor is the URL of the monitoring port, as the NetworkPolicy admits it.
+	// monitor is the URL of the monitoring endpoint. The NetworkPolicy restricts access to it.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	Monitor string `json:"monitor,omitempty"`
 }
 
-// ConfigStatus is the configuration that the servers run or are being brought to.
-//
+// ConfigStatus describes the desired configuration revision and how it is applied.
 // +kubebuilder:validation:MinProperties=1
 type ConfigStatus struct {
-	// revision names everything that a restart brings to the servers: configuration, Pods and certificates.
+	// revision is a hash of the server configuration, Pod template and certificates.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Revision string `json:"revision,omitempty"`
-	// appliedBy says how the servers got it.
+	// appliedBy reports whether the revision is applied by Reload or Restart.
 	// +optional
 	AppliedBy ApplyMethod `json:"appliedBy,omitempty"`
-	// restartReason says what asked for the last restart of the servers.
+	// restartReason describes the change that caused the most recent rolling restart.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	RestartReason string `json:"restartReason,omitempty"`
 }
 
-// ApplyMethod is how a configuration reaches a server.
-//
+// ApplyMethod is the way in which a configuration change takes effect.
 // +kubebuilder:validation:Enum=Reload;Restart
 type ApplyMethod string
 
 const (
-	// ApplyReload is a configuration that a running server reads again.
+	// ApplyReload means that running servers reload the configuration.
 	ApplyReload ApplyMethod = "Reload"
-	// ApplyRestart is a configuration that reaches a server as it starts.
+	// ApplyRestart means that servers restart to load the configuration.
 	ApplyRestart ApplyMethod = "Restart"
 )
 
-// RolloutStatus is the journal of a rolling restart. It is written, with the resourceVersion that was decided
-// on, before a server is touched.
+// RolloutStatus records the progress of a rolling restart. The controller writes it before changing a server, with a
+// resourceVersion precondition, so that a decision based on stale state fails.
 type RolloutStatus struct {
-	// targetRevision is the revision that servers are restarted to.
+	// targetRevision is the configuration revision being rolled out.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	TargetRevision string `json:"targetRevision,omitempty"`
-	// updated are the servers that run it and have proved so.
+	// updated lists the servers that are verified to run targetRevision.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=128
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=63
 	Updated []string `json:"updated,omitempty"`
-	// current is the server whose step has begun and is not yet proved complete. No other server is touched
-	// while it is set.
+	// current is the server being restarted. No other server is changed until its restart is verified.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -127,43 +123,43 @@ type RolloutStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=63
 	Pending []string `json:"pending,omitempty"`
-	// minors are the minor versions, such as 2.16, that restarted servers had and were given since this rollout began. Any of
-	// them may have written a server's store, so spec.version can move only to a neighbour of all until the rollout is over.
+	// minors lists the minor versions, such as 2.16, that restarted servers may have run during this rollout. Any of
+	// them may have written JetStream data, so spec.version must stay within one minor version of each until the
+	// rollout ends.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=128
 	Minors []string `json:"minors,omitempty"`
-	// gate is there while the next step has to wait.
+	// gate describes the safety check that blocks the next restart.
 	// +optional
 	Gate *GateStatus `json:"gate,omitempty"`
 }
 
-// GateStatus says what the next step of a rollout waits for.
+// GateStatus describes the safety check that blocks the next restart.
 type GateStatus struct {
-	// waitingFor is the first fact that does not hold.
+	// waitingFor is the first gate that has not passed.
 	// +required
 	WaitingFor GateName `json:"waitingFor,omitempty"`
-	// since is when the gate was first seen closed for this step.
+	// since is when the next restart was first blocked.
 	// +required
 	Since metav1.Time `json:"since,omitzero"`
 }
 
-// GateName is a fact that must hold before the next server is touched.
-//
+// GateName names a safety check that must pass before the next server restarts.
 // +kubebuilder:validation:Enum=Settled;Ready;TargetRevision;Evacuated
 type GateName string
 
 const (
 	// GateSettled waits until every Raft group has a leader and every member is online and current.
 	GateSettled GateName = "Settled"
-	// GateReady waits until every server's Pod is Ready at its template.
+	// GateReady waits until every server's Pod is Ready and matches its StatefulSet's template.
 	GateReady GateName = "Ready"
 	// GateTargetRevision waits until every server that was restarted reports the target revision.
 	GateTargetRevision GateName = "TargetRevision"
-	// GateEvacuated waits, without spec.jetstream.volumeClaimTemplate, until the next server has no stream that a restart would
-	// lose: one of a single copy in files.
+	// GateEvacuated applies when JetStream has no PVCs. It waits until the next server has no single-replica file
+	// stream, which a restart would lose.
 	GateEvacuated GateName = "Evacuated"
 )
 
@@ -171,12 +167,13 @@ const (
 //
 // +kubebuilder:validation:MinProperties=1
 type JetStreamStatus struct {
-	// metaLeader is the server that leads the meta group; empty while none does, and with one server.
+	// metaLeader is the leader of the JetStream meta group. It is empty if there is no leader or the server is
+	// standalone.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	MetaLeader string `json:"metaLeader,omitempty"`
-	// limits are the limits per server that were rendered; one that is left to nats-server is absent.
+	// limits are the configured limits per server. A limit that uses the nats-server default is omitted.
 	// +optional
 	Limits JetStreamEffectiveLimits `json:"limits,omitzero"`
 }
@@ -185,30 +182,30 @@ type JetStreamStatus struct {
 //
 // +kubebuilder:validation:MinProperties=1
 type JetStreamEffectiveLimits struct {
-	// maxMemoryStore is the memory store's bound, in bytes.
+	// maxMemoryStore is the limit for memory streams, in bytes.
 	// +optional
 	MaxMemoryStore *resource.Quantity `json:"maxMemoryStore,omitempty"`
-	// maxFileStore is the file store's bound, in bytes.
+	// maxFileStore is the limit for file streams, in bytes.
 	// +optional
 	MaxFileStore *resource.Quantity `json:"maxFileStore,omitempty"`
 }
 
-// ServerStatus is one server.
+// ServerStatus is the observed state of one server.
 type ServerStatus struct {
-	// name is the server's name, which is also its StatefulSet's.
+	// name is the name of the server and of its StatefulSet.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name,omitempty"`
-	// version is the nats-server version that it reports.
+	// version is the nats-server version that the server reports.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	Version string `json:"version,omitempty"`
-	// ready says that its Pod is Ready.
+	// ready reports whether the server's Pod is Ready.
 	// +required
 	Ready *bool `json:"ready,omitempty"`
-	// configRevision is the revision that it reports.
+	// configRevision is the configuration revision that the server reports.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63

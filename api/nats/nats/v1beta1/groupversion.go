@@ -1,6 +1,4 @@
-// Package v1beta1 is the API group nats.mikluko.io/v1beta1: the kinds that the NATS controllers share, and the
-// value types that their own groups have in common (nats-operator v1 design, 2.2 What each controller reads).
-//
+// Package v1beta1 defines the nats.mikluko.io API group, whose kinds and field types all NATS controllers share.
 // +kubebuilder:object:generate=true
 // +groupName=nats.mikluko.io
 package v1beta1
@@ -14,13 +12,13 @@ import (
 // GroupVersion is the group and version of every kind in this package.
 var GroupVersion = schema.GroupVersion{Group: "nats.mikluko.io", Version: "v1beta1"}
 
-// The kinds' names, as references and grants spell them.
+// Kind names used in references and grants.
 const (
 	KindNatsOperatorTrust  = "NatsOperatorTrust"
 	KindNatsReferenceGrant = "NatsReferenceGrant"
 )
 
-// AddToScheme makes the package's kinds known to a scheme.
+// AddToScheme registers the kinds of this package with scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion,
 		&NatsOperatorTrust{}, &NatsOperatorTrustList{},

@@ -2,9 +2,8 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// NatsOperatorTrust is whom a NATS cluster trusts: a NATS operator and its system account (nats-operator v1 design,
-// 5.1 Keys and trust). It holds public material only.
-//
+// NatsOperatorTrust provides the JWTs of the NATS operator and system account that a NatsCluster trusts. It contains no
+// private keys.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:path=natsoperatortrusts,singular=natsoperatortrust,scope=Namespaced,categories=holdfast;nats
@@ -16,10 +15,10 @@ type NatsOperatorTrust struct {
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec says whom to trust.
+	// spec identifies the trusted NATS operator.
 	// +required
 	Spec NatsOperatorTrustSpec `json:"spec,omitzero"`
-	// status is filled in for a spec with operatorRef.
+	// status contains the resolved JWTs when spec.operatorRef is set.
 	// +optional
 	Status NatsOperatorTrustStatus `json:"status,omitzero"`
 }
@@ -33,14 +32,13 @@ type NatsOperatorTrustList struct {
 	Items           []NatsOperatorTrust `json:"items"`
 }
 
-// NatsOperatorTrustSpec is a reference, or the two JWTs themselves.
-//
+// NatsOperatorTrustSpec contains either a reference to a NatsOperator or both JWTs.
 // +kubebuilder:validation:MinProperties=1
-// +kubebuilder:validation:XValidation:rule="has(self.operatorJWT) == has(self.systemAccountJWT)",message="operatorJWT and systemAccountJWT go together: set both"
+// +kubebuilder:validation:XValidation:rule="has(self.operatorJWT) == has(self.systemAccountJWT)",message="operatorJWT and systemAccountJWT must be set together"
 // +kubebuilder:validation:XValidation:rule="has(self.operatorRef) != has(self.operatorJWT)",message="set either operatorRef, or operatorJWT and systemAccountJWT"
 type NatsOperatorTrustSpec struct {
-	// operatorRef names a NatsOperator of the same Kubernetes cluster, whose controller writes both JWTs into the
-	// status. No such controller comes with this version: set operatorJWT and systemAccountJWT.
+	// operatorRef names a NatsOperator whose controller writes both JWTs to status. This release does not include that
+	// controller, so set operatorJWT and systemAccountJWT instead. Mutable.
 	// +optional
 	OperatorRef ObjectReference `json:"operatorRef,omitzero"`
 	// operatorJWT is the NATS operator's JWT. A change restarts the servers of every NatsCluster that trusts it, one at a
@@ -49,26 +47,24 @@ type NatsOperatorTrustSpec struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=65536
 	OperatorJWT string `json:"operatorJWT,omitempty"`
-	// systemAccountJWT is the JWT of the NATS operator's system account, signed by the operator. A change restarts
-	// nothing: running servers take it as a claims update, and starting ones read it from their configuration.
+	// systemAccountJWT is the system account's JWT, signed by the NATS operator. Changing it causes no restart: running
+	// servers accept it as a JWT claims update, and new servers read it from their configuration.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=65536
 	SystemAccountJWT string `json:"systemAccountJWT,omitempty"`
 }
 
-// NatsOperatorTrustStatus mirrors the NatsOperator that spec.operatorRef names. A spec with the JWTs themselves has no
-// status.
-//
+// NatsOperatorTrustStatus contains the JWTs resolved from spec.operatorRef. It is empty if the spec contains the JWTs.
 // +kubebuilder:validation:MinProperties=1
 type NatsOperatorTrustStatus struct {
-	// conditions are Ready.
+	// conditions include Ready.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// observedGeneration is the generation that the rest of the status speaks of.
+	// observedGeneration is the metadata.generation that this status describes.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
@@ -77,7 +73,7 @@ type NatsOperatorTrustStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=65536
 	OperatorJWT string `json:"operatorJWT,omitempty"`
-	// systemAccountJWT is the JWT of its system account.
+	// systemAccountJWT is the system account's JWT.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=65536

@@ -2,9 +2,8 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// NatsReferenceGrant admits references from other namespaces to objects of its own (nats-operator v1 design, 7 Tenancy).
-// It is consulted each time that a reference is followed.
-//
+// NatsReferenceGrant allows objects in other namespaces to reference objects in the grant's namespace. Controllers
+// check it every time they resolve a reference.
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:path=natsreferencegrants,singular=natsreferencegrant,scope=Namespaced,categories=holdfast;nats
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
@@ -14,7 +13,7 @@ type NatsReferenceGrant struct {
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
-	// spec says who may refer to what.
+	// spec lists the allowed references.
 	// +required
 	Spec NatsReferenceGrantSpec `json:"spec,omitzero"`
 }
@@ -28,15 +27,15 @@ type NatsReferenceGrantList struct {
 	Items           []NatsReferenceGrant `json:"items"`
 }
 
-// NatsReferenceGrantSpec admits every pair of a referrer and an object.
+// NatsReferenceGrantSpec allows every entry in from to reference every entry in to.
 type NatsReferenceGrantSpec struct {
-	// from are the referrers.
+	// from lists the kinds and namespaces that can make references. Mutable.
 	// +required
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
 	From []ReferenceGrantFrom `json:"from,omitempty"`
-	// to are the objects that they may name, in the grant's own namespace.
+	// to lists the objects in this namespace that can be referenced. Mutable.
 	// +required
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
@@ -44,7 +43,7 @@ type NatsReferenceGrantSpec struct {
 	To []ReferenceGrantTo `json:"to,omitempty"`
 }
 
-// ReferenceGrantFrom is every object of one kind in one namespace.
+// ReferenceGrantFrom selects all referring objects of one kind in one namespace.
 type ReferenceGrantFrom struct {
 	// group is the referrer's API group, for example cluster.nats.mikluko.io.
 	// +required
@@ -63,7 +62,7 @@ type ReferenceGrantFrom struct {
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// ReferenceGrantTo is one object of a kind, or all of them, in the grant's namespace.
+// ReferenceGrantTo selects one or all objects of a kind in the grant's namespace.
 type ReferenceGrantTo struct {
 	// group is the object's API group, for example nats.mikluko.io.
 	// +required
@@ -75,7 +74,7 @@ type ReferenceGrantTo struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Kind string `json:"kind,omitempty"`
-	// name is the object's name; every object of the kind when unset.
+	// name restricts the grant to one object. By default, the grant covers every object of the kind.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253

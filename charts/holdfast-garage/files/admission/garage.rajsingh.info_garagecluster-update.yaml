@@ -1,7 +1,6 @@
-# Refuses a change of a GarageCluster that comes together with fewer nodes, or with the calling off of a drain (Additive node-local
-# pools, Reversible live-node drain transaction): a node that goes has to be one of those that run what the spec asks for. The rules of
-# the CRD refuse what needs no more than the numbers, from the scale subresource, too; where no policies are served, the controller
-# waits with the drain.
+# Rejects other spec changes in the same update as a scale-down or a drain cancellation, because a drain requires
+# every node to run the current spec. The CRD's rules check the replica count itself, including through the scale
+# subresource. Without this policy, the operator delays the drain until the rollout is complete.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -32,13 +31,14 @@ spec:
   - expression: "!variables.draining && !variables.fewer || variables.others.size() == 0"
     reason: Forbidden
     messageExpression: |-
-      (variables.draining ? 'while ' + oldObject.status.storageDrain.garageNodeName + ' is being taken away' : 'together with fewer storage.replicas') +
-      ' nothing else of the spec may change, and ' + variables.others[0] + ' does: apply that before, or afterwards'
+      'spec.' + variables.others[0] + ' cannot change ' + (variables.draining ?
+      'while ' + oldObject.status.storageDrain.garageNodeName + ' is draining' : 'together with a scale-down') +
+      '. Apply that change before or after the drain.'
   - expression: "!variables.fewer || variables.converged"
     reason: Forbidden
     message: >-
-      storage.replicas can go down when every node runs what the spec asks for since its last change: wait for the condition
-      StorageRolloutReady of this generation, and lower it then
+      storage.replicas cannot decrease until the previous spec change has rolled out.
+      Wait until StorageRolloutReady is True for the current generation.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

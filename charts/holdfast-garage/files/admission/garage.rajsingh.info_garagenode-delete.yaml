@@ -1,5 +1,5 @@
-# Refuses the deletion of a GarageNode that may hold what is nowhere else (Garage: where a proof lives). It sees only the object that
-# is deleted; the controller's finalizer decides again on the store itself.
+# Rejects deletion of a GarageNode that has not been drained. A policy sees only the deleted object, so the operator's
+# finalizer checks again against the live Garage cluster.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -13,7 +13,7 @@ spec:
       operations: [DELETE]
       resources: [garagenodes]
   variables:
-  - name: never
+  - name: neverInLayout
     expression: "!oldObject.?status.?everInLayout.orValue(false) && !oldObject.?status.?inLayout.orValue(false)"
   - name: drained
     expression: |-
@@ -21,20 +21,22 @@ spec:
       (has(oldObject.status.nodeId) ? oldObject.status.nodeId : has(oldObject.spec.nodeId) ? oldObject.spec.nodeId.lowerAscii() : '') &&
       !oldObject.?status.?inLayout.orValue(false) &&
       oldObject.status.drainProof.?podUid.orValue('') == oldObject.status.?observedPodUid.orValue('')
-  - name: givenUp
+  - name: dataLossAccepted
     expression: |-
       !oldObject.?status.?inLayout.orValue(false) &&
       oldObject.metadata.?annotations[?'garage.rajsingh.info/allow-missing-data'].orValue('') == 'true'
   - name: teardown
     expression: oldObject.?status.?teardownSince.hasValue()
-  - name: namespaceEnds
+  - name: namespaceTerminating
     expression: namespaceObject.metadata.?deletionTimestamp.hasValue()
   validations:
-  - expression: variables.never || variables.drained || variables.givenUp || variables.teardown || variables.namespaceEnds
+  - expression: |-
+      variables.neverInLayout || variables.drained || variables.dataLossAccepted ||
+      variables.teardown || variables.namespaceTerminating
     reason: Forbidden
     messageExpression: |-
-      'GarageNode ' + oldObject.metadata.name + ' has, or has had, a role in the layout, and nothing shows that what it holds is on the other nodes. ' +
-      'Have it drained first, and wait for its condition DrainPrepared: kubectl annotate garagenode ' + oldObject.metadata.name +
+      'GarageNode ' + oldObject.metadata.name + ' has had a layout role and may still store needed data. ' +
+      'Drain it and wait for DrainPrepared=True: kubectl annotate garagenode ' + oldObject.metadata.name +
       ' -n ' + oldObject.metadata.namespace + ' garage.rajsingh.info/drain=true'
 ---
 apiVersion: admissionregistration.k8s.io/v1

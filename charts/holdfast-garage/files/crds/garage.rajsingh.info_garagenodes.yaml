@@ -42,8 +42,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          GarageNode is one node of a Garage store: an identity, what it holds, and its role in the layout. The controller makes those of a
-          GarageCluster with the layout policy Auto; others are made by users.
+          GarageNode is one member of a Garage cluster, with its node ID, volumes and layout role. The operator creates
+          GarageNodes when the layout policy is Auto. With Manual, the user creates them.
         properties:
           apiVersion:
             description: |-
@@ -64,12 +64,13 @@ spec:
             type: object
           spec:
             description: |-
-              spec is the wanted state. What is unset of the Pod's settings, from affinity to topologySpreadConstraints, is as spec.storage of
-              the GarageCluster says; env, podLabels and podAnnotations are added to those there, and replace what has the same name.
+              spec is the desired state. Unset Pod settings, such as affinity and resources, are inherited from spec.storage of
+              the GarageCluster. env, podLabels and podAnnotations are merged by name, and this node's entries take precedence.
             properties:
               affinity:
-                description: affinity is the Pods'; when unset they prefer Kubernetes
-                  nodes that have none of them. A change restarts nodes.
+                description: |-
+                  affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
+                  restarts the affected nodes one at a time.
                 properties:
                   nodeAffinity:
                     properties:
@@ -510,24 +511,25 @@ spec:
                 type: object
               capacity:
                 description: |-
-                  capacity is the capacity of the node's role in the layout, in bytes, at least 1Ki: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi.
-                  Garage fills nodes in proportion to it. It may change, which moves data.
+                  capacity is the node's capacity in the layout in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
+                  Mi, Gi, Ti or Pi). The minimum is 1Ki. Garage assigns data in proportion to capacity. Changing it rebalances
+                  data.
                 maxLength: 20
                 minLength: 1
                 pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                 type: string
                 x-kubernetes-validations:
-                - message: 'capacity is at least 1Ki: Garage refuses less'
+                - message: capacity must be at least 1Ki
                   rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'': 1e3,
                     ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'': 1024.0,
                     ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
                     ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')] >= 1024.0'
               clusterRef:
-                description: clusterRef is the GarageCluster that the node belongs
-                  to, in its namespace. It cannot change.
+                description: clusterRef names the GarageCluster that the node belongs
+                  to, in the same namespace. Immutable.
                 properties:
                   name:
-                    description: name is its name.
+                    description: name is the name of the GarageCluster.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -535,13 +537,13 @@ spec:
                 - name
                 type: object
                 x-kubernetes-validations:
-                - message: 'clusterRef cannot change: a node''s data belongs to one
-                    store; make another GarageNode and drain this one'
+                - message: clusterRef is immutable; create a new GarageNode and drain
+                    this one
                   rule: self == oldSelf
               containerSecurityContext:
                 description: |-
-                  containerSecurityContext replaces the container's whole one, which is no more privileges, none of the capabilities, and
-                  a root file system that is only read. A change restarts nodes.
+                  containerSecurityContext replaces the default container security context: no privilege escalation, no
+                  capabilities and a read-only root file system. Changing it restarts the affected nodes one at a time.
                 properties:
                   allowPrivilegeEscalation:
                     type: boolean
@@ -615,8 +617,8 @@ spec:
                 type: object
               env:
                 description: |-
-                  env are further variables of the container garage, at most 256. The names by which it gets its configuration and
-                  secrets are taken. A change restarts nodes.
+                  env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
+                  are reserved. Changing it restarts the affected nodes one at a time.
                 items:
                   properties:
                     name:
@@ -704,16 +706,16 @@ spec:
                 - name
                 x-kubernetes-list-type: map
                 x-kubernetes-validations:
-                - message: GARAGE_CONFIG_FILE, and GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN
-                    and GARAGE_METRICS_TOKEN with and without _FILE, are the controller's
-                    own; use network.rpcSecretRef, admin.adminTokenSecretRef or admin.metricsTokenSecretRef
+                - message: GARAGE_CONFIG_FILE, GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN,
+                    GARAGE_METRICS_TOKEN and their _FILE variants are reserved; use
+                    network.rpcSecretRef, admin.adminTokenSecretRef or admin.metricsTokenSecretRef
                   rule: self.all(e, !(e.name in ['GARAGE_CONFIG_FILE', 'GARAGE_RPC_SECRET',
                     'GARAGE_RPC_SECRET_FILE', 'GARAGE_ADMIN_TOKEN', 'GARAGE_ADMIN_TOKEN_FILE',
                     'GARAGE_METRICS_TOKEN', 'GARAGE_METRICS_TOKEN_FILE']))
               envFrom:
                 description: |-
-                  envFrom are sources of further variables, at most 32, each with a prefix that keeps them apart from Garage's own. A
-                  change restarts nodes.
+                  envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
+                  name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
                 items:
                   properties:
                     configMapRef:
@@ -741,26 +743,25 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
                 x-kubernetes-validations:
-                - message: 'each needs a prefix with which no variable can begin with
-                    GARAGE_, such as EXTRA_: the controller gives Garage its secrets
-                    by those'
+                - message: each source needs a prefix, such as EXTRA_, that cannot
+                    produce a reserved GARAGE_ variable
                   rule: self.all(e, has(e.prefix) && e.prefix != '' && !(e.prefix
                     in ['G', 'GA', 'GAR', 'GARA', 'GARAG', 'GARAGE']) && !e.prefix.startsWith('GARAGE_'))
               external:
                 description: |-
-                  external is where a node is reached that runs elsewhere, with the same RPC secret. The controller connects to it and gives it a
-                  role. It is drained only with AssumeConsistent as the GarageCluster's layoutManagement.drain.unverifiedPeersPolicy.
+                  external is the address of a node that the operator does not run. The node must use the cluster's RPC secret. The
+                  operator connects to it and assigns its layout role. Draining it requires
+                  layoutManagement.drain.unverifiedPeersPolicy: AssumeConsistent on the GarageCluster.
                 properties:
                   address:
-                    description: address is its host name or IP address. It may change.
+                    description: address is the node's host name or IP address. Mutable.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[0-9A-Za-z:._-]+$
                     type: string
                   port:
                     default: 3901
-                    description: port is its RPC port, 1 to 65535; 3901 when unset.
-                      It may change.
+                    description: port is the node's RPC port. Defaults to 3901. Mutable.
                     format: int32
                     maximum: 65535
                     minimum: 1
@@ -770,15 +771,16 @@ spec:
                 type: object
               image:
                 description: |-
-                  image is Garage's image with its tag or digest; it goes before imageRepository, and both before the GarageCluster's. A change
-                  restarts the node.
+                  image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to the GarageCluster
+                  setting. Changing it restarts the node.
                 maxLength: 512
                 minLength: 1
                 pattern: ^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$
                 type: string
               imagePullPolicy:
-                description: imagePullPolicy is when the kubelet pulls the image;
-                  the GarageCluster's when unset. A change restarts the node.
+                description: |-
+                  imagePullPolicy is the pull policy of the Garage image. Defaults to the GarageCluster setting. Changing it
+                  restarts the node.
                 enum:
                 - Always
                 - IfNotPresent
@@ -786,8 +788,8 @@ spec:
                 type: string
               imagePullSecrets:
                 description: |-
-                  imagePullSecrets are Secrets of the namespace with which the image is pulled, at most 16; the GarageCluster's when unset. A change
-                  restarts the node.
+                  imagePullSecrets are the Secrets used to pull the Garage image. Defaults to the GarageCluster setting. Changing
+                  it restarts the node.
                 items:
                   properties:
                     name:
@@ -800,50 +802,55 @@ spec:
                 x-kubernetes-list-type: atomic
               imageRepository:
                 description: |-
-                  imageRepository is Garage's image without tag and digest, such as dxflrs/garage; those are the ones of the controller's default
-                  image. A change restarts the node.
+                  imageRepository replaces the repository of the operator's default Garage image, keeping its tag and digest. It
+                  overrides the GarageCluster's image. Changing it restarts the node.
                 maxLength: 255
                 minLength: 1
                 pattern: ^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$
                 type: string
               logging:
-                description: logging is what the node logs and where to; each field
-                  that is unset is as the GarageCluster's. A change restarts the node.
+                description: |-
+                  logging configures the node's logs. Unset fields are inherited from the GarageCluster. Changing it restarts the
+                  node.
                 minProperties: 1
                 properties:
                   journald:
-                    description: journald sends the log to journald; false when unset.
+                    description: journald sends logs to journald. Defaults to false.
+                      Changing it restarts the affected nodes one at a time.
                     type: boolean
                   level:
-                    description: level is the filter of the log as RUST_LOG has it,
-                      such as garage=debug; garage=info when unset.
+                    description: |-
+                      level is a log filter in RUST_LOG syntax, such as garage=debug. Defaults to garage=info. Changing it restarts the
+                      affected nodes one at a time.
                     maxLength: 255
                     minLength: 1
                     type: string
                   syslog:
-                    description: syslog sends the log to syslog; false when unset.
+                    description: syslog sends logs to syslog. Defaults to false. Changing
+                      it restarts the affected nodes one at a time.
                     type: boolean
                 type: object
               maintenance:
                 description: |-
-                  maintenance stops the controller from changing this node: its StatefulSet and Pod are neither made nor replaced, its claims do not
-                  grow, its role and the settings of its workers stay, and it is not taken away. A drain that has begun goes on, and so do the other nodes.
+                  maintenance suspends changes to this node. The operator does not create or replace its StatefulSet or Pod, expand
+                  its PVCs, change its role or worker settings, or start draining it. A drain in progress continues, and other
+                  nodes are not affected. Mutable.
                 minProperties: 1
                 properties:
                   suspended:
                     description: |-
-                      suspended stops the controller from changing anything here but a deletion; false when unset. It may change at any time, that of a
-                      GarageCluster but while a node is being taken away.
+                      suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
+                      Mutable, except on a GarageCluster during a drain.
                     type: boolean
                 type: object
               network:
-                description: network is how the other nodes reach this one.
+                description: network configures how the other nodes reach this node.
                 minProperties: 1
                 properties:
                   rpcPublicAddr:
                     description: |-
-                      rpcPublicAddr is the host:port under which the other nodes reach this one; it goes before the GarageCluster's. A change
-                      restarts the node.
+                      rpcPublicAddr is the host:port that this node advertises to the other nodes. Defaults to the GarageCluster
+                      setting. Changing it restarts the node.
                     maxLength: 262
                     minLength: 3
                     pattern: ^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):[0-9]{1,5}$
@@ -851,8 +858,8 @@ spec:
                 type: object
               nodeId:
                 description: |-
-                  nodeId is the node's identity, 64 hexadecimal digits. An external node needs it; one that runs here makes its own, and is
-                  held when it is another than this. It cannot change.
+                  nodeId is the expected Garage node ID, 64 hexadecimal digits. It is required for an external node. A managed node
+                  generates its own ID and is blocked if that differs from this value. Immutable.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[a-fA-F0-9]{64}$
@@ -860,44 +867,46 @@ spec:
               nodeSelector:
                 additionalProperties:
                   type: string
-                description: nodeSelector are labels of the Kubernetes nodes that
-                  the Pods may run on, at most 64. A change restarts nodes.
+                description: |-
+                  nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                  one at a time.
                 maxProperties: 64
                 type: object
               podAnnotations:
                 additionalProperties:
                   type: string
-                description: podAnnotations are annotations of the Pods, at most 64.
-                  A change restarts nodes.
+                description: podAnnotations are added to the Pods. Changing it restarts
+                  the affected nodes one at a time.
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
-                - message: annotations that begin with garage.rajsingh.info/ are the
-                    controller's own; drop them
+                - message: annotations with the prefix garage.rajsingh.info/ are reserved
+                    for the operator
                   rule: self.all(k, !k.startsWith('garage.rajsingh.info/'))
               podLabels:
                 additionalProperties:
                   type: string
-                description: podLabels are labels of the Pods, at most 64. A change
-                  restarts nodes.
+                description: podLabels are added to the Pods. Changing it restarts
+                  the affected nodes one at a time.
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
-                - message: labels that begin with garage.rajsingh.info/, and app.kubernetes.io/name,
-                    instance, component and managed-by, are the controller's own;
-                    drop them
+                - message: the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component,managed-by}
+                    are reserved for the operator
                   rule: self.all(k, !k.startsWith('garage.rajsingh.info/') && !(k
                     in ['app.kubernetes.io/name', 'app.kubernetes.io/instance', 'app.kubernetes.io/component',
                     'app.kubernetes.io/managed-by']))
               priorityClassName:
-                description: priorityClassName is the Pods' priority class; the Kubernetes
-                  cluster's default when unset. A change restarts nodes.
+                description: |-
+                  priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
+                  the affected nodes one at a time.
                 maxLength: 253
                 minLength: 1
                 type: string
               resources:
-                description: resources are requests and limits of the container garage;
-                  none when unset. A change restarts nodes.
+                description: |-
+                  resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
+                  affected nodes one at a time.
                 properties:
                   claims:
                     items:
@@ -932,8 +941,8 @@ spec:
                 type: object
               securityContext:
                 description: |-
-                  securityContext replaces the Pods' whole one, which is user, group and fsGroup 1000, not root, and the runtime's
-                  seccomp profile. A change restarts nodes.
+                  securityContext replaces the default Pod security context: non-root, with user, group and fsGroup 1000 and the
+                  RuntimeDefault seccomp profile. Changing it restarts the affected nodes one at a time.
                 properties:
                   appArmorProfile:
                     properties:
@@ -1013,22 +1022,24 @@ spec:
                     type: object
                 type: object
               serviceAccountName:
-                description: serviceAccountName is the ServiceAccount of the Pod;
-                  the GarageCluster's when unset. A change restarts the node.
+                description: |-
+                  serviceAccountName is the ServiceAccount of the Pod. Defaults to the GarageCluster setting. Changing it restarts
+                  the node.
                 maxLength: 253
                 minLength: 1
                 type: string
               storage:
-                description: storage is where a node that runs here keeps what it
-                  holds. A node has either this or external, and that cannot change.
+                description: |-
+                  storage configures the volumes of a node that the operator runs. Set exactly one of storage and external. The
+                  choice is immutable.
                 properties:
                   data:
-                    description: data is where the node keeps the blocks of objects,
-                      on one volume. Only its size may change, and only grow.
+                    description: data is the single volume for data blocks. Immutable,
+                      except that size can increase.
                     properties:
                       accessModes:
-                        description: accessModes are the claim's; [ReadWriteOnce]
-                          when unset. They cannot change.
+                        description: accessModes are the access modes of the PVC.
+                          Defaults to [ReadWriteOnce]. Immutable.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1042,27 +1053,25 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are the claim's, at most 64. They
-                          cannot change.
+                        description: annotations are added to the PVC. Immutable.
                         maxProperties: 64
                         type: object
                       existingClaim:
                         description: |-
-                          existingClaim is the name of a PersistentVolumeClaim that is there already, in place of size. The controller neither changes nor
-                          deletes it. The name cannot change.
+                          existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
+                          Immutable.
                         maxLength: 253
                         minLength: 1
                         type: string
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are the claim's besides the controller's
-                          own, at most 64. They cannot change.
+                        description: labels are added to the PVC. Immutable.
                         maxProperties: 64
                         type: object
                       selector:
-                        description: selector chooses among volumes that exist. It
-                          cannot change.
+                        description: selector restricts the PersistentVolumes that
+                          the PVC can bind to. Immutable.
                         properties:
                           matchExpressions:
                             items:
@@ -1090,16 +1099,15 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the claim that the controller makes, in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may
-                          grow, where the storage class can.
+                          size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+                          Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
                         x-kubernetes-validations:
-                        - message: 'size can only grow: a claim does not shrink; put
-                            the old size back, or move the data to a node with a smaller
-                            volume'
+                        - message: size cannot decrease, because PVCs cannot shrink;
+                            move the data to nodes with smaller volumes instead
                           rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
                             1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
                             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
@@ -1109,36 +1117,35 @@ spec:
                             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
                             ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
-                        description: storageClassName is the claim's; the Kubernetes
-                          cluster's default class when unset. It cannot change.
+                        description: storageClassName is the StorageClass of the PVC.
+                          Defaults to the default StorageClass. Immutable.
                         maxLength: 253
                         type: string
                       type:
-                        description: type is PersistentVolumeClaim, which it is when
-                          unset, or EmptyDir. It cannot change.
+                        description: type is PersistentVolumeClaim (the default) or
+                          EmptyDir. Immutable.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'a volume is exactly one of existingClaim, size and
-                        type: EmptyDir; give one of them'
+                    - message: 'exactly one of existingClaim, size and type: EmptyDir
+                        must be set'
                       rule: '[has(self.existingClaim), has(self.size), has(self.type)
                         && self.type == ''EmptyDir''].filter(x, x).size() == 1'
                     - message: storageClassName, selector, accessModes, labels and
-                        annotations are of claims that the controller makes; drop
-                        them, or give size
+                        annotations apply only to PVCs that the operator creates;
+                        remove them or set size
                       rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
                         || has(self.accessModes) || has(self.labels) || has(self.annotations))
-                    - message: 'a volume cannot be exchanged: what is on it would
-                        be lost; make another GarageNode and drain this one'
+                    - message: the volume source is immutable, because its data would
+                        be lost; create a new GarageNode and drain this one
                       rule: '(has(self.existingClaim) ? self.existingClaim : ''-'')
                         == (has(oldSelf.existingClaim) ? oldSelf.existingClaim : ''-'')
                         && has(self.size) == has(oldSelf.size)'
-                    - message: 'storageClassName, accessModes, selector, labels and
-                        annotations cannot change: a claim that exists does not; only
-                        size may grow'
+                    - message: storageClassName, accessModes, selector, labels and
+                        annotations cannot change; only size can increase
                       rule: has(self.storageClassName) == has(oldSelf.storageClassName)
                         && (!has(self.storageClassName) || self.storageClassName ==
                         oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes)
@@ -1150,19 +1157,19 @@ spec:
                         && (!has(self.annotations) || self.annotations == oldSelf.annotations)
                   dataFsync:
                     description: |-
-                      dataFsync has blocks written through to their disk before the node answers; storage.dataFsync of the GarageCluster when unset. A
-                      change restarts the node.
+                      dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to the GarageCluster setting.
+                      Changing it restarts the node.
                     type: boolean
                   dataPaths:
                     description: |-
-                      dataPaths are one volume for each disk, at most 32, in place of data. Of each, capacity and readOnly may change, and size
-                      may grow.
+                      dataPaths stores data blocks on several volumes, as an alternative to data. Entries cannot be added, removed or
+                      reordered. capacity and readOnly are mutable, and size can increase.
                     items:
                       description: NodeDataPath is one of several disks of a node.
                       properties:
                         accessModes:
-                          description: accessModes are the claim's; [ReadWriteOnce]
-                            when unset. They cannot change.
+                          description: accessModes are the access modes of the PVC.
+                            Defaults to [ReadWriteOnce]. Immutable.
                           items:
                             enum:
                             - ReadWriteOnce
@@ -1176,56 +1183,52 @@ spec:
                         annotations:
                           additionalProperties:
                             type: string
-                          description: annotations are the claim's, at most 64. They
-                            cannot change.
+                          description: annotations are added to the PVC. Immutable.
                           maxProperties: 64
                           type: object
                         capacity:
                           description: |-
-                            capacity is how much of the disk Garage counts with, in bytes, written as size is; size when unset. It weighs the disks of
-                            the node against each other. It may change.
+                            capacity is the space that Garage plans to use on this volume, in bytes and in the same format as size. Garage
+                            distributes the node's blocks in proportion to it. Defaults to size. Mutable.
                           maxLength: 20
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                           type: string
                         existingClaim:
                           description: |-
-                            existingClaim is the name of a PersistentVolumeClaim that is there already, in place of size. The controller neither changes nor
-                            deletes it. The name cannot change.
+                            existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
+                            Immutable.
                           maxLength: 253
                           minLength: 1
                           type: string
                         labels:
                           additionalProperties:
                             type: string
-                          description: labels are the claim's besides the controller's
-                            own, at most 64. They cannot change.
+                          description: labels are added to the PVC. Immutable.
                           maxProperties: 64
                           type: object
                         path:
                           description: |-
-                            path is where the disk is in the container: absolute, without . or .., and not in or above /data/metadata, /etc/garage
-                            or /secrets. It is the disk's identity and cannot change.
+                            path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or
+                            overlap /data/metadata, /etc/garage or /secrets. Immutable.
                           maxLength: 255
                           minLength: 2
                           pattern: ^(/[A-Za-z0-9._@%+=,-]+)+$
                           type: string
                           x-kubernetes-validations:
-                          - message: a path has no parts . or ..
-                            rule: '!self.split(''/'').exists(s, s == ''.'' || s ==
-                              ''..'')'
-                          - message: the path is in the way of /data/metadata, /etc/garage
-                              or /secrets, which have other contents; choose one such
-                              as /data/hdd1
+                          - message: path must not contain . or .. segments
+                            rule: '!self.matches(''(^|/)[.][.]?(/|$)'')'
+                          - message: path must not overlap /data/metadata, /etc/garage
+                              or /secrets; use a path such as /data/hdd1
                             rule: '[''/data/metadata/'', ''/etc/garage/'', ''/secrets/''].all(r,
                               !r.startsWith(self + ''/'') && !(self + ''/'').startsWith(r))'
                         readOnly:
-                          description: readOnly has Garage read from the disk and
-                            write to the others; false when unset. It may change.
+                          description: readOnly stops Garage from writing new blocks
+                            to this volume. Defaults to false. Mutable.
                           type: boolean
                         selector:
-                          description: selector chooses among volumes that exist.
-                            It cannot change.
+                          description: selector restricts the PersistentVolumes that
+                            the PVC can bind to. Immutable.
                           properties:
                             matchExpressions:
                               items:
@@ -1253,16 +1256,15 @@ spec:
                           x-kubernetes-map-type: atomic
                         size:
                           description: |-
-                            size is the size of the claim that the controller makes, in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may
-                            grow, where the storage class can.
+                            size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+                            Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
                           maxLength: 20
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                           type: string
                           x-kubernetes-validations:
-                          - message: 'size can only grow: a claim does not shrink;
-                              put the old size back, or move the data to a node with
-                              a smaller volume'
+                          - message: size cannot decrease, because PVCs cannot shrink;
+                              move the data to nodes with smaller volumes instead
                             rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
                               1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
                               ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
@@ -1272,13 +1274,13 @@ spec:
                               1e15, ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
                               ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                         storageClassName:
-                          description: storageClassName is the claim's; the Kubernetes
-                            cluster's default class when unset. It cannot change.
+                          description: storageClassName is the StorageClass of the
+                            PVC. Defaults to the default StorageClass. Immutable.
                           maxLength: 253
                           type: string
                         type:
-                          description: type is PersistentVolumeClaim, which it is
-                            when unset, or EmptyDir. It cannot change.
+                          description: type is PersistentVolumeClaim (the default)
+                            or EmptyDir. Immutable.
                           enum:
                           - PersistentVolumeClaim
                           - EmptyDir
@@ -1287,28 +1289,26 @@ spec:
                       - path
                       type: object
                       x-kubernetes-validations:
-                      - message: 'a volume is exactly one of existingClaim, size and
-                          type: EmptyDir; give one of them'
+                      - message: 'exactly one of existingClaim, size and type: EmptyDir
+                          must be set'
                         rule: '[has(self.existingClaim), has(self.size), has(self.type)
                           && self.type == ''EmptyDir''].filter(x, x).size() == 1'
                       - message: storageClassName, selector, accessModes, labels and
-                          annotations are of claims that the controller makes; drop
-                          them, or give size
+                          annotations apply only to PVCs that the operator creates;
+                          remove them or set size
                         rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
                           || has(self.accessModes) || has(self.labels) || has(self.annotations))
-                      - message: 'capacity is needed: the controller does not know
-                          the size of a disk that it does not make; give capacity,
-                          such as 1Ti'
+                      - message: capacity is required for a writable path that uses
+                          existingClaim or EmptyDir
                         rule: has(self.size) || has(self.capacity) || (has(self.readOnly)
                           && self.readOnly)
-                      - message: 'a volume cannot be exchanged: what is on it would
-                          be lost; make another GarageNode and drain this one'
+                      - message: the volume source is immutable, because its data
+                          would be lost; create a new GarageNode and drain this one
                         rule: '(has(self.existingClaim) ? self.existingClaim : ''-'')
                           == (has(oldSelf.existingClaim) ? oldSelf.existingClaim :
                           ''-'') && has(self.size) == has(oldSelf.size)'
-                      - message: 'storageClassName, accessModes, selector, labels
-                          and annotations cannot change: a claim that exists does
-                          not; only size may grow'
+                      - message: storageClassName, accessModes, selector, labels and
+                          annotations cannot change; only size can increase
                         rule: has(self.storageClassName) == has(oldSelf.storageClassName)
                           && (!has(self.storageClassName) || self.storageClassName
                           == oldSelf.storageClassName) && has(self.accessModes) ==
@@ -1326,24 +1326,22 @@ spec:
                     - path
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - message: 'Garage needs a path that it can write to: leave at
-                        least one without readOnly'
+                    - message: at least one path must not be readOnly
                       rule: self.exists(p, !has(p.readOnly) || !p.readOnly)
-                    - message: 'a path cannot lie inside another: each is a disk of
-                        its own'
+                    - message: paths must not be nested inside each other
                       rule: self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path
                         + '/')))
-                    - message: 'dataPaths cannot be added, moved or removed: a path
-                        is a disk''s identity; mark one readOnly, or make another
-                        GarageNode and drain this one'
-                      rule: self.map(p, p.path) == oldSelf.map(p, p.path)
+                    - message: dataPaths cannot be added, changed, reordered or removed;
+                        mark a path readOnly, or create a new GarageNode and drain
+                        this one
+                      rule: '[self.map(p, p.path)] == [oldSelf.map(p, p.path)]'
                   metadata:
-                    description: metadata is where the node keeps its identity and
-                      its tables. Only its size may change, and only grow.
+                    description: metadata is the volume for the node's key and metadata
+                      database. Immutable, except that size can increase.
                     properties:
                       accessModes:
-                        description: accessModes are the claim's; [ReadWriteOnce]
-                          when unset. They cannot change.
+                        description: accessModes are the access modes of the PVC.
+                          Defaults to [ReadWriteOnce]. Immutable.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1357,27 +1355,25 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are the claim's, at most 64. They
-                          cannot change.
+                        description: annotations are added to the PVC. Immutable.
                         maxProperties: 64
                         type: object
                       existingClaim:
                         description: |-
-                          existingClaim is the name of a PersistentVolumeClaim that is there already, in place of size. The controller neither changes nor
-                          deletes it. The name cannot change.
+                          existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
+                          Immutable.
                         maxLength: 253
                         minLength: 1
                         type: string
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are the claim's besides the controller's
-                          own, at most 64. They cannot change.
+                        description: labels are added to the PVC. Immutable.
                         maxProperties: 64
                         type: object
                       selector:
-                        description: selector chooses among volumes that exist. It
-                          cannot change.
+                        description: selector restricts the PersistentVolumes that
+                          the PVC can bind to. Immutable.
                         properties:
                           matchExpressions:
                             items:
@@ -1405,16 +1401,15 @@ spec:
                         x-kubernetes-map-type: atomic
                       size:
                         description: |-
-                          size is the size of the claim that the controller makes, in bytes: a number with k, M, G, T, P or Ki, Mi, Gi, Ti, Pi. It may
-                          grow, where the storage class can.
+                          size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
+                          Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
                         x-kubernetes-validations:
-                        - message: 'size can only grow: a claim does not shrink; put
-                            the old size back, or move the data to a node with a smaller
-                            volume'
+                        - message: size cannot decrease, because PVCs cannot shrink;
+                            move the data to nodes with smaller volumes instead
                           rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
                             1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
                             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
@@ -1424,36 +1419,35 @@ spec:
                             ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
                             ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
-                        description: storageClassName is the claim's; the Kubernetes
-                          cluster's default class when unset. It cannot change.
+                        description: storageClassName is the StorageClass of the PVC.
+                          Defaults to the default StorageClass. Immutable.
                         maxLength: 253
                         type: string
                       type:
-                        description: type is PersistentVolumeClaim, which it is when
-                          unset, or EmptyDir. It cannot change.
+                        description: type is PersistentVolumeClaim (the default) or
+                          EmptyDir. Immutable.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'a volume is exactly one of existingClaim, size and
-                        type: EmptyDir; give one of them'
+                    - message: 'exactly one of existingClaim, size and type: EmptyDir
+                        must be set'
                       rule: '[has(self.existingClaim), has(self.size), has(self.type)
                         && self.type == ''EmptyDir''].filter(x, x).size() == 1'
                     - message: storageClassName, selector, accessModes, labels and
-                        annotations are of claims that the controller makes; drop
-                        them, or give size
+                        annotations apply only to PVCs that the operator creates;
+                        remove them or set size
                       rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
                         || has(self.accessModes) || has(self.labels) || has(self.annotations))
-                    - message: 'a volume cannot be exchanged: what is on it would
-                        be lost; make another GarageNode and drain this one'
+                    - message: the volume source is immutable, because its data would
+                        be lost; create a new GarageNode and drain this one
                       rule: '(has(self.existingClaim) ? self.existingClaim : ''-'')
                         == (has(oldSelf.existingClaim) ? oldSelf.existingClaim : ''-'')
                         && has(self.size) == has(oldSelf.size)'
-                    - message: 'storageClassName, accessModes, selector, labels and
-                        annotations cannot change: a claim that exists does not; only
-                        size may grow'
+                    - message: storageClassName, accessModes, selector, labels and
+                        annotations cannot change; only size can increase
                       rule: has(self.storageClassName) == has(oldSelf.storageClassName)
                         && (!has(self.storageClassName) || self.storageClassName ==
                         oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes)
@@ -1465,43 +1459,41 @@ spec:
                         && (!has(self.annotations) || self.annotations == oldSelf.annotations)
                   metadataAutoSnapshotInterval:
                     description: |-
-                      metadataAutoSnapshotInterval is how often the node takes a snapshot of its database, as numbers with units (6h, 1d 12h), at
-                      least 10m; storage.metadataAutoSnapshotInterval of the GarageCluster when unset. A change restarts the node.
+                      metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
+                      Defaults to the GarageCluster setting. Changing it restarts the node.
                     maxLength: 63
                     minLength: 2
                     pattern: ^(\d+(\.\d+)?\s*(ns|us|ms|s|m|h|d|w|M|y)\s*)+$
                     type: string
                   metadataFsync:
                     description: |-
-                      metadataFsync has the node's database write through to its disk before it answers; storage.metadataFsync of the GarageCluster
-                      when unset. A change restarts the node.
+                      metadataFsync flushes metadata to disk before a write is acknowledged. Defaults to the GarageCluster setting.
+                      Changing it restarts the node.
                     type: boolean
                   metadataSnapshotsDir:
                     description: |-
-                      metadataSnapshotsDir is the folder for snapshots of the database, in the container and on one of the node's volumes;
-                      storage.metadataSnapshotsDir of the GarageCluster when unset. A change restarts the node.
+                      metadataSnapshotsDir is the container directory for metadata snapshots. It must be on one of the node's volumes.
+                      Defaults to the GarageCluster setting. Changing it restarts the node.
                     maxLength: 255
                     minLength: 2
                     pattern: ^(/[A-Za-z0-9._@%+=,-]+)+$
                     type: string
                     x-kubernetes-validations:
-                    - message: a path has no parts . or ..
-                      rule: '!self.split(''/'').exists(s, s == ''.'' || s == ''..'')'
+                    - message: path must not contain . or .. segments
+                      rule: '!self.matches(''(^|/)[.][.]?(/|$)'')'
                 required:
                 - metadata
                 type: object
                 x-kubernetes-validations:
-                - message: give either data, for one volume, or dataPaths, for several;
-                    not both and not neither
+                - message: exactly one of data and dataPaths must be set
                   rule: has(self.data) != has(self.dataPaths)
-                - message: 'data cannot become dataPaths or the other way round: a
-                    path is a disk''s identity; make another GarageNode and drain
-                    this one'
+                - message: a node cannot switch between data and dataPaths; create
+                    a new GarageNode and drain this one
                   rule: has(self.data) == has(oldSelf.data)
               tags:
                 description: |-
-                  tags are tags of the node's role besides the controller's own and spec.defaultNodeTags of the GarageCluster, at most 32. They
-                  may change.
+                  tags are added to the node's layout role, along with the operator's tags and the GarageCluster's
+                  spec.defaultNodeTags. Mutable.
                 items:
                   maxLength: 128
                   minLength: 1
@@ -1510,14 +1502,13 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
                 x-kubernetes-validations:
-                - message: 'tags that begin with cluster:, cluster-uid:, tier:, rpc-address:,
-                    node-local-pool: or kubernetes-node: are the controller''s own;
-                    name the tag otherwise'
+                - message: 'the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:,
+                    node-local-pool: and kubernetes-node: are reserved for the operator'
                   rule: self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:',
                     'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))
               tolerations:
-                description: tolerations are the Pods', at most 64. A change restarts
-                  nodes.
+                description: tolerations are added to the Pods. Changing it restarts
+                  the affected nodes one at a time.
                 items:
                   properties:
                     effect:
@@ -1536,8 +1527,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               topologySpreadConstraints:
-                description: topologySpreadConstraints are the Pods', at most 16.
-                  A change restarts nodes.
+                description: topologySpreadConstraints are added to the Pods. Changing
+                  it restarts the affected nodes one at a time.
                 items:
                   properties:
                     labelSelector:
@@ -1594,8 +1585,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               zone:
-                description: zone is the node's zone in the layout. Garage spreads
-                  copies over zones. It may change, which moves data.
+                description: |-
+                  zone is the node's failure domain in the layout. Garage spreads replicas across zones. Changing it rebalances
+                  data.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
@@ -1606,32 +1598,31 @@ spec:
             - zone
             type: object
             x-kubernetes-validations:
-            - message: give either storage, for a node that runs here, or external,
-                for one that runs elsewhere; not both and not neither
+            - message: exactly one of storage and external must be set
               rule: has(self.storage) != has(self.external)
-            - message: 'an external node needs nodeId: give what garage node id -q
-                prints there'
+            - message: nodeId is required for an external node; run 'garage node id
+                -q' on that node and use the part before any @
               rule: '!has(self.external) || has(self.nodeId)'
-            - message: a node cannot move out of the Kubernetes cluster or into it;
-                make another GarageNode and drain this one
+            - message: a node cannot switch between storage and external; create a
+                new GarageNode and drain this one
               rule: has(self.external) == has(oldSelf.external)
-            - message: 'nodeId cannot be added, changed or removed: it is who the
-                node is; make another GarageNode and drain this one'
+            - message: nodeId cannot be added, changed or removed; create a new GarageNode
+                and drain this one
               rule: has(self.nodeId) == has(oldSelf.nodeId) && (!has(self.nodeId)
                 || self.nodeId == oldSelf.nodeId)
           status:
-            description: status is what the controller last saw.
+            description: status is the most recently observed state.
             minProperties: 1
             properties:
               address:
-                description: address is the host:port under which the other nodes
-                  reach this one.
+                description: address is the host:port at which the other nodes reach
+                  this node.
                 maxLength: 262
                 minLength: 1
                 type: string
               conditions:
-                description: conditions are Ready, DrainPrepared while the node is
-                  to be taken away, and Suspended while it is to stay as it is.
+                description: conditions include Ready, DrainPrepared once a drain
+                  is requested, and Suspended during maintenance.
                 items:
                   properties:
                     lastTransitionTime:
@@ -1672,27 +1663,30 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               connected:
-                description: connected says whether the others reach the node.
+                description: connected reports whether the other nodes can reach this
+                  node.
                 type: boolean
               dataPartition:
-                description: dataPartition is the file system with its blocks.
+                description: dataPartition is the disk usage of the file system that
+                  stores data blocks.
                 properties:
                   available:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: available is what is free of it, in bytes.
+                    description: available is the free space in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
                   total:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: total is its size, in bytes.
+                    description: total is the size of the file system in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
                   usedPercent:
-                    description: usedPercent is what is taken, in percent.
+                    description: usedPercent is the used space as a percentage of
+                      total.
                     format: int32
                     maximum: 100
                     minimum: 0
@@ -1703,39 +1697,40 @@ spec:
                 - usedPercent
                 type: object
               drainProof:
-                description: drainProof is there once everything on the node is on
-                  the others.
+                description: drainProof is set once a drain has verified that the
+                  node's data is on the remaining nodes.
                 properties:
                   completedAt:
-                    description: completedAt is when the last of it was seen.
+                    description: completedAt is when the final check passed.
                     format: date-time
                     type: string
                   layoutVersion:
-                    description: layoutVersion is the layout, without the node, that
-                      everything was seen in.
+                    description: layoutVersion is the layout version in which the
+                      drain was verified. The node has no role in it.
                     format: int64
                     minimum: 1
                     type: integer
                   nodeId:
-                    description: nodeId is the identity that was drained. Of another
-                      one it proves nothing.
+                    description: nodeId is the ID of the drained node. The proof is
+                      valid only for this ID.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
                   podUid:
-                    description: podUid is the Pod whose process was asked; unset
-                      of a node that runs elsewhere.
+                    description: podUid is the UID of the Pod that was verified. It
+                      is unset for an external node.
                     maxLength: 63
                     minLength: 1
                     type: string
                   roleHash:
-                    description: roleHash is a digest of that layout's roles.
+                    description: roleHash is a hash of the roles in that layout version.
                     maxLength: 64
                     minLength: 1
                     type: string
                   transactionId:
-                    description: transactionId is the drain that it ends.
+                    description: transactionId identifies the drain that produced
+                      this proof.
                     maxLength: 63
                     minLength: 1
                     type: string
@@ -1748,38 +1743,38 @@ spec:
                 type: object
               everInLayout:
                 description: |-
-                  everInLayout is true from before the node is first given a role, and stays so. A node that never had one holds nothing that
-                  others do not have.
+                  everInLayout is set just before the node gets its first layout role and is never cleared. A node that never had a
+                  role stores no unique data.
                 type: boolean
               hostname:
-                description: hostname is the node's name for itself.
+                description: hostname is the host name that the node reports.
                 maxLength: 253
                 minLength: 1
                 type: string
               inLayout:
-                description: inLayout says whether the node has a role in the layout
-                  that is applied.
+                description: inLayout reports whether the node has a role in the applied
+                  layout.
                 type: boolean
               layoutVersion:
-                description: layoutVersion is the version of the layout that inLayout,
-                  zone, tags and partitions speak of.
+                description: layoutVersion is the layout version that inLayout, zone,
+                  tags and partitions describe.
                 format: int64
                 minimum: 0
                 type: integer
               managedPVCs:
-                description: managedPVCs are the claims that are this node's and no
-                  other's, at most 33. Claims of a user's are none of them.
+                description: managedPVCs lists the PVCs that the operator manages
+                  for this node. It excludes PVCs named by existingClaim.
                 items:
-                  description: ManagedPVC is a claim of a node.
+                  description: ManagedPVC identifies a PVC that belongs to a node.
                   properties:
                     name:
-                      description: name is the claim's name.
+                      description: name is the name of the PVC.
                       maxLength: 253
                       minLength: 1
                       type: string
                     uid:
-                      description: uid is the claim's UID. Another claim of the name
-                        is not the node's.
+                      description: uid is the UID of the PVC. A recreated PVC with
+                        the same name does not belong to the node.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -1793,24 +1788,26 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               metadataPartition:
-                description: metadataPartition is the file system with its tables.
+                description: metadataPartition is the disk usage of the file system
+                  that stores metadata.
                 properties:
                   available:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: available is what is free of it, in bytes.
+                    description: available is the free space in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
                   total:
                     anyOf:
                     - type: integer
                     - type: string
-                    description: total is its size, in bytes.
+                    description: total is the size of the file system in bytes.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                     x-kubernetes-int-or-string: true
                   usedPercent:
-                    description: usedPercent is what is taken, in percent.
+                    description: usedPercent is the used space as a percentage of
+                      total.
                     format: int32
                     maximum: 100
                     minimum: 0
@@ -1821,39 +1818,41 @@ spec:
                 - usedPercent
                 type: object
               newestVersion:
-                description: newestVersion is the newest version of Garage that the
-                  node has run, as 2.4.1. It does not go back to an earlier minor
-                  version.
+                description: |-
+                  newestVersion is the highest Garage version that the node has run, such as 2.4.1. The operator blocks a downgrade
+                  to an earlier minor version.
                 maxLength: 128
                 minLength: 1
                 type: string
               nodeId:
-                description: nodeId is the node's identity, 64 hexadecimal digits.
-                  It is written before the node is first given a role, and stays.
+                description: |-
+                  nodeId is the Garage node ID, 64 hexadecimal digits. It is recorded before the node gets its first layout role
+                  and does not change afterwards.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[0-9a-f]{64}$
                 type: string
               observedGeneration:
-                description: observedGeneration is the generation that the rest of
-                  the status speaks of.
+                description: observedGeneration is the metadata.generation that this
+                  status describes.
                 format: int64
                 minimum: 1
                 type: integer
               observedPodUid:
-                description: observedPodUid is the UID of the Pod that was last asked
-                  for its identity and answered with nodeId.
+                description: observedPodUid is the UID of the most recent Pod that
+                  was verified to report nodeId.
                 maxLength: 63
                 minLength: 1
                 type: string
               partitions:
-                description: partitions is the number of partitions of its role.
+                description: partitions is the number of layout partitions assigned
+                  to the node.
                 format: int32
                 minimum: 0
                 type: integer
               phase:
-                description: 'phase sums the status up in a word: Pending, Ready,
-                  Failed or Deleting.'
+                description: phase summarizes the status as Pending, Ready, Failed
+                  or Deleting.
                 enum:
                 - Pending
                 - Creating
@@ -1867,13 +1866,13 @@ spec:
                 type: string
               roleVersion:
                 description: |-
-                  roleVersion is the version of the layout since which the node has, or had, a role; or that which is to give it the first one. A
-                  node without a role in that version or a later one has lost its role.
+                  roleVersion is the layout version that assigned, or is about to assign, the node's role. If the node has no role
+                  in this version or a later one, the role has been removed.
                 format: int64
                 minimum: 1
                 type: integer
               tags:
-                description: tags are the tags of its role.
+                description: tags are the tags of the node's layout role.
                 items:
                   maxLength: 512
                   minLength: 1
@@ -1883,17 +1882,17 @@ spec:
                 x-kubernetes-list-type: atomic
               teardownSince:
                 description: |-
-                  teardownSince is since when the GarageCluster is seen to be deleted or gone. The node may be deleted with it, although what it
-                  holds is nowhere else. It goes away when the node runs again.
+                  teardownSince is when the operator observed the deletion of the GarageCluster. While it is set, the GarageNode
+                  can be deleted without a drain. It is cleared if the node runs again.
                 format: date-time
                 type: string
               version:
-                description: version is Garage's version on it.
+                description: version is the Garage version that the node reports.
                 maxLength: 128
                 minLength: 1
                 type: string
               zone:
-                description: zone is the zone of its role.
+                description: zone is the zone of the node's layout role.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -1902,10 +1901,11 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: 'the name is at most 52 characters: the label with a StatefulSet''s
-            revision is built from it and ends at 63'
+        - message: name must be at most 52 characters, so that the StatefulSet revision
+            label fits in 63
           rule: size(self.metadata.name) <= 52
-        - message: 'the name has no dots: the Pod''s host name is built from it'
+        - message: name must not contain dots, because it is part of the Pod's host
+            name
           rule: self.metadata.name.matches('^[a-z0-9][-a-z0-9]*$')
     served: true
     storage: true

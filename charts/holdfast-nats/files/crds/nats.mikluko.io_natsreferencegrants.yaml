@@ -25,8 +25,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          NatsReferenceGrant admits references from other namespaces to objects of its own (nats-operator v1 design, 7 Tenancy).
-          It is consulted each time that a reference is followed.
+          NatsReferenceGrant allows objects in other namespaces to reference objects in the grant's namespace. Controllers
+          check it every time they resolve a reference.
         properties:
           apiVersion:
             description: |-
@@ -46,13 +46,14 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says who may refer to what.
+            description: spec lists the allowed references.
             properties:
               from:
-                description: from are the referrers.
+                description: from lists the kinds and namespaces that can make references.
+                  Mutable.
                 items:
-                  description: ReferenceGrantFrom is every object of one kind in one
-                    namespace.
+                  description: ReferenceGrantFrom selects all referring objects of
+                    one kind in one namespace.
                   properties:
                     group:
                       description: group is the referrer's API group, for example
@@ -80,11 +81,11 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               to:
-                description: to are the objects that they may name, in the grant's
-                  own namespace.
+                description: to lists the objects in this namespace that can be referenced.
+                  Mutable.
                 items:
-                  description: ReferenceGrantTo is one object of a kind, or all of
-                    them, in the grant's namespace.
+                  description: ReferenceGrantTo selects one or all objects of a kind
+                    in the grant's namespace.
                   properties:
                     group:
                       description: group is the object's API group, for example nats.mikluko.io.
@@ -97,8 +98,8 @@ spec:
                       minLength: 1
                       type: string
                     name:
-                      description: name is the object's name; every object of the
-                        kind when unset.
+                      description: name restricts the grant to one object. By default,
+                        the grant covers every object of the kind.
                       maxLength: 253
                       minLength: 1
                       type: string
