@@ -1,60 +1,70 @@
-# Namespaces whose GarageClusters are looked after; empty means all. With names given, every right is a Role in
-# these namespaces, and none to Secrets is cluster-wide.
+# Namespaces to watch for GarageClusters. Empty means all. If set, the chart grants access to workloads and Secrets
+# only in these namespaces.
 watchNamespaces: []
 
-# Names of image pull Secrets in the release's namespace.
+# Image pull Secrets in the release namespace, such as [{name: my-registry}].
 imagePullSecrets: []
 
 crds:
-  # Install and upgrade the CRDs with the chart. They stay when the chart is uninstalled, and so do their
-  # objects.
+  # Install and upgrade the CRDs with the chart. Uninstalling keeps the CRDs and their resources.
   install: true
 
 policies:
-  # Install what the API server refuses by itself, where it can: to delete a GarageNode whose data may be nowhere else, and to change
-  # more of a GarageCluster than the number of its nodes when those become fewer. They hold in every namespace, so of several releases
-  # one installs them. Without them the controller holds such a GarageNode back.
+  # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
+  # They reject deleting an undrained GarageNode, and combining a scale-down with other spec changes. Without them,
+  # the request is accepted and the operator blocks it until it is safe.
   install: true
 
-# The controller, which runs GarageClusters.
+# The Garage operator Deployment.
 operator:
-  # Two replicas on different nodes: one leads, the other takes over when the leader's node is lost.
+  # One replica is the leader, and the others are on standby.
   replicas: 2
   image:
-    # Where the image lies that you have built and pushed: none is published. Needed.
+    # Required. No image is published; "make deploy" builds and pushes one.
     repository: ""
-    # The chart's appVersion when empty.
+    # Defaults to the chart's appVersion.
     tag: ""
-    # sha256:... pins the image's content.
+    # Optional digest (sha256:...) that pins the image.
     digest: ""
     pullPolicy: IfNotPresent
-  # Garage itself, where a GarageCluster names no other image.
+  # Default Garage image for GarageClusters that do not set one.
   garageImage: dxflrs/garage:v2.4.1
   leaderElection:
-    # Without it, two replicas would both write layouts.
+    # Leader election prevents two replicas from writing conflicting layouts.
     enabled: true
-    # What has to be true, with one replica, for enabled to be false.
+    # Disabling leader election requires this to be true and replicas to be 1.
     unsafeAllowDisabled: false
+    # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
+    leaseDuration: 15s
+    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    renewDeadline: 10s
+    # Time between attempts to acquire or renew the Lease.
+    retryPeriod: 2s
+  # Number of GarageClusters that are reconciled in parallel.
+  maxConcurrentReconciles: 8
+  # Time between reconciles of a GarageCluster in steady state. At least 1s.
+  resyncPeriod: 1m
+  # One of debug, info, warn and error.
+  logLevel: info
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 256Mi}
   nodeSelector: {}
   tolerations: []
-  # Replaces the rule that spreads the replicas over nodes.
+  # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
   affinity: {}
   priorityClassName: ""
-  # Further flags of the controller, such as --log-level=debug.
+  # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 
 metrics:
-  # A Service for the metrics port: HTTPS, for callers that may get /metrics (TokenReview and
-  # SubjectAccessReview).
+  # Create a Service for the HTTPS metrics port. Clients need RBAC permission to get /metrics.
   service: true
-  # A Secret in the release's namespace with tls.crt and tls.key of the metrics port; empty for a certificate that the controller signs itself.
+  # TLS Secret in the release namespace for the metrics port. Defaults to a self-signed certificate.
   certificateSecret: ""
 
 networkPolicy:
-  # Admit only the metrics and health ports to the controller's Pods.
+  # Allow ingress to the controller Pods only on the metrics and health ports.
   enabled: true
-  # Peers that may reach the metrics port; empty means any.
+  # NetworkPolicy peers that can reach the metrics port. Empty allows all.
   metricsFrom: []

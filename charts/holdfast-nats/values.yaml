@@ -1,61 +1,71 @@
-# Namespaces whose NatsClusters are looked after; empty means all. With names given, every right is a Role in
-# these namespaces, and none to Secrets is cluster-wide. A NatsOperatorTrust that NatsClusters name has to be in one of
-# them too.
+# Namespaces to watch for NatsClusters. Empty means all. If set, the chart grants access to workloads and Secrets
+# only in these namespaces. Include the namespace of every referenced NatsOperatorTrust.
 watchNamespaces: []
 
-# Names of image pull Secrets in the release's namespace.
+# Image pull Secrets in the release namespace, such as [{name: my-registry}].
 imagePullSecrets: []
 
 crds:
-  # Install and upgrade the CRDs with the chart. They stay when the chart is uninstalled, and so do their
-  # objects.
+  # Install and upgrade the CRDs with the chart. Uninstalling keeps the CRDs and their resources.
   install: true
 
 policies:
-  # Install what the API server refuses by itself, where it can: to delete a NatsCluster with streams in such a way that its servers go first. It
-  # holds in every namespace, so of several releases one installs it.
+  # Install the admission policies on Kubernetes 1.30 or later. They are cluster-wide, so enable them in one release.
+  # They reject foreground and orphan deletion of a NatsCluster with JetStream, which bypass the check for streams.
   install: true
 
-# The cluster controller, which runs NatsClusters.
+# The NATS cluster controller Deployment.
 cluster:
-  # Two replicas on different nodes: one leads, the other takes over when the leader's node is lost.
+  # One replica is the leader, and the others are on standby.
   replicas: 2
   image:
-    # Where the image lies that you have built and pushed: none is published. Needed.
+    # Required. No image is published; "make deploy" builds and pushes one.
     repository: ""
-    # The chart's appVersion when empty.
+    # Defaults to the chart's appVersion.
     tag: ""
-    # sha256:... pins the image's content.
+    # Optional digest (sha256:...) that pins the image.
     digest: ""
     pullPolicy: IfNotPresent
-  # The Prometheus exporter beside each NATS server, where a NatsCluster names no other. Set the digest that your
-  # registry shows for the tag: none is shipped, because none could be verified where this chart is built.
+  # Default image of the Prometheus exporter sidecar. To pin it, set the digest that your registry reports.
   exporter:
     image:
       repository: natsio/prometheus-nats-exporter
       tag: 0.20.2
       digest: ""
-  # What every server says of every stream is read at once: about 50 MB for 10,000 streams of three copies, a few times over.
+  leaderElection:
+    # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
+    leaseDuration: 15s
+    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    renewDeadline: 10s
+    # Time between attempts to acquire or renew the Lease.
+    retryPeriod: 2s
+  # Number of NatsClusters that are reconciled in parallel.
+  maxConcurrentReconciles: 8
+  # Time between reconciles of a NatsCluster in steady state. At least 1s.
+  resyncPeriod: 1m
+  # One of debug, info, warn and error.
+  logLevel: info
+  # Memory use grows with the number of streams. Observing 10,000 streams with three replicas reads about 50 MB, and
+  # needs several times that in memory.
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 512Mi}
   nodeSelector: {}
   tolerations: []
-  # Replaces the rule that spreads the replicas over nodes.
+  # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
   affinity: {}
   priorityClassName: ""
-  # Further flags of the controller, such as --log-level=debug. Leader election is the chart's own business.
+  # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 
 metrics:
-  # A Service for the metrics port: HTTPS, for callers that may get /metrics (TokenReview and
-  # SubjectAccessReview).
+  # Create a Service for the HTTPS metrics port. Clients need RBAC permission to get /metrics.
   service: true
-  # A Secret in the release's namespace with tls.crt and tls.key of the metrics port; empty for a certificate that the controller signs itself.
+  # TLS Secret in the release namespace for the metrics port. Defaults to a self-signed certificate.
   certificateSecret: ""
 
 networkPolicy:
-  # Admit only the metrics and health ports to the controllers' Pods.
+  # Allow ingress to the controller Pods only on the metrics and health ports.
   enabled: true
-  # Peers that may reach the metrics port; empty means any.
+  # NetworkPolicy peers that can reach the metrics port. Empty allows all.
   metricsFrom: []

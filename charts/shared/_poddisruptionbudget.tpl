@@ -6,7 +6,7 @@ metadata: {{- include "holdfast.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: 1
   {{- if semverCompare ">=1.27-0" .root.Capabilities.KubeVersion.Version }}
-  # Replicas that do not work are nobody's reason to keep a machine.
+  # An unhealthy replica must not block a node drain.
   unhealthyPodEvictionPolicy: AlwaysAllow
   {{- end }}
   selector:

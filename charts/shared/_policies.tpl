@@ -1,4 +1,4 @@
-{{/* What the API server refuses by itself, of the chart whose scope is given, where it can. */}}
+{{/* Renders the chart's admission policies if the API server serves them. Takes the root scope. */}}
 {{- define "holdfast.policies" -}}
 {{- $served := or (.Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy") (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
 {{- if and .Values.policies.install $served }}

@@ -9,12 +9,12 @@ spec:
     - {name: metrics, port: 8080, targetPort: metrics}
 ---
 {{- end }}
-# Where the chart's test asks; not ready Pods are left out by the Service, so an answer means a ready one.
+# Used by helm test. The Service routes only to ready Pods.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "holdfast.name" . }}-health
-  namespace: {{ .root.Release.Namespace }}
+  namespace: {{ .root.Release.Namespace | quote }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   selector: {{- include "holdfast.selector" . | nindent 4 }}

@@ -2,14 +2,14 @@
 {{- $election := .Values.operator.leaderElection }}
 {{- if not $election.enabled }}
 {{- if not $election.unsafeAllowDisabled }}
-{{- fail "operator.leaderElection.enabled is false: two replicas would both write layouts; if one is all there can ever be, set operator.leaderElection.unsafeAllowDisabled" }}
+{{- fail "Without leader election, two replicas could write conflicting layouts. To accept this risk, set operator.leaderElection.unsafeAllowDisabled=true." }}
 {{- end }}
 {{- if ne (int .Values.operator.replicas) 1 }}
-{{- fail "operator.leaderElection.enabled is false: that takes operator.replicas=1" }}
+{{- fail "Disabling leader election requires operator.replicas=1" }}
 {{- end }}
 {{- $args = concat $args (list "--leader-elect=false" "--unsafe-allow-no-leader-election") }}
 {{- end }}
 {{- include "holdfast.controller" (dict
   "root" $ "values" .Values.operator "program" "garage-operator" "suffix" "garage-operator" "lease" "garage.rajsingh.info" "args" $args
-  "alone" (not $election.enabled)
+  "recreate" (not $election.enabled)
 ) }}

@@ -19,22 +19,22 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 )
 
-// BenchmarkAtRest counts what 1, 50 and 500 NatsClusters of three servers cost while nothing changes, and when the program
-// starts anew: the memory of the shipped program, and what it asks. Their servers are replies of their monitoring ports alone.
+// BenchmarkAtRest measures the controller's memory and requests with 1, 50 and 500 three-server NatsClusters, in steady
+// state and after a restart. The servers are fake monitoring endpoints.
 func BenchmarkAtRest(b *testing.B) {
 	var servers monitorfake.Transport
-	r := startResting(b, natsChart(), servers.Requests)
+	r := startBenchmark(b, natsChart(), servers.Requests)
 	made := 0
 	for _, size := range []struct {
 		clusters int
 		watched  time.Duration
 	}{
-		{1, 2 * time.Minute}, // in one minute it may or may not be looked at
+		{1, 2 * time.Minute}, // one minute might not include a resync
 		{50, time.Minute},
 		{500, time.Minute},
 	} {
 		b.Run(strconv.Itoa(size.clusters), func(b *testing.B) {
-			r.makeNatsClusters(b, &servers, made, size.clusters)
+			r.createNatsClusters(b, &servers, made, size.clusters)
 			made = size.clusters
 			r.measure(b, size.watched)
 		})
@@ -42,8 +42,8 @@ func BenchmarkAtRest(b *testing.B) {
 	b.Run("restarted", func(b *testing.B) { r.restart(b, made) })
 }
 
-// makeNatsClusters makes those from one number to another, and returns when all of them are at rest.
-func (r *resting) makeNatsClusters(b *testing.B, servers *monitorfake.Transport, from, to int) {
+// createNatsClusters creates the clusters numbered from to to-1 and waits for steady state.
+func (r *benchmark) createNatsClusters(b *testing.B, servers *monitorfake.Transport, from, to int) {
 	b.Helper()
 	begin := time.Now()
 	var made []*v1beta1.NatsCluster
@@ -69,28 +69,28 @@ func (r *resting) makeNatsClusters(b *testing.B, servers *monitorfake.Transport,
 	r.Eventually(func() (int, error) {
 		var list v1beta1.NatsClusterList
 		err := r.env.Client.List(b.Context(), &list, client.InNamespace(r.namespace))
-		atRest := 0
+		steady := 0
 		for _, cluster := range list.Items {
 			if steadystate.Holds(&cluster) {
-				atRest++
+				steady++
 			}
 		}
-		return atRest, err
+		return steady, err
 	}).Should(gomega.Equal(to))
-	b.ReportMetric(time.Since(begin).Seconds(), "until-at-rest-s")
+	b.ReportMetric(time.Since(begin).Seconds(), "until-steady-s")
 }
 
-// restart has the program end and start again, and look at every NatsCluster.
-func (r *resting) restart(b *testing.B, clusters int) {
+// restart restarts the controller and waits until it has observed every NatsCluster.
+func (r *benchmark) restart(b *testing.B, clusters int) {
 	b.Helper()
 	r.replica.stop(syscall.SIGTERM)
 	begin := time.Now()
 	r.requests.Take()
-	asked := r.asked()
+	serverRequests := r.serverRequests()
 	r.replica = r.run()
-	r.Eventually(func() int { return r.asked() - asked }).Should(gomega.BeNumerically(">=", 2*3*clusters))
-	b.ReportMetric(time.Since(begin).Seconds(), "until-looked-at-s")
-	counts := r.counted(asked)
+	r.Eventually(func() int { return r.serverRequests() - serverRequests }).Should(gomega.BeNumerically(">=", 2*3*clusters))
+	b.ReportMetric(time.Since(begin).Seconds(), "until-observed-s")
+	counts := r.counted(serverRequests)
 	for what, n := range counts {
 		b.ReportMetric(float64(n), what)
 	}

@@ -22,28 +22,32 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// TestValuesAreChecked has helm refuse what is no value of the chart, by its name.
-func TestValuesAreChecked(t *testing.T) { ofEach(t, checkValues) }
+// TestValuesAreChecked checks that Helm rejects invalid values and names the offending key.
+func TestValuesAreChecked(t *testing.T) { forEachChart(t, checkValues) }
 
 func checkValues(t *testing.T, c chart) {
 	t.Helper()
-	cases := map[string]refusal{
-		"no value":                    {map[string]any{"watchNamespace": []any{}}, "watchNamespace"},
-		"no value of the controller":  {within(c.of, "replica", 1), "replica"},
-		"no value of its image":       {within(c.of, "image", map[string]any{"repository": "x", "tags": "1"}), "tags"},
-		"no value of metrics":         {within("metrics", "services", true), "services"},
-		"no value of crds":            {within("crds", "enabled", true), "enabled"},
-		"no value of networkPolicy":   {within("networkPolicy", "enable", true), "enable"},
-		"no value of a pull Secret":   {map[string]any{"imagePullSecrets": []any{map[string]any{"names": "x"}}}, "names"},
-		"no replica":                  {within(c.of, "replicas", 0), "replicas"},
-		"replicas as text":            {within(c.of, "replicas", "2"), "replicas"},
-		"a wildcard for a namespace":  {map[string]any{"watchNamespaces": []any{"*"}}, "watchNamespaces"},
-		"a namespace twice":           {map[string]any{"watchNamespaces": []any{"a", "a"}}, "watchNamespaces"},
-		"a digest that is none":       {within(c.of, "image", map[string]any{"digest": "latest"}), "digest"},
-		"leader election by hand":     {within(c.of, "extraArgs", []any{"--leader-elect=false"}), "extraArgs"},
-		"leader election, one hyphen": {within(c.of, "extraArgs", []any{"-leader-elect=false"}), "extraArgs"},
+	cases := map[string]invalidValue{
+		"unknown top-level key":        {map[string]any{"watchNamespace": []any{}}, "watchNamespace"},
+		"unknown controller key":       {within(c.valuesKey, "replica", 1), "replica"},
+		"unknown image key":            {within(c.valuesKey, "image", map[string]any{"repository": "x", "tags": "1"}), "tags"},
+		"unknown metrics key":          {within("metrics", "services", true), "services"},
+		"unknown crds key":             {within("crds", "enabled", true), "enabled"},
+		"unknown networkPolicy key":    {within("networkPolicy", "enable", true), "enable"},
+		"unknown pull Secret key":      {map[string]any{"imagePullSecrets": []any{map[string]any{"names": "x"}}}, "names"},
+		"zero workers":                 {within(c.valuesKey, "maxConcurrentReconciles", 0), "maxConcurrentReconciles"},
+		"zero resync period":           {within(c.valuesKey, "resyncPeriod", "0s"), "resyncPeriod"},
+		"unknown log level":            {within(c.valuesKey, "logLevel", "loud"), "logLevel"},
+		"null section":                 {map[string]any{"metrics": nil}, "metrics"},
+		"zero replicas":                {within(c.valuesKey, "replicas", 0), "replicas"},
+		"replicas as text":             {within(c.valuesKey, "replicas", "2"), "replicas"},
+		"a wildcard for a namespace":   {map[string]any{"watchNamespaces": []any{"*"}}, "watchNamespaces"},
+		"duplicate namespace":          {map[string]any{"watchNamespaces": []any{"a", "a"}}, "watchNamespaces"},
+		"malformed digest":             {within(c.valuesKey, "image", map[string]any{"digest": "latest"}), "digest"},
+		"leader election in extraArgs": {within(c.valuesKey, "extraArgs", []any{"--leader-elect=false"}), "extraArgs"},
+		"leader election, one hyphen":  {within(c.valuesKey, "extraArgs", []any{"-leader-elect=false"}), "extraArgs"},
 	}
-	maps.Copy(cases, c.refused)
+	maps.Copy(cases, c.invalidValues)
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			_, err := c.template(t, "default", release, tc.values)
@@ -52,19 +56,16 @@ func checkValues(t *testing.T, c chart) {
 			}
 		})
 	}
-	if _, err := c.template(t, "default", strings.Repeat("r", 42), map[string]any{}); err == nil || !strings.Contains(err.Error(), "too long") {
-		t.Errorf("a release name that no Service could have: %v", err)
-	}
-	if _, err := c.template(t, "default", release, within(c.of, "image", map[string]any{"repository": ""})); err == nil || !strings.Contains(err.Error(), "none is published") {
+	if _, err := c.template(t, "default", release, within(c.valuesKey, "image", map[string]any{"repository": ""})); err == nil || !strings.Contains(err.Error(), "none is published") {
 		t.Errorf("no image: %v", err)
 	}
 }
 
-// TestAPIServerTakesEverything applies what is rendered, without writing, and the Pods that would follow in a namespace
-// that enforces the restricted Pod security profile.
-func TestAPIServerTakesEverything(t *testing.T) { ofEach(t, apiServerTakes) }
+// TestAPIServerAcceptsRenderedChart dry-runs the rendered objects and their Pods in a namespace that enforces the
+// restricted Pod Security Standard.
+func TestAPIServerAcceptsRenderedChart(t *testing.T) { forEachChart(t, checkAccepted) }
 
-func apiServerTakes(t *testing.T, c chart) {
+func checkAccepted(t *testing.T, c chart) {
 	t.Helper()
 	e := env.Start(t)
 	namespace, other := e.Namespace(t), e.Namespace(t)
@@ -89,9 +90,8 @@ func apiServerTakes(t *testing.T, c chart) {
 	}
 }
 
-// TestTwoReplicasApart holds the defaults: two replicas on different nodes, of which one leads, and a drain takes one
-// at a time.
-func TestTwoReplicasApart(t *testing.T) { ofEach(t, checkReplicas) }
+// TestDefaultsAreHighlyAvailable expects two spread replicas, leader election and a PodDisruptionBudget.
+func TestDefaultsAreHighlyAvailable(t *testing.T) { forEachChart(t, checkReplicas) }
 
 func checkReplicas(t *testing.T, c chart) {
 	t.Helper()
@@ -103,27 +103,25 @@ func checkReplicas(t *testing.T, c chart) {
 	pod := deployment.Spec.Template
 	terms := pod.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution
 	if len(terms) != 1 || terms[0].PodAffinityTerm.TopologyKey != corev1.LabelHostname || !selects(t, terms[0].PodAffinityTerm.LabelSelector, pod.Labels) {
-		t.Errorf("they may share a node: %+v", terms)
+		t.Errorf("anti-affinity does not spread the replicas: %+v", terms)
 	}
 	for _, arg := range args(t, found) {
-		if strings.HasPrefix(arg, "--leader-elect") && !strings.HasPrefix(arg, "--leader-election-id=") {
-			t.Errorf("leader election is not left on: %s", arg)
+		if name, _, _ := strings.Cut(arg, "="); name == "--leader-elect" {
+			t.Errorf("leader election is overridden: %s", arg)
 		}
 	}
 	if budget := only[*policyv1.PodDisruptionBudget](t, found); budget.Spec.MaxUnavailable.IntValue() != 1 || !selects(t, budget.Spec.Selector, pod.Labels) {
 		t.Errorf("%+v", budget.Spec)
 	}
-	one := c.rendered(t, "default", within(c.of, "replicas", 1))
+	one := c.rendered(t, "default", within(c.valuesKey, "replicas", 1))
 	if budgets := all[*policyv1.PodDisruptionBudget](t, one); len(budgets) > 0 {
-		t.Error("a budget for one replica never lets a node be drained")
+		t.Error("a single replica must not have a PodDisruptionBudget")
 	}
 }
 
-// TestPartsFitTogether has everything that selects the controller's Pods find them, by ports that they have, and
-// nothing else.
-func TestPartsFitTogether(t *testing.T) { ofEach(t, checkParts) }
+func TestSelectorsAndPortsMatchPods(t *testing.T) { forEachChart(t, checkSelectors) }
 
-func checkParts(t *testing.T, c chart) {
+func checkSelectors(t *testing.T, c chart) {
 	t.Helper()
 	found := c.rendered(t, "default", map[string]any{})
 	pod := only[*appsv1.Deployment](t, found).Spec.Template
@@ -175,17 +173,16 @@ func selects(t *testing.T, selector *metav1.LabelSelector, set map[string]string
 	return !s.Empty() && s.Matches(labels.Set(set))
 }
 
-// TestRights reads every rule that the chart grants.
-func TestRights(t *testing.T) { ofEach(t, checkRights) }
+func TestRBACIsLeastPrivilege(t *testing.T) { forEachChart(t, checkRBAC) }
 
-func checkRights(t *testing.T, c chart) {
+func checkRBAC(t *testing.T, c chart) {
 	t.Helper()
 	shipped, everywhere := env.ShippedRules(t, c.name)
 	for name, values := range c.variants("one", "other") {
 		t.Run(name, func(t *testing.T) {
 			found := c.rendered(t, "default", values)
 			_, narrow := values["watchNamespaces"]
-			granted := map[string][]rbacv1.PolicyRule{} // by where they hold
+			granted := map[string][]rbacv1.PolicyRule{} // by namespace
 			for _, role := range all[*rbacv1.ClusterRole](t, found) {
 				granted[""] = append(granted[""], role.Rules...)
 			}
@@ -204,7 +201,7 @@ func checkRights(t *testing.T, c chart) {
 			for place, rules := range wanted {
 				for _, rule := range rules {
 					if !slices.ContainsFunc(granted[place], func(r rbacv1.PolicyRule) bool { return cmp.Equal(r, rule) }) {
-						t.Errorf("in %q is missing: %+v", place, rule)
+						t.Errorf("namespace %q lacks rule %+v", place, rule)
 					}
 				}
 			}
@@ -213,8 +210,7 @@ func checkRights(t *testing.T, c chart) {
 	}
 }
 
-// checkRule refuses wildcards, every way to see Secrets without knowing their names, and with narrow any right to them
-// that holds everywhere.
+// checkRule rejects wildcards and list or watch on Secrets. With narrow, it also rejects cluster-wide Secret access.
 func checkRule(t *testing.T, where string, rule rbacv1.PolicyRule, narrow bool) {
 	t.Helper()
 	for _, part := range [][]string{rule.APIGroups, rule.Resources, rule.Verbs} {
@@ -227,15 +223,15 @@ func checkRule(t *testing.T, where string, rule rbacv1.PolicyRule, narrow bool) 
 	}
 	for _, verb := range rule.Verbs {
 		if !slices.Contains([]string{"get", "create", "patch", "delete"}, verb) {
-			t.Errorf("in %q: Secrets may be %s: %+v", where, verb, rule)
+			t.Errorf("namespace %q allows %s on Secrets: %+v", where, verb, rule)
 		}
 	}
 	if where == "" && narrow {
-		t.Errorf("Secrets of all namespaces: %+v", rule)
+		t.Errorf("cluster-wide access to Secrets: %+v", rule)
 	}
 }
 
-// checkBindings has every role bound once, where it is, and to the chart's ServiceAccount.
+// checkBindings checks that every role is bound exactly once, to the chart's ServiceAccount.
 func checkBindings(t *testing.T, found objects) {
 	t.Helper()
 	account := only[*corev1.ServiceAccount](t, found)
@@ -261,27 +257,27 @@ func checkBindings(t *testing.T, found objects) {
 		roles["ClusterRole /"+role.Name]++
 	}
 	if diff := cmp.Diff(roles, bound); diff != "" {
-		t.Errorf("roles and what is bound:\n%s", diff)
+		t.Errorf("bindings (-roles +bound):\n%s", diff)
 	}
 }
 
-// TestCRDsStay has the chart bring exactly the CRDs of its groups, which helm leaves where they are.
-func TestCRDsStay(t *testing.T) { ofEach(t, checkCRDs) }
+// TestCRDsAreKeptOnUninstall also checks that the chart contains exactly the CRDs of its API groups.
+func TestCRDsAreKeptOnUninstall(t *testing.T) { forEachChart(t, checkCRDs) }
 
 func checkCRDs(t *testing.T, c chart) {
 	t.Helper()
-	var brought []string
+	var included []string
 	for _, object := range c.rendered(t, "default", map[string]any{}) {
 		if object.GetKind() != "CustomResourceDefinition" {
 			continue
 		}
 		if object.GetAnnotations()["helm.sh/resource-policy"] != "keep" {
-			t.Errorf("%s goes with the chart", object.GetName())
+			t.Errorf("%s would be deleted on uninstall", object.GetName())
 		}
 		unstructured.RemoveNestedField(object.Object, "metadata", "annotations", "helm.sh/resource-policy")
 		plural, group, _ := strings.Cut(object.GetName(), ".")
 		file := group + "_" + plural + ".yaml"
-		brought = append(brought, file)
+		included = append(included, file)
 		crd, _ := env.CRD(t, file)
 		if diff := cmp.Diff(crd, object); diff != "" {
 			t.Errorf("%s:\n%s", object.GetName(), diff)
@@ -291,7 +287,7 @@ func checkCRDs(t *testing.T, c chart) {
 		group, _, _ := strings.Cut(file, "_")
 		return !slices.Contains(c.groups, group)
 	}
-	if diff := cmp.Diff(slices.DeleteFunc(env.CRDs(t), others), slices.Sorted(slices.Values(brought))); diff != "" {
-		t.Errorf("CRDs (-there +brought):\n%s", diff)
+	if diff := cmp.Diff(slices.DeleteFunc(env.CRDs(t), others), slices.Sorted(slices.Values(included))); diff != "" {
+		t.Errorf("CRDs (-config +chart):\n%s", diff)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// TestPolicies has the API server hold what may lose data, where it can and is to.
+// TestPolicies checks that policies.install controls the admission policies.
 func TestPolicies(t *testing.T) {
 	for name, c := range map[string]struct {
 		chart chart
@@ -36,7 +36,7 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// TestMemoryLimit has the program collect garbage before the kernel ends it, wherever its limit is to be understood.
+// TestMemoryLimit checks that GOMEMLIMIT is 90% of a memory limit given in Mi or Gi.
 func TestMemoryLimit(t *testing.T) {
 	c := garageChart()
 	for limit, want := range map[string]string{"256Mi": "230MiB", "2Gi": "1843MiB", "1G": "", "": ""} {
@@ -60,7 +60,7 @@ func TestMemoryLimit(t *testing.T) {
 	c.rendered(t, "default", map[string]any{"operator": map[string]any{"resources": nil}})
 }
 
-// TestMetricsCertificate mounts the certificate that a person names, where the program looks for it.
+// TestMetricsCertificate checks that the certificate Secret is mounted at --metrics-cert-dir.
 func TestMetricsCertificate(t *testing.T) {
 	for _, c := range []chart{garageChart(), natsChart()} {
 		values := map[string]any{"metrics": map[string]any{"certificateSecret": "mine"}}

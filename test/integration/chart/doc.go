@@ -1,3 +1,3 @@
-// Package chart tests the charts as they are shipped: rendered by helm, taken by a real API server, and with their programs
-// running under the rights and with the flags that they give.
+// Package chart tests the Helm charts. It renders them, submits the result to a real API server, and runs the
+// controllers with the rendered flags and RBAC permissions.
 package chart

@@ -18,18 +18,18 @@ import (
 
 func garageChart() chart {
 	return chart{
-		name: "holdfast-garage", program: "garage-operator", of: "operator",
+		name: "holdfast-garage", program: "garage-operator", valuesKey: "operator",
 		groups: []string{"garage.rajsingh.info"},
-		refused: map[string]refusal{
-			"no value of leader election": {within("operator", "leaderElection", map[string]any{"enable": false}), "enable"},
-			"no image of Garage":          {within("operator", "garageImage", ""), "garageImage"},
-			"unsafe by hand":              {within("operator", "extraArgs", []any{"--unsafe-allow-no-leader-election"}), "extraArgs"},
+		invalidValues: map[string]invalidValue{
+			"unknown leaderElection key": {within("operator", "leaderElection", map[string]any{"enable": false}), "enable"},
+			"empty Garage image":         {within("operator", "garageImage", ""), "garageImage"},
+			"unsafe flag in extraArgs":   {within("operator", "extraArgs", []any{"--unsafe-allow-no-leader-election"}), "extraArgs"},
 		},
-		everythingElse: map[string]any{
+		customValues: map[string]any{
 			"garageImage":    "registry.example.com/garage:v2.3.0",
 			"leaderElection": map[string]any{"enabled": false, "unsafeAllowDisabled": true},
 		},
-		created: func(namespace, name string) client.Object {
+		newResource: func(namespace, name string) client.Object {
 			size := resource.MustParse("1Gi")
 			return &v1beta2.GarageCluster{
 				ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
@@ -41,12 +41,12 @@ func garageChart() chart {
 		},
 		reasons:    []string{v1beta2.ReasonNotAllReplicasReady, v1beta2.ReasonWaitingForLayoutSync},
 		metric:     `garage_operator_condition{kind="GarageCluster",name="one"`,
-		everywhere: func(*installation) {}, watching: runsTheImage,
+		everywhere: func(*installation) {}, watching: checkDefaultImage,
 	}
 }
 
-// TestOneLayoutWriter has leader election go only by an explicit word and with one replica, of which no second one runs even
-// during an update.
+// TestOneLayoutWriter checks that disabling leader election requires an explicit opt-in, one replica and the Recreate
+// strategy.
 func TestOneLayoutWriter(t *testing.T) {
 	c := garageChart()
 	off := func(replicas int, unsafe bool) map[string]any {
@@ -60,20 +60,20 @@ func TestOneLayoutWriter(t *testing.T) {
 		}
 	}
 	if strategy := only[*appsv1.Deployment](t, c.rendered(t, "default", off(1, true))).Spec.Strategy.Type; strategy != appsv1.RecreateDeploymentStrategyType {
-		t.Errorf("an update would run two of them: %s", strategy)
+		t.Errorf("strategy is %s, want Recreate", strategy)
 	}
 	if strategy := only[*appsv1.Deployment](t, c.rendered(t, "default", nil)).Spec.Strategy.Type; strategy != "" {
 		t.Errorf("with leader election, the strategy is %s", strategy)
 	}
 	in := install(t, c, env.Start(t).Namespace(t), nil)
-	said, err := exec.CommandContext(t.Context(), in.binary, "--leader-elect=false").CombinedOutput()
-	if err == nil || !strings.Contains(string(said), "--unsafe-allow-no-leader-election") {
-		t.Errorf("%v: %s", err, said)
+	output, err := exec.CommandContext(t.Context(), in.binary, "--leader-elect=false").CombinedOutput()
+	if err == nil || !strings.Contains(string(output), "--unsafe-allow-no-leader-election") {
+		t.Errorf("%v: %s", err, output)
 	}
 }
 
-// runsTheImage has nodes run the installation's Garage where nobody names another.
-func runsTheImage(in *installation, one, _, _ string) {
+// checkDefaultImage checks that nodes default to the Garage image from the chart values.
+func checkDefaultImage(in *installation, one, _, _ string) {
 	in.Helper()
 	set := &appsv1.StatefulSet{}
 	in.must(in.env.Client.Get(in.Context(), client.ObjectKey{Namespace: one, Name: "one-storage-0"}, set))

@@ -29,28 +29,27 @@ func TestMain(m *testing.M) { env.Main(m) }
 
 const release = "holdfast"
 
-// A chart is what a test has to know of one that is shipped.
+// A chart describes one of the charts under test.
 type chart struct {
-	// name is its folder, program its controller's, of its key in the values.
-	name, program, of string
-	// groups are those whose CRDs it brings.
+	// name is the chart directory, program the controller binary, and valuesKey the controller's section in the values.
+	name, program, valuesKey string
+	// groups are the API groups of the chart's CRDs.
 	groups []string
-	// refused are values that are none, by what is wrong with them.
-	refused map[string]refusal
-	// everythingElse are values that are not there as shipped.
-	everythingElse map[string]any
-	// created makes an object that the controller looks after, and reasons are what it says of one that is new. metric is one
-	// that it shows of that object called one.
-	created func(namespace, name string) client.Object
-	reasons []string
-	metric  string
-	// everywhere and watching are what else has to hold of one that looks after all namespaces, and of one that does after two of
-	// three.
+	// invalidValues are chart-specific values that the schema must reject.
+	invalidValues map[string]invalidValue
+	// customValues override the chart-specific defaults.
+	customValues map[string]any
+	// newResource returns a custom resource. reasons are its expected initial condition reasons, and metric is the
+	// series expected for a resource named "one".
+	newResource func(namespace, name string) client.Object
+	reasons     []string
+	metric      string
+	// everywhere and watching run additional checks on a cluster-wide and a namespace-scoped installation.
 	everywhere func(*installation)
 	watching   func(in *installation, one, other, elsewhere string)
 }
 
-type refusal struct {
+type invalidValue struct {
 	values map[string]any
 	named  string
 }
@@ -59,49 +58,49 @@ func charts() []chart { return []chart{natsChart(), garageChart()} }
 
 func (c chart) folder() string { return filepath.Join("..", "..", "..", "charts", c.name) }
 
-// ofEach runs a test for every chart.
-func ofEach(t *testing.T, test func(*testing.T, chart)) {
+// forEachChart runs test as a subtest for each chart.
+func forEachChart(t *testing.T, test func(*testing.T, chart)) {
 	t.Helper()
 	for _, c := range charts() {
 		t.Run(c.name, func(t *testing.T) { test(t, c) })
 	}
 }
 
-// within is a value below another one.
+// within returns the values {name: {key: value}}.
 func within(name, key string, value any) map[string]any {
 	return map[string]any{name: map[string]any{key: value}}
 }
 
-// template has helm render the chart, with a repository for the controller's image, which has to be given. The error is what helm says.
+// template runs helm template. The error includes Helm's output.
 func (c chart) template(tb testing.TB, namespace, name string, values map[string]any) ([]byte, error) {
 	tb.Helper()
 	helm := os.Getenv("HOLDFAST_HELM")
 	if helm == "" {
-		tb.Fatal("HOLDFAST_HELM is not set: it names the helm to render with; run the tests through make, or build it: " +
+		tb.Fatal("HOLDFAST_HELM is not set; run the tests through make, or get Helm with: " +
 			"go -C tools/toolbox run ./cmd/toolbox helm")
 	}
 	content, err := yaml.Marshal(c.withImage(values))
 	if err != nil {
 		tb.Fatal(err)
 	}
-	var out, said bytes.Buffer
+	var out, output bytes.Buffer
 	cmd := exec.CommandContext(tb.Context(), helm, "template", name, c.folder(), "--namespace", namespace, "--kube-version", "1.33.0", "--values", "-")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(content), &out, &said
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(content), &out, &output
 	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+tb.TempDir(), "HELM_CONFIG_HOME="+tb.TempDir(), "HELM_DATA_HOME="+tb.TempDir())
 	if err := cmd.Run(); err != nil {
-		return nil, errors.Join(err, errors.New(said.String()))
+		return nil, errors.Join(err, errors.New(output.String()))
 	}
 	return out.Bytes(), nil
 }
 
-// withImage are the values with a repository for the controller's image, unless they have one.
+// withImage adds the required image repository unless values sets one.
 func (c chart) withImage(values map[string]any) map[string]any {
-	out := map[string]any{c.of: map[string]any{"image": map[string]any{"repository": "registry.example.com/c"}}}
+	out := map[string]any{c.valuesKey: map[string]any{"image": map[string]any{"repository": "registry.example.com/c"}}}
 	merge(out, values)
 	return out
 }
 
-// merge puts the values over those that are there, as helm does.
+// merge merges values recursively, as Helm does.
 func merge(into, values map[string]any) {
 	for key, value := range values {
 		below, isMap := value.(map[string]any)
@@ -113,7 +112,7 @@ func merge(into, values map[string]any) {
 	}
 }
 
-// rendered are the chart's objects for those values, in the chart's order.
+// rendered returns the chart's objects for the given values.
 func (c chart) rendered(tb testing.TB, namespace string, values map[string]any) objects {
 	tb.Helper()
 	manifests, err := c.template(tb, namespace, release, values)
@@ -129,7 +128,7 @@ func (c chart) rendered(tb testing.TB, namespace string, values map[string]any) 
 
 type objects []*unstructured.Unstructured
 
-// strict decodes what a chart may hold, and is made once: that costs far more than to decode.
+// strict returns a strict decoder, cached because building the scheme is slow.
 var strict = sync.OnceValues(func() (runtime.Decoder, error) {
 	scheme := runtime.NewScheme()
 	err := errors.Join(clientgoscheme.AddToScheme(scheme), apiextensionsv1.AddToScheme(scheme))
@@ -154,7 +153,7 @@ func typed(tb testing.TB, object *unstructured.Unstructured) client.Object {
 	return decoded.(client.Object)
 }
 
-// all are the objects of one type.
+// all returns the objects of type T.
 func all[T client.Object](tb testing.TB, from objects) []T {
 	tb.Helper()
 	var found []T
@@ -166,7 +165,7 @@ func all[T client.Object](tb testing.TB, from objects) []T {
 	return found
 }
 
-// only is the one object of its type.
+// only returns the single object of type T, or fails the test.
 func only[T client.Object](tb testing.TB, from objects) T {
 	tb.Helper()
 	found := all[T](tb, from)
@@ -176,7 +175,7 @@ func only[T client.Object](tb testing.TB, from objects) T {
 	return found[0]
 }
 
-// variants are the values with which the chart is tried, for two namespaces.
+// variants returns the sets of values to test, given two namespaces to watch.
 func (c chart) variants(one, other string) map[string]map[string]any {
 	more := map[string]any{
 		"replicas": 1, "extraArgs": []any{"--log-level=debug"}, "priorityClassName": "system-cluster-critical",
@@ -184,29 +183,29 @@ func (c chart) variants(one, other string) map[string]map[string]any {
 		"affinity": map[string]any{"nodeAffinity": map[string]any{}}, "resources": map[string]any{},
 		"image": map[string]any{"repository": "registry.example.com/c", "tag": "1", "digest": "sha256:" + digits, "pullPolicy": "Always"},
 	}
-	maps.Copy(more, c.everythingElse)
+	maps.Copy(more, c.customValues)
 	return map[string]map[string]any{
-		"as shipped":     {},
+		"defaults":       {},
 		"two namespaces": {"watchNamespaces": []any{one, other}},
-		"everything else": {
+		"customized": {
 			"crds":             map[string]any{"install": false},
 			"metrics":          map[string]any{"service": false},
 			"networkPolicy":    map[string]any{"metricsFrom": []any{map[string]any{"namespaceSelector": map[string]any{}}}},
 			"imagePullSecrets": []any{map[string]any{"name": "pull"}},
-			c.of:               more,
+			c.valuesKey:        more,
 		},
 	}
 }
 
 const digits = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 
-// args are the flags that the Deployment gives to the program.
+// args returns the controller's command-line arguments.
 func args(tb testing.TB, from objects) []string {
 	tb.Helper()
 	return slices.Clone(only[*appsv1.Deployment](tb, from).Spec.Template.Spec.Containers[0].Args)
 }
 
-// environment are the chart's variables for the program, as os/exec takes them. Those that a kubelet would fill in are left out.
+// environment returns the controller's literal environment variables as NAME=value.
 func environment(tb testing.TB, from objects) (variables []string) {
 	tb.Helper()
 	for _, variable := range only[*appsv1.Deployment](tb, from).Spec.Template.Spec.Containers[0].Env {

@@ -16,20 +16,20 @@ import (
 
 func natsChart() chart {
 	return chart{
-		name: "holdfast-nats", program: "nats-cluster-controller", of: "cluster",
+		name: "holdfast-nats", program: "nats-cluster-controller", valuesKey: "cluster",
 		groups: []string{"cluster.nats.mikluko.io", "nats.mikluko.io"},
-		refused: map[string]refusal{
-			"no value of the exporter":   {within("cluster", "exporter", map[string]any{"images": map[string]any{}}), "images"},
-			"no value of its image, too": {within("cluster", "exporter", within("image", "x", "y")), "x"},
+		invalidValues: map[string]invalidValue{
+			"unknown exporter key":       {within("cluster", "exporter", map[string]any{"images": map[string]any{}}), "images"},
+			"unknown exporter image key": {within("cluster", "exporter", within("image", "x", "y")), "x"},
 			"an exporter without a tag":  {within("cluster", "exporter", within("image", "tag", "")), "tag"},
 		},
-		everythingElse: map[string]any{
+		customValues: map[string]any{
 			"exporter": map[string]any{"image": map[string]any{"repository": "registry.example.com/e", "tag": "2", "digest": "sha256:" + digits}},
 		},
-		created:    func(namespace, name string) client.Object { return newCluster(namespace, name) },
-		reasons:    []string{v1beta1.ReasonCreating, v1beta1.ReasonQuorumUnavailable},
-		metric:     `nats_operator_condition{kind="NatsCluster",name="one"`,
-		everywhere: trusts, watching: trustsInWatched,
+		newResource: func(namespace, name string) client.Object { return newCluster(namespace, name) },
+		reasons:     []string{v1beta1.ReasonCreating, v1beta1.ReasonQuorumUnavailable},
+		metric:      `nats_operator_condition{kind="NatsCluster",name="one"`,
+		everywhere:  checkTrust, watching: checkWatchedTrust,
 	}
 }
 
@@ -39,14 +39,14 @@ func newCluster(namespace, name string) *v1beta1.NatsCluster {
 	}
 }
 
-// trusting is a NatsCluster whose servers trust whom the NatsOperatorTrust main of a namespace names.
+// trusting returns a NatsCluster that references the NatsOperatorTrust "main" in the namespace trustee.
 func trusting(namespace, name, trustee string) *v1beta1.NatsCluster {
 	cluster := newCluster(namespace, name)
 	cluster.Spec.Auth = &v1beta1.Auth{TrustRef: natsv1beta1.ObjectReference{Name: "main", Namespace: trustee}}
 	return cluster
 }
 
-// trust makes a NatsOperatorTrust main in a namespace, and a grant to the NatsClusters of the other.
+// trust creates the NatsOperatorTrust "main" and grants NatsClusters in the namespace from access to it.
 func (in *installation) trust(namespace, from string) {
 	in.Helper()
 	operator := testjwt.NewOperator("main")
@@ -60,8 +60,8 @@ func (in *installation) trust(namespace, from string) {
 	}}))
 }
 
-// placeholders applies the sample for auth as it stands, and nothing comes of it.
-func (in *installation) placeholders(namespace string) {
+// checkPlaceholderJWTs checks that the unedited auth sample creates no servers.
+func (in *installation) checkPlaceholderJWTs(namespace string) {
 	in.Helper()
 	for _, object := range env.Samples(in.TB)["auth.yaml"] {
 		object.SetNamespace(namespace)
@@ -71,32 +71,32 @@ func (in *installation) placeholders(namespace string) {
 		}
 		cluster := &v1beta1.NatsCluster{}
 		in.must(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster))
-		in.says(cluster, v1beta1.ReasonTrustInvalid)
+		in.expectReasons(cluster, v1beta1.ReasonTrustInvalid)
 	}
 	var sets appsv1.StatefulSetList
 	in.must(in.env.Client.List(in.Context(), &sets, client.InNamespace(namespace)))
 	if len(sets.Items) != 0 {
-		in.Errorf("%d StatefulSets for a trust that is none", len(sets.Items))
+		in.Errorf("got %d StatefulSets with an invalid trust, want none", len(sets.Items))
 	}
 }
 
-// trusts has NatsClusters trust whom another namespace names, and nothing come of a sample as it stands.
-func trusts(in *installation) {
+// checkTrust checks a cross-namespace trust reference and the auth sample.
+func checkTrust(in *installation) {
 	in.Helper()
 	trustee, apps := in.env.Namespace(in.TB), in.env.Namespace(in.TB)
 	in.trust(trustee, apps)
-	in.says(trusting(apps, "trusting", trustee), v1beta1.ReasonCreating)
-	in.placeholders(in.env.Namespace(in.TB))
+	in.expectReasons(trusting(apps, "trusting", trustee), v1beta1.ReasonCreating)
+	in.checkPlaceholderJWTs(in.env.Namespace(in.TB))
 }
 
-// trustsInWatched has a NatsCluster held whose NatsOperatorTrust is in none of the namespaces, though a grant there admits it.
-// The exporter is the installation's.
-func trustsInWatched(in *installation, one, other, elsewhere string) {
+// checkWatchedTrust checks that a trust in an unwatched namespace blocks the NatsCluster despite a grant. It also
+// checks that the exporter image comes from the chart values.
+func checkWatchedTrust(in *installation, one, other, elsewhere string) {
 	in.Helper()
 	in.trust(other, one)
 	in.trust(elsewhere, one)
-	in.says(trusting(one, "trusting", other), v1beta1.ReasonCreating)
-	in.says(trusting(one, "held", elsewhere), v1beta1.ReasonTrustNotReady)
+	in.expectReasons(trusting(one, "trusting", other), v1beta1.ReasonCreating)
+	in.expectReasons(trusting(one, "held", elsewhere), v1beta1.ReasonTrustNotReady)
 	set := &appsv1.StatefulSet{}
 	in.must(in.env.Client.Get(in.Context(), client.ObjectKey{Namespace: one, Name: "one-0"}, set))
 	if image := set.Spec.Template.Spec.Containers[1].Image; image != "registry.example.com/e:2@sha256:"+digits {

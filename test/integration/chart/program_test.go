@@ -33,12 +33,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// wait bounds whatever has to happen.
+// wait is the timeout of every asynchronous assertion.
 const wait = 3 * time.Minute
 
-// An installation is the chart on the API server, with a way in for its ServiceAccount.
+// An installation is an applied chart with a kubeconfig for its ServiceAccount.
 type installation struct {
 	testing.TB
 	chart
@@ -67,11 +68,11 @@ func install(tb testing.TB, c chart, namespace string, values map[string]any) *i
 	dir := tb.TempDir()
 	in.binary = filepath.Join(dir, c.program)
 	build := exec.CommandContext(tb.Context(), "go", "build", "-o", in.binary, "../../../cmd/"+c.program)
-	if said, err := build.CombinedOutput(); err != nil {
-		tb.Fatalf("%v\n%s", err, said)
+	if output, err := build.CombinedOutput(); err != nil {
+		tb.Fatalf("%v\n%s", err, output)
 	}
 	in.kubeconfig = filepath.Join(dir, "kubeconfig")
-	in.reach(in.env.Config.Host, in.env.Config.CAData)
+	in.writeKubeconfig(in.env.Config.Host, in.env.Config.CAData)
 	return in
 }
 
@@ -82,7 +83,7 @@ func (in *installation) must(err error) {
 	}
 }
 
-// token is one of a ServiceAccount, good for an hour.
+// token returns a ServiceAccount token that is valid for one hour.
 func (in *installation) token(account *corev1.ServiceAccount) string {
 	in.Helper()
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: ptr.To[int64](3600)}}
@@ -90,8 +91,8 @@ func (in *installation) token(account *corev1.ServiceAccount) string {
 	return request.Status.Token
 }
 
-// reach gives the chart's ServiceAccount a way to an API server.
-func (in *installation) reach(server string, authority []byte) {
+// writeKubeconfig writes a kubeconfig for the chart's ServiceAccount.
+func (in *installation) writeKubeconfig(server string, authority []byte) {
 	in.Helper()
 	config := clientcmdapi.NewConfig()
 	config.Clusters["c"] = &clientcmdapi.Cluster{Server: server, CertificateAuthorityData: authority}
@@ -107,12 +108,12 @@ type replica struct {
 	cmd             *exec.Cmd
 	output          bytes.Buffer
 	metrics, health string
-	authority       []byte // by which the metrics' certificate can be checked
+	authority       []byte // CA of the metrics certificate
 	ended           bool
 }
 
-// run starts a replica as the Deployment does. What follows the chart's flags is only about this machine: the addresses,
-// a certificate for them, and the namespace that a Pod would read from its files.
+// run starts a replica with the Deployment's flags, plus local addresses, a metrics certificate and the Lease
+// namespace.
 func (in *installation) run() *replica {
 	in.Helper()
 	r := &replica{in: in, metrics: freeAddress(in.TB), health: freeAddress(in.TB)}
@@ -125,22 +126,22 @@ func (in *installation) run() *replica {
 	flags := append(args(in.TB, in.objects), "--metrics-cert-dir="+certificates, "--metrics-bind-address="+r.metrics, "--health-probe-bind-address="+r.health,
 		"--leader-election-namespace="+in.namespace)
 	r.cmd = exec.Command(in.binary, flags...)
-	// Nothing of this process's own environment, such as how much garbage the tests let lie: the benchmarks say how much memory the program takes.
+	// Do not inherit the environment: GOGC would distort the memory benchmarks.
 	r.cmd.Env = append(environment(in.TB, in.objects), "KUBECONFIG="+in.kubeconfig, "POD_NAMESPACE="+in.namespace)
 	r.cmd.Stdout, r.cmd.Stderr = &r.output, &r.output
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	in.must(r.cmd.Start())
 	in.Cleanup(func() {
 		r.stop(syscall.SIGTERM)
-		said := r.output.String()
+		output := r.output.String()
 		if in.Failed() {
-			in.Logf("%v wrote:\n%s", r.cmd.Args, said)
+			in.Logf("%v wrote:\n%s", r.cmd.Args, output)
 		}
-		if strings.Contains(said, "forbidden") {
-			in.Errorf("the chart's rights are too narrow:\n%s", said)
+		if strings.Contains(output, "forbidden") {
+			in.Errorf("the controller lacks RBAC permissions:\n%s", output)
 		}
 	})
-	in.Eventually(func() error { return answersOK("http://" + r.health + "/readyz") }).Should(gomega.Succeed())
+	in.Eventually(func() error { return checkStatusOK("http://" + r.health + "/readyz") }).Should(gomega.Succeed())
 	return r
 }
 
@@ -162,34 +163,33 @@ func freeAddress(tb testing.TB) string {
 	return listener.Addr().String()
 }
 
-func answersOK(url string) error {
-	answer, err := http.Get(url)
+func checkStatusOK(url string) error {
+	response, err := http.Get(url)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", url, answer.Status)
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s returned %s", url, response.Status)
 	}
 	return nil
 }
 
-// looksAfter says that a new object in the namespace gets a status and its events, which takes every right that its creation
-// needs.
-func (in *installation) looksAfter(namespace, name string) {
+// expectReconciled creates a resource and waits for its status, which exercises the RBAC permissions for creation.
+func (in *installation) expectReconciled(namespace, name string) {
 	in.Helper()
-	in.says(in.created(namespace, name), in.reasons...)
+	in.expectReasons(in.newResource(namespace, name), in.reasons...)
 }
 
-// says waits until a new object's conditions have the reasons.
-func (in *installation) says(object client.Object, reasons ...string) {
+// expectReasons creates object and waits until its conditions have the given reasons.
+func (in *installation) expectReasons(object client.Object, reasons ...string) {
 	in.Helper()
 	in.must(in.env.Client.Create(in.Context(), object))
-	in.Eventually(func() ([]string, error) { return in.saidOf(object) }).Should(gomega.ContainElements(reasons))
+	in.Eventually(func() ([]string, error) { return in.conditionReasons(object) }).Should(gomega.ContainElements(reasons))
 }
 
-// saidOf are the reasons of an object's conditions.
-func (in *installation) saidOf(object client.Object) (reasons []string, err error) {
+// conditionReasons returns the reasons of object's current conditions.
+func (in *installation) conditionReasons(object client.Object) (reasons []string, err error) {
 	in.Helper()
 	gvk, err := in.env.Client.GroupVersionKindFor(object)
 	in.must(err)
@@ -216,11 +216,13 @@ func (in *installation) leader() string {
 	return ptr.Deref(leases.Items[0].Spec.HolderIdentity, "")
 }
 
-// TestTwoReplicas runs two as shipped: one leads, and the other follows when it is killed. The metrics are for those who
-// may see them.
-func TestTwoReplicas(t *testing.T) { ofEach(t, checkSuccession) }
+// TestTwoReplicas checks leader failover and metrics authorization with the default values.
+func TestTwoReplicas(t *testing.T) {
+	tier.FullOnly(t)
+	forEachChart(t, checkFailover)
+}
 
-func checkSuccession(t *testing.T, c chart) {
+func checkFailover(t *testing.T, c chart) {
 	t.Helper()
 	e := env.Start(t)
 	in := install(t, c, e.Namespace(t), map[string]any{})
@@ -228,16 +230,16 @@ func checkSuccession(t *testing.T, c chart) {
 	in.Eventually(in.leader).ShouldNot(gomega.BeEmpty())
 	led := in.leader()
 	second := in.run()
-	in.looksAfter(e.Namespace(t), "one")
+	in.expectReconciled(e.Namespace(t), "one")
 	c.everywhere(in)
 	if now := in.leader(); now != led {
-		t.Errorf("%s led, now %s", led, now)
+		t.Errorf("leader changed from %s to %s", led, now)
 	}
 
 	stranger, reader := in.account("stranger"), in.scraper()
-	for who, bearer := range map[string]string{"nobody": "", "somebody": in.token(stranger)} {
+	for who, bearer := range map[string]string{"anonymous": "", "unauthorized": in.token(stranger)} {
 		if status, _ := in.scrape(first, bearer); status != http.StatusUnauthorized && status != http.StatusForbidden {
-			t.Errorf("%s asks for the metrics: %d", who, status)
+			t.Errorf("%s metrics request returned %d, want 401 or 403", who, status)
 		}
 	}
 	if status, body := in.scrape(first, in.token(reader)); status != http.StatusOK || !strings.Contains(body, in.metric) {
@@ -246,10 +248,10 @@ func checkSuccession(t *testing.T, c chart) {
 
 	first.stop(syscall.SIGKILL)
 	in.Eventually(in.leader).ShouldNot(gomega.Or(gomega.Equal(led), gomega.BeEmpty()))
-	in.looksAfter(e.Namespace(t), "two")
+	in.expectReconciled(e.Namespace(t), "two")
 	second.stop(syscall.SIGTERM)
 	if code := second.cmd.ProcessState.ExitCode(); code != 0 || in.leader() != "" {
-		t.Errorf("ended with %d, and %q leads", code, in.leader())
+		t.Errorf("exit code %d and leader %q, want 0 and a released Lease", code, in.leader())
 	}
 }
 
@@ -260,7 +262,7 @@ func (in *installation) account(name string) *corev1.ServiceAccount {
 	return account
 }
 
-// scraper is an account that may see the metrics.
+// scraper creates a ServiceAccount that may get /metrics.
 func (in *installation) scraper() *corev1.ServiceAccount {
 	in.Helper()
 	account := in.account("scraper")
@@ -275,7 +277,7 @@ func (in *installation) scraper() *corev1.ServiceAccount {
 	return account
 }
 
-// scrape asks for the metrics.
+// scrape requests the replica's metrics.
 func (in *installation) scrape(r *replica, bearer string) (status int, body string) {
 	in.Helper()
 	request, err := http.NewRequestWithContext(in.Context(), http.MethodGet, "https://"+r.metrics+"/metrics", nil)
@@ -285,32 +287,32 @@ func (in *installation) scrape(r *replica, bearer string) (status int, body stri
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(r.authority)
-	asking := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}}
-	answer, err := asking.Do(request)
+	httpClient := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}}
+	response, err := httpClient.Do(request)
 	in.must(err)
-	defer func() { _ = answer.Body.Close() }()
-	content, err := io.ReadAll(answer.Body)
+	defer func() { _ = response.Body.Close() }()
+	content, err := io.ReadAll(response.Body)
 	in.must(err)
-	return answer.StatusCode, string(content)
+	return response.StatusCode, string(content)
 }
 
-// TestWatchedNamespaces runs one with rights in two namespaces, and what is elsewhere is not its business.
-func TestWatchedNamespaces(t *testing.T) { ofEach(t, checkWatched) }
+// TestWatchedNamespaces checks that a controller limited to two namespaces reconciles them and ignores a third.
+func TestWatchedNamespaces(t *testing.T) { forEachChart(t, checkWatched) }
 
 func checkWatched(t *testing.T, c chart) {
 	t.Helper()
 	e := env.Start(t)
 	one, other, elsewhere := e.Namespace(t), e.Namespace(t), e.Namespace(t)
-	values := c.variants(one, other)["everything else"] // the flags that are not there as shipped
+	values := c.variants(one, other)["customized"] // exercises the non-default flags
 	values["watchNamespaces"] = []any{one, other}
 	in := install(t, c, e.Namespace(t), values)
-	stranger := c.created(elsewhere, "stranger")
+	stranger := c.newResource(elsewhere, "stranger")
 	in.must(e.Client.Create(t.Context(), stranger))
 	in.run()
-	in.looksAfter(one, "one")
-	in.looksAfter(other, "two")
+	in.expectReconciled(one, "one")
+	in.expectReconciled(other, "two")
 	c.watching(in, one, other, elsewhere)
-	if said, err := in.saidOf(stranger); err != nil || len(said) > 0 {
-		t.Errorf("%v %v", said, err)
+	if output, err := in.conditionReasons(stranger); err != nil || len(output) > 0 {
+		t.Errorf("%v %v", output, err)
 	}
 }

@@ -1,4 +1,4 @@
-# What the Garage operator may do whichever namespaces it looks after: whether a StorageClass lets claims grow is in no namespace.
+# Cluster-wide RBAC rules. The operator reads StorageClasses to check whether PVCs can be expanded.
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [get]

@@ -1,16 +1,16 @@
-# What the Garage operator may do in the namespaces that it looks after. Tests run it with exactly this.
-# Finalizers are put on and taken off, and an order that has been carried out is taken off too.
+# RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
+# patch manages finalizers and removes the annotations of completed operations.
 - apiGroups: [garage.rajsingh.info]
   resources: [garageclusters]
   verbs: [get, list, watch, patch]
-# With a store that is deleted its nodes go, what runs them, and the claims where the spec says so.
+# delete is used for scale-down and cluster deletion.
 - apiGroups: [garage.rajsingh.info]
   resources: [garagenodes]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [garage.rajsingh.info]
   resources: [garageclusters/status, garagenodes/status]
   verbs: [update]
-# Its objects' owner references block the deletion of both, which takes this where the API server enforces it.
+# Required to set blockOwnerDeletion when the OwnerReferencesPermissionEnforcement admission plugin is enabled.
 - apiGroups: [garage.rajsingh.info]
   resources: [garageclusters/finalizers, garagenodes/finalizers]
   verbs: [update]
@@ -20,22 +20,21 @@
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, watch, create, patch]
-# A configuration that nothing runs any more goes.
+# delete removes unused configuration revisions.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]
-# A Pod has the label by which the S3 Service finds those that may serve, and is replaced in a rollout; a finalizer keeps its claims
-# meanwhile. In a drain a Pod of the controller's own looks at the disks of the node that goes.
+# The operator labels Pods for the S3 Service, deletes them in a rollout, and creates disk-scan Pods in a drain.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]
-# By name: what a GarageCluster refers to is read, and copies that never change are its own. One that nothing runs any more goes.
+# No list or watch. The operator reads referenced Secrets by name and manages immutable snapshots of them.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]

@@ -1,15 +1,15 @@
 {{/*
-What the charts have in common. `make generate` copies these files into each.
+Templates shared by all charts. Edit them in charts/shared; `make generate` copies them into each chart.
 
-A chart describes a controller by a dict, which the templates below take:
-  root     the chart's own scope ($)
-  values   the values of this controller
-  program  the name of its program
-  suffix   the end of its objects' names, after the release's
-  lease    the end of its lease's name
-  args     further flags
-  env      its variables; absent for none
-  alone    true where a second replica may not even run during an update; absent where it may
+Each template takes a dict that describes one controller:
+  root      the chart's root scope ($)
+  values    the controller's section of the values
+  program   the name of the binary
+  suffix    appended to the release name to form object names
+  lease     appended to the release name to form the Lease name
+  args      additional flags
+  env       environment variables (optional)
+  recreate  true if two replicas must never run at once, even during an update (optional)
 */}}
 {{- define "holdfast.controller" -}}
 {{- range list "serviceaccount" "rbac" "services" "poddisruptionbudget" "networkpolicy" "deployment" "test" }}
@@ -18,41 +18,50 @@ A chart describes a controller by a dict, which the templates below take:
 {{- end }}
 {{- end -}}
 
-{{/* The name of the controller's objects: with -health at its end it has at most 63 characters, since a Service has it. */}}
+{{/*
+The base name of the controller's objects. With "-health" appended it must be a valid Service name: at most 63
+characters, starting with a letter, without dots. Other release names are sanitized and get a hash to stay distinct.
+*/}}
 {{- define "holdfast.name" -}}
 {{- $name := printf "%s-%s" .root.Release.Name .suffix -}}
-{{- if gt (len $name) 56 -}}
-{{- fail (printf "the release name %q is too long: the Service %s-health would have more than 63 characters" .root.Release.Name $name) -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,55}$" $name) -}}
+{{- $prefix := regexReplaceAll "^([0-9])" (replace "." "-" .root.Release.Name) "r${1}" -}}
+{{- $tail := printf "-%s-%s" (sha256sum .root.Release.Name | trunc 8) .suffix -}}
+{{- $name = print (trunc (sub 56 (len $tail) | int) $prefix) $tail -}}
 {{- end -}}
 {{- $name -}}
 {{- end -}}
 
 {{- define "holdfast.selector" -}}
 app.kubernetes.io/name: {{ .program }}
-app.kubernetes.io/instance: {{ .root.Release.Name }}
+app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
 {{- end -}}
 
 {{- define "holdfast.labels" -}}
 {{ include "holdfast.selector" . }}
-app.kubernetes.io/version: {{ .root.Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ .root.Chart.AppVersion | replace "+" "_" | trunc 63 | trimAll "-_." | quote }}
 app.kubernetes.io/part-of: holdfast
 app.kubernetes.io/managed-by: {{ .root.Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
+helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" | trunc 63 | trimAll "-_." }}
 {{- end -}}
 
 {{- define "holdfast.metadata" -}}
 name: {{ include "holdfast.name" . }}
-namespace: {{ .root.Release.Namespace }}
+namespace: {{ .root.Release.Namespace | quote }}
 labels: {{- include "holdfast.labels" . | nindent 2 }}
 {{- end -}}
 
 {{- define "holdfast.image" -}}
 {{- with .values.image -}}
-{{ required "the repository of the controller's image is not set: none is published; build it (make images), push it to where your nodes pull from, and set image.repository of the controller" .repository }}:{{ .tag | default $.root.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
+{{- $hint := "image.repository is required, because none is published. Run make deploy, or see docs/install.md." -}}
+{{ required $hint .repository }}:{{ .tag | default $.root.Chart.AppVersion }}{{ with .digest }}@{{ . }}{{ end }}
 {{- end -}}
 {{- end -}}
 
-{{/* What the restricted Pod Security Standard asks of a container, and a read-only root. The image names its user; a cluster that gives Pods one of its own may. */}}
+{{/*
+The restricted Pod Security Standard, plus a read-only root file system. The user ID comes from the image, so that
+platforms such as OpenShift can assign their own.
+*/}}
 {{- define "holdfast.container-security" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
@@ -66,7 +75,7 @@ seccompProfile:
   type: RuntimeDefault
 {{- end -}}
 
-{{/* The lease by which the replicas agree on a leader. */}}
+{{/* The name of the leader election Lease. */}}
 {{- define "holdfast.lease" -}}
 {{ .root.Release.Name }}-{{ .lease }}
 {{- end -}}

@@ -2,10 +2,10 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ include "holdfast.name" . | trunc 57 }}-ready
-  namespace: {{ .root.Release.Namespace }}
+  name: {{ include "holdfast.name" . }}-ready
+  namespace: {{ .root.Release.Namespace | quote }}
   labels:
-    app.kubernetes.io/instance: {{ .root.Release.Name }}
+    app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -19,7 +19,7 @@ spec:
   automountServiceAccountToken: false
   containers:
     - name: ready
-      image: {{ include "holdfast.image" . }}
+      image: {{ include "holdfast.image" . | quote }}
       imagePullPolicy: {{ .values.image.pullPolicy }}
       args: [check, "http://{{ include "holdfast.name" . }}-health.{{ .root.Release.Namespace }}.svc:8081/readyz"]
       securityContext: {{- include "holdfast.container-security" . | nindent 8 }}

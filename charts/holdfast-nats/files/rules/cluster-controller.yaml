@@ -1,16 +1,15 @@
-# What the cluster controller may do in the namespaces that it looks after. Tests run it with exactly this.
+# RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
   verbs: [get, list, watch, patch]
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters/status]
   verbs: [update]
-# Its objects' owner references block the NatsCluster's deletion, which takes this where the API server enforces
-# it.
+# Required to set blockOwnerDeletion when the OwnerReferencesPermissionEnforcement admission plugin is enabled.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters/finalizers]
   verbs: [update]
-# Whom servers are to trust, and who may refer to it.
+# Resolves spec.auth.trustRef.
 - apiGroups: [nats.mikluko.io]
   resources: [natsoperatortrusts, natsreferencegrants]
   verbs: [list, watch]
@@ -32,8 +31,7 @@
 - apiGroups: [""]
   resources: [pods, persistentvolumeclaims]
   verbs: [get, list, watch]
-# By name: the certificates and the system user's credentials that a NatsCluster names are read, its own route certificate
-# is also written.
+# No list or watch. The controller reads certificates and credentials by name and writes its own route certificate.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch]

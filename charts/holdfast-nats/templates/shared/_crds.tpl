@@ -1,4 +1,4 @@
-{{/* The CRDs of the chart whose scope is given. */}}
+{{/* Renders the chart's CRDs. Takes the root scope. */}}
 {{- define "holdfast.crds" -}}
 {{- if .Values.crds.install }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}

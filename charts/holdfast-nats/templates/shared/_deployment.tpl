@@ -4,7 +4,7 @@ kind: Deployment
 metadata: {{- include "holdfast.metadata" . | nindent 2 }}
 spec:
   replicas: {{ .values.replicas }}
-  {{- if .alone }}
+  {{- if .recreate }}
   strategy: {type: Recreate}
   {{- end }}
   selector:
@@ -19,7 +19,7 @@ spec:
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       {{- with .values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
@@ -41,14 +41,22 @@ spec:
         {{- end }}
       containers:
         - name: controller
-          image: {{ include "holdfast.image" . }}
+          image: {{ include "holdfast.image" . | quote }}
           imagePullPolicy: {{ .values.image.pullPolicy }}
           args:
             - --leader-election-id={{ include "holdfast.lease" . }}
+            {{- with .values.leaderElection }}
+            - --leader-elect-lease-duration={{ .leaseDuration }}
+            - --leader-elect-renew-deadline={{ .renewDeadline }}
+            - --leader-elect-retry-period={{ .retryPeriod }}
+            {{- end }}
+            - --max-concurrent-reconciles={{ .values.maxConcurrentReconciles | int64 }}
+            - --resync-period={{ .values.resyncPeriod }}
+            - --log-level={{ .values.logLevel }}
             {{- with .root.Values.watchNamespaces }}
             - --watch-namespaces={{ join "," . }}
             {{- end }}
-            {{- range concat .args .values.extraArgs }}
+            {{- range concat .args (.values.extraArgs | default list) }}
             - {{ . | quote }}
             {{- end }}
             {{- if .root.Values.metrics.certificateSecret }}
@@ -84,19 +92,19 @@ spec:
       volumes:
         - name: metrics
           secret:
-            secretName: {{ . }}
+            secretName: {{ . | quote }}
             items:
               - {key: tls.crt, path: tls.crt}
               - {key: tls.key, path: tls.key}
       {{- end }}
 {{- end -}}
 
-{{/* Nine tenths of the memory limit, from where on the program collects garbage more often than it would: nothing where the limit is in another unit. */}}
+{{/* GOMEMLIMIT: 90% of the memory limit, or empty unless the limit is an integer in Mi or Gi. */}}
 {{- define "holdfast.memory" -}}
 {{- $limit := dig "limits" "memory" "" (.values.resources | default dict) | toString -}}
 {{- if regexMatch "^[0-9]+Mi$" $limit -}}
-{{ div (mul (trimSuffix "Mi" $limit | int) 9) 10 }}MiB
+{{ div (mul (trimSuffix "Mi" $limit | atoi) 9) 10 }}MiB
 {{- else if regexMatch "^[0-9]+Gi$" $limit -}}
-{{ div (mul (trimSuffix "Gi" $limit | int) 9216) 10 }}MiB
+{{ div (mul (trimSuffix "Gi" $limit | atoi) 9216) 10 }}MiB
 {{- end -}}
 {{- end -}}

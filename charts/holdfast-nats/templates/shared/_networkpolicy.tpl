@@ -12,7 +12,7 @@ spec:
       {{- with .root.Values.networkPolicy.metricsFrom }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
-    # The kubelet's probes come from the node, which no policy names portably; the test Pod asks too.
+    # Open to all sources, because a NetworkPolicy cannot portably select the kubelet. helm test also uses this port.
     - ports: [{port: health, protocol: TCP}]
 {{- end -}}
 {{- end -}}

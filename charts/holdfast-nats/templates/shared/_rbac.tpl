@@ -2,7 +2,7 @@
 subjects:
   - kind: ServiceAccount
     name: {{ include "holdfast.name" . }}
-    namespace: {{ .root.Release.Namespace }}
+    namespace: {{ .root.Release.Namespace | quote }}
 {{- end }}
 
 {{- define "holdfast.rbac" -}}
@@ -16,7 +16,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels: {{- $labels | nindent 4 }}
 rules: {{- toYaml $rules | nindent 2 }}
 ---
@@ -24,7 +24,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}
-  namespace: {{ . }}
+  namespace: {{ . | quote }}
   labels: {{- $labels | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -73,12 +73,12 @@ roleRef:
 {{- include "holdfast.subjects" $ }}
 {{- end }}
 ---
-# The lease of the leader, and the event that says who leads.
+# Leader election and its events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}-leader
-  namespace: {{ .root.Release.Namespace }}
+  namespace: {{ .root.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -86,7 +86,7 @@ rules:
     verbs: [create]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [{{ include "holdfast.lease" . }}]
+    resourceNames: [{{ include "holdfast.lease" . | quote }}]
     verbs: [get, update]
   - apiGroups: [""]
     resources: [events]
@@ -99,7 +99,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ $name }}-leader
-  namespace: {{ .root.Release.Namespace }}
+  namespace: {{ .root.Release.Namespace | quote }}
   labels: {{- $labels | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -107,7 +107,7 @@ roleRef:
   name: {{ $name }}-leader
 {{- include "holdfast.subjects" . }}
 ---
-# Who calls /metrics, and may they.
+# Authentication and authorization of /metrics requests.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
