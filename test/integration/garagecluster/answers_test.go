@@ -21,10 +21,9 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
-// TestAnswersThatAreNotUnderstood changes the image, the zone and the number of nodes of a store while a proxy in front of the Admin APIs
-// spoils answers, in one way after the other: first one answer of one member in each look, so that all the others say what is so, then
-// those to the calls that write the layout. For as long as that lasts no Pod is stopped and no version of the layout is made, and the status
-// says what is not understood. Then the change goes through.
+// The image, zone and replica count change while a proxy corrupts Admin API responses: first one read of one member per
+// observation, then the layout writes. Meanwhile no Pod may stop, no layout may be applied, and the status must name
+// the error. The change completes once the responses are valid.
 func TestAnswersThatAreNotUnderstood(t *testing.T) {
 	t.Parallel()
 	const another = "docker.io/" + image
@@ -47,7 +46,7 @@ func TestAnswersThatAreNotUnderstood(t *testing.T) {
 		if diff := cmp.Diff(pods, l.podUIDs()); diff != "" {
 			t.Errorf("%s: Pods (-before +after):\n%s", flaw.name, diff)
 		}
-		// What a server has staged before its answer was spoiled is not applied, and not dropped.
+		// A change that was staged before its response was corrupted must be neither applied nor reverted.
 		if wrote := between.wrote()[made:]; slices.ContainsFunc(wrote, func(call string) bool { return call != "UpdateClusterLayout" }) || len(wrote) > 1 {
 			t.Errorf("%s: the layout was written with %v", flaw.name, wrote)
 		}
@@ -67,7 +66,7 @@ func TestAnswersThatAreNotUnderstood(t *testing.T) {
 	}
 }
 
-// run wants every node to run that image, with a role in that zone, and counts them.
+// expectImageAndZone checks every node's image and zone, and returns the number of nodes.
 func (l *lab) run(image, zone string) int {
 	l.Helper()
 	nodes := l.nodes()
@@ -81,8 +80,8 @@ func (l *lab) run(image, zone string) int {
 	return len(nodes)
 }
 
-// isHeldBy waits until a flaw has spoiled an answer in each of so many looks that every question had its turn, and the status names it. One
-// that keeps the controller waiting has one look.
+// waitBlockedBy waits until the flaw has hit every read endpoint and the status reports it. One hit is enough for
+// timeouts and writes.
 func (l *lab) isHeldBy(cluster *v1beta2.GarageCluster, between *proxy, by *flaw) {
 	l.Helper()
 	begun, looks := time.Now(), len(reads)
@@ -101,7 +100,7 @@ func (l *lab) isHeldBy(cluster *v1beta2.GarageCluster, between *proxy, by *flaw)
 	l.Logf("%s: %d answers in %s", by.name, between.count(), time.Since(begun).Round(100*time.Millisecond))
 }
 
-// wake has the controller look at once, as it does when something with its label has changed.
+// wake triggers a reconcile by updating an object with the cluster's label.
 func (l *lab) wake() {
 	l.Helper()
 	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "wakes"}}

@@ -21,10 +21,9 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-// trio are the Pods of three nodes.
 var trio = []string{"garage-storage-0-0", "garage-storage-1-0", "garage-storage-2-0"}
 
-// BenchmarkFirstPut says how long it takes from the apply of three nodes to an object on them, and who takes that time.
+// BenchmarkFirstPut measures the time from creating a three-node cluster to the first stored object, by stage.
 func BenchmarkFirstPut(b *testing.B) {
 	took := map[string][]float64{}
 	for range benchutil.Rounds {
@@ -73,10 +72,10 @@ func firstPut(b *testing.B) map[string]time.Duration {
 		if next.until.IsZero() {
 			l.Fatalf("the observer has not seen the end of %s", next.part)
 		}
-		if next.until.After(put) { // the observer looks seldom
+		if next.until.After(put) { // the observer can lag by one poll
 			next.until = put
 		}
-		if next.until.After(now) { // what was over already took no time of its own
+		if next.until.After(now) { // skip stages that overlapped with earlier ones
 			parts[next.part] += next.until.Sub(now)
 			now = next.until
 		}
@@ -84,7 +83,7 @@ func firstPut(b *testing.B) map[string]time.Duration {
 	return parts
 }
 
-// untilAtWork waits until the controller has looked at a GarageCluster: it runs long before a user makes one.
+// waitForController waits for a first reconcile, which keeps the controller's startup out of the measurement.
 func (l *lab) untilAtWork() {
 	l.Helper()
 	other := l.cluster(func(cluster *v1beta2.GarageCluster) {
@@ -96,7 +95,7 @@ func (l *lab) untilAtWork() {
 	}).ShouldNot(gomega.BeEmpty())
 }
 
-// putFirst writes an object as soon as a Pod is in the S3 Service, and returns when it was taken.
+// putFirst writes an object as soon as a Pod joins the S3 Service, and returns the time of the acknowledgement.
 func (l *lab) putFirst() time.Time {
 	l.Helper()
 	ordinal := -1
@@ -110,8 +109,7 @@ func (l *lab) putFirst() time.Time {
 	return time.Now()
 }
 
-// BenchmarkImageChange brings three nodes from one minor version to the next, and compares how long that takes with what the
-// servers themselves need.
+// BenchmarkImageChange compares the duration of a three-node minor upgrade with the servers' own restart time.
 func BenchmarkImageChange(b *testing.B) {
 	var rollouts benchutil.Rollouts
 	for range benchutil.Rounds {
@@ -127,7 +125,7 @@ func (l *lab) changeImage() benchutil.Rolled {
 	l.Helper()
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
 	l.isReady(cluster)
-	l.putFirst() // a process of a store with nothing in it ends sooner than any that is in use
+	l.putFirst() // an empty server shuts down unrealistically fast
 	l.untilWhole(l.observe(trio...))
 	past := len(l.kubelet.History())
 	observer := l.observe(trio...)
@@ -157,14 +155,14 @@ func (l *lab) changeImage() benchutil.Rolled {
 					l.Logf("%s: %q", now.at.Format(time.StampMilli), now.not)
 				}
 			}
-			l.Fatalf("the observer has not seen %s come back until %s", server.Name, until.Format(time.StampMilli))
+			l.Fatalf("%s was not seen to recover by %s", server.Name, until.Format(time.StampMilli))
 		}
 	}
 	return r
 }
 
-// BenchmarkDrain takes one of four nodes away, by Garage's own delays, and compares how long that takes with how long the servers
-// have something of the node's to do: from the Apply without it until the last block has gone from its disk.
+// BenchmarkDrain drains one of four nodes with Garage's real delays. It compares the total with the time Garage itself
+// needs, from applying the layout to deleting the node's last block.
 func BenchmarkDrain(b *testing.B) {
 	l, asked := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
 	l.startController(controllerOptions{admin: asked})
@@ -195,20 +193,20 @@ func BenchmarkDrain(b *testing.B) {
 	}
 }
 
-// leaving is the node that is taken away of four.
+// leaving is the node that the scale-down drains.
 const leaving = "garage-storage-3"
 
-// drained is a drain as its disks and its status show it.
+// drainTimings records a drain as seen on the disks and in the status.
 type drained struct {
 	begun, last time.Time
-	// copied is when the others last had more blocks than before, and gone when the node had none.
+	// copied is when the destinations last gained a block, and gone is when the source had none left.
 	copied, gone time.Time
 	blocks       int
-	// steps are how long the status had each step.
+	// steps is the time spent in each phase.
 	steps map[string]time.Duration
 }
 
-// look counts the blocks on each server's disk, and the time since the last look to a step.
+// sample counts the blocks on each disk and attributes the time since the last sample to the phase.
 func (d *drained) look(step string, disks map[string]string) {
 	now, others := time.Now(), 0
 	d.steps[cmp.Or(step, "none")] += now.Sub(d.last)
@@ -226,13 +224,12 @@ func (d *drained) look(step string, disks map[string]string) {
 	}
 }
 
-// blocksIn counts the files of blocks in a data directory.
 func blocksIn(directory string) (n int) {
 	_ = filepath.WalkDir(directory, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && len(entry.Name()) >= 64 {
 			n++
 		}
-		return nil // what goes meanwhile is not there
+		return nil // ignore files deleted during the walk
 	})
 	return n
 }

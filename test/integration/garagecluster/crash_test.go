@@ -23,15 +23,14 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// What a change is brought about by.
+// Operations under crash injection.
 const (
 	rolling = "rollout"
 	growing = "scale-up"
 )
 
-// TestKilledAtEveryCall takes a GarageCluster through rollouts, and through the joining of a node, and ends the controller before
-// and after every call that has an effect, on the API server or on a Garage, until each has had its two crashes. After each,
-// another controller goes on from there. There are never two Pods away, and every node stays who it is.
+// The controller crashes before and after each mutating call during rollouts and a scale-up, and a new controller takes
+// over. At most one Pod may be down at a time, and every node must keep its ID.
 func TestKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -70,8 +69,8 @@ func TestKilledAtEveryCall(t *testing.T) {
 	tell(t, r)
 }
 
-// isGuarded waits until evictions are held back by the Pods that get requests, which is the last that is written when a store has begun. A
-// rollout does not write it again.
+// waitForPDB waits until the PodDisruptionBudget selects the serving Pods. That is the last write of a bootstrap, and
+// must not be counted as part of a rollout.
 func (l *lab) isGuarded(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
@@ -81,7 +80,7 @@ func (l *lab) isGuarded(cluster *v1beta2.GarageCluster) {
 	}).Should(gomega.Succeed())
 }
 
-// sawAll fails unless the calls were among those that matter.
+// expectRolloutCalls checks that crash injection covered the essential calls.
 func sawAll(t *testing.T, r *crashinject.Reaper) {
 	t.Helper()
 	applied := false
@@ -92,28 +91,27 @@ func sawAll(t *testing.T, r *crashinject.Reaper) {
 			{Step: rolling + " of " + node, Verb: http.MethodDelete, Object: "pods/" + render.PodName(node)},
 		} {
 			if !r.Saw(wanted) {
-				t.Errorf("no call was %s", wanted)
+				t.Errorf("crash injection never saw %s", wanted)
 			}
 		}
 		applied = applied || r.Saw(crashinject.Call{Step: growing, Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node})
 	}
 	if !applied {
-		t.Error("no controller was ended as it applied a layout")
+		t.Error("crash injection never saw ApplyClusterLayout")
 	}
 }
 
-// all says that each call has had its crashes.
 func all(r *crashinject.Reaper) bool {
 	_, due, fired := r.Count()
 	return fired == due
 }
 
-// whenever says that a call may come up whichever Pod is being replaced: what is seen of nodes, members that connect, events.
+// occursInAnyStep reports whether a call is independent of the Pod being replaced.
 func whenever(verb, object string) bool {
 	return object == crashinject.Events || object == connecting || verb == http.MethodPut && strings.HasPrefix(object, "garagenodes/")
 }
 
-// underWay is the node whose Pod a status is about to say is being replaced, or the step of a drain.
+// currentStep extracts the node being replaced, or the drain phase, from a status write.
 func underWay(object string, body []byte) (string, bool) {
 	var cluster v1beta2.GarageCluster
 	if !strings.HasPrefix(object, "garageclusters/") || json.Unmarshal(body, &cluster) != nil {
@@ -125,7 +123,7 @@ func underWay(object string, body []byte) (string, bool) {
 	return cmp.Or(cluster.Status.StorageRollout.GarageNodeName, cluster.Status.StorageDrain.Step), true
 }
 
-// named is what the Pods that look at disks are called, each of which has a name of its own.
+// stableName strips the unique suffix from the name of a disk-scan Pod.
 func named(object string) string {
 	if of, _, looks := strings.Cut(object, "-listing-"); looks {
 		return of + "-listing"
@@ -133,8 +131,8 @@ func named(object string) string {
 	return object
 }
 
-// newReaper makes one that ends controllers before and after each call with an effect, and loses the replies to those and to each
-// question in each step. A sample has one of the three at each call with an effect, and one of 32 questions, by the sum of the words.
+// newInjector crashes the controller before and after each mutating call, and drops the reply to each call. When
+// sampling, it applies one of those three faults per mutating call and drops one in 32 reads.
 func newReaper() *crashinject.Reaper {
 	return crashinject.New(crashinject.Options{Anytime: whenever, Part: underWay, Named: named, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
 		due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
@@ -151,17 +149,16 @@ func newReaper() *crashinject.Reaper {
 	}})
 }
 
-// effect says that a call does something. Garage is also asked with POST.
+// isMutating reports whether a call changes state. Some Garage queries use POST.
 func effect(c crashinject.Call) bool {
 	endpoint, _, _ := strings.Cut(c.Object, " ")
 	return c.Effect() && !slices.Contains([]string{"ListWorkers", "GetWorkerVariable", "PreviewClusterLayoutChanges"}, endpoint)
 }
 
-// tell tells what there was.
 func tell(t *testing.T, r *crashinject.Reaper) {
 	t.Helper()
 	for _, left := range r.Left() {
-		fmt.Printf("crash that did not come up: %s\n", left)
+		fmt.Printf("crash point not reached: %s\n", left)
 	}
 	calls, due, fired := r.Count()
 	violations := "0 violations"
@@ -172,14 +169,13 @@ func tell(t *testing.T, r *crashinject.Reaper) {
 		calls, t.Name(), r.Fired(crashinject.Before)+r.Fired(crashinject.After), r.Fired(crashinject.Lost), fired, due, violations)
 }
 
-// through has controllers go on until it has come to that, each ended at the first call at which none was ended before, until
-// one gets there without that.
+// runWithCrashes starts controllers, crashing each at the next untested call, until one satisfies the condition.
 func (l *lab) through(r *crashinject.Reaper, o controllerOptions, until func(gomega.Gomega)) {
 	l.Helper()
 	r.Through(l.victim(o), l.getsThere(until))
 }
 
-// victim begins a controller in the reaper's hands.
+// victim returns a function that starts a controller under crash injection.
 func (l *lab) victim(o controllerOptions) func(*crashinject.Victim) (stop func()) {
 	return func(v *crashinject.Victim) func() {
 		o.transport, o.admin = v.Through, v.Asking(&http.Transport{DisableKeepAlives: true}, l.asked)
@@ -187,7 +183,7 @@ func (l *lab) victim(o controllerOptions) func(*crashinject.Victim) (stop func()
 	}
 }
 
-// getsThere waits until it has come to that, or the controller is dead.
+// untilDoneOrCrashed returns a function that waits for the condition or for the controller to crash.
 func (l *lab) getsThere(until func(gomega.Gomega)) func(dead <-chan struct{}) {
 	return func(dead <-chan struct{}) {
 		l.Eventually(func(g gomega.Gomega) {
@@ -196,14 +192,14 @@ func (l *lab) getsThere(until func(gomega.Gomega)) func(dead <-chan struct{}) {
 			default:
 				until(g)
 			}
-		}, 2*wait).Should(gomega.Succeed()) // a drain has clocks of its own
+		}, 2*wait).Should(gomega.Succeed()) // a drain includes fixed delays
 	}
 }
 
-// connecting is asked of whichever member sees the fewest.
+// connecting is not attributed to a node, because its target varies.
 const connecting = "ConnectClusterNodes"
 
-// asked is what a request asks of which node.
+// describeRequest returns an Admin API request's endpoint and target node.
 func (l *lab) asked(request *http.Request) string {
 	if strings.HasSuffix(request.URL.Path, connecting) {
 		return connecting
@@ -217,7 +213,7 @@ func (l *lab) asked(request *http.Request) string {
 	return request.URL.Path
 }
 
-// rests says that the GarageCluster is at rest.
+// converged asserts that the GarageCluster is ready and rolled out at its current generation.
 func (l *lab) rests(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
 		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// One manifest becomes a store: three identities, one version of the layout, and every Pod in the S3 Service.
+// One manifest yields three node IDs, a single layout version, and an S3 Service with every Pod.
 func TestOneManifestBecomesAStore(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -29,7 +29,7 @@ func TestOneManifestBecomesAStore(t *testing.T) {
 	l.isReady(cluster)
 	t.Logf("ready in %s", time.Since(begun).Round(100*time.Millisecond))
 	if version := cluster.Status.LayoutVersion; version == nil || *version != 1 {
-		t.Errorf("the layout's version is %v, and all roles come at once", version)
+		t.Errorf("layout version = %v, want all roles assigned in version 1", version)
 	}
 	identities := map[string]bool{}
 	for name, node := range l.nodes() {
@@ -48,15 +48,15 @@ func TestOneManifestBecomesAStore(t *testing.T) {
 	}).Should(gomega.Succeed())
 }
 
-// More replicas are one edit. Six nodes more come in a version or two, not in six: Garage would look for blocks that have not moved yet only
-// where the last five versions had them. With one copy of everything that shows soonest: every object can be read at once.
+// Six new nodes must join in few layout versions, because Garage searches only the last five for blocks that have not
+// moved yet. With replication factor 1, too many versions would make objects unreadable.
 func TestManyNodesJoin(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Replication.Factor, cluster.Spec.Storage.Replicas = 1, new(int32(1))
-		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "1m"} // a block is looked for twice that long after its row came
+		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "1m"} // Garage fetches a block after twice this timeout
 	})
 	l.isReady(cluster)
 	bucket, err := realgarage.NewBucket(t.Context(), l.server(0), "bucket")
@@ -82,7 +82,7 @@ func TestManyNodesJoin(t *testing.T) {
 	}
 	readable()
 
-	// With one copy of each block the next version waits until those have moved that the last one has sent on their way.
+	// With replication factor 1, the next layout change waits until the blocks have moved.
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(8)) })
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
@@ -92,7 +92,7 @@ func TestManyNodesJoin(t *testing.T) {
 	readable()
 }
 
-// A node that no machine has room for holds nobody, not even a rollout, and goes when it is not asked for any more.
+// An unschedulable new node blocks neither a rollout nor the scale-down that removes it.
 func TestANodeThatNeverStarts(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -119,6 +119,6 @@ func TestANodeThatNeverStarts(t *testing.T) {
 	l.Eventually(l.nodes).Should(gomega.HaveLen(3))
 	l.isReady(cluster)
 	if version := *cluster.Status.LayoutVersion; version != 1 {
-		t.Errorf("version %d of the layout, and nothing came of it", version)
+		t.Errorf("layout version = %d, want 1", version)
 	}
 }

@@ -1,3 +1,3 @@
-// Package garagecluster tests the Garage controller as it is shipped: in the test's own process, under exactly the shipped
-// role, against a real API server and real Garage processes. Only the kubelets are simulated.
+// Package garagecluster tests the Garage controller against a real API server and real Garage processes. The controller
+// runs in the test process with the chart's RBAC permissions. Only the kubelets are simulated.
 package garagecluster

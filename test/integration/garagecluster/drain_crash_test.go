@@ -28,16 +28,16 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// What is brought about of a drain.
+// Drain operations under crash injection.
 const (
 	draining    = "drain"
-	withdrawing = "drain called off early"
-	restoring   = "drain called off late"
+	withdrawing = "drain cancelled early"
+	restoring   = "drain cancelled late"
 )
 
-// TestDrainKilledAtEveryCall takes a node away, and ends the controller as TestKilledAtEveryCall does. A first drain is called off
-// when its removal is staged, a second one when it is applied; the third goes to its end. Each time there is exactly one more version
-// of the layout for what was done, every object can be read, no other Pod is stopped, and nothing of somebody else's is touched.
+// Three drains run under crash injection: one cancelled while the removal is staged, one cancelled after it is applied,
+// and one to completion. Each layout change must create exactly one version, every object must stay readable, and no
+// other Pod or foreign object may be touched.
 func TestDrainKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -76,7 +76,7 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 		l.through(r, o, func(g gomega.Gomega) {
 			l.drainedNothing(g)
 			g.Expect(l.nodes()).To(gomega.HaveLen(3))
-			g.Expect(l.claims()).To(gomega.HaveLen(6 + 1)) // and the one that is foreign
+			g.Expect(l.claims()).To(gomega.HaveLen(6 + 1)) // includes the foreign PVC
 		})
 		l.hasVersion(version+1, 3)
 		l.keeps(0, 1, 2)
@@ -99,7 +99,7 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 	tell(t, r)
 }
 
-// sawDrain fails unless the calls were among those that matter.
+// expectDrainCalls checks that crash injection covered the essential calls.
 func sawDrain(t *testing.T, r *crashinject.Reaper, source string) {
 	t.Helper()
 	for step, calls := range map[string][]crashinject.Call{
@@ -115,19 +115,18 @@ func sawDrain(t *testing.T, r *crashinject.Reaper, source string) {
 	} {
 		for _, wanted := range calls {
 			if wanted.Step = draining + " of " + step; !r.Saw(wanted) {
-				t.Errorf("no call was %s", wanted)
+				t.Errorf("crash injection never saw %s", wanted)
 			}
 		}
 	}
 }
 
-// seen is the GarageCluster as it is.
 func (l *drainLab) seen(g gomega.Gomega) *v1beta2.GarageCluster {
 	g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(l.cluster), l.cluster)).To(gomega.Succeed())
 	return l.cluster
 }
 
-// drainedNothing says that no node is being taken away any more, the GarageCluster is at rest, and nobody looks at disks.
+// drainIdle asserts that the cluster has converged with no drain and no disk-scan Pod.
 func (l *drainLab) drainedNothing(g gomega.Gomega) {
 	l.rests(l.cluster)(g)
 	found := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
@@ -142,7 +141,7 @@ func (l *drainLab) drainedNothing(g gomega.Gomega) {
 	}
 }
 
-// settledAt waits until the layout of so many nodes is taken over, and is its version.
+// settledAt waits for a settled layout with the given number of nodes and returns its version.
 func (l *lab) settledAt(nodes int) (version uint64) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
@@ -162,7 +161,6 @@ func (l *lab) settledAt(nodes int) (version uint64) {
 	return version
 }
 
-// hasVersion holds that the layout of so many nodes is of a version.
 func (l *lab) hasVersion(wanted uint64, nodes int) {
 	l.Helper()
 	if version := l.settledAt(nodes); version != wanted {
@@ -170,8 +168,8 @@ func (l *lab) hasVersion(wanted uint64, nodes int) {
 	}
 }
 
-// disturb makes what is somebody else's, with the label of the GarageCluster, and writes some of it over and over: the controller is
-// woken by that.
+// createForeignObjects creates objects that have the cluster's label but another owner. It keeps updating one of them
+// to trigger reconciles.
 func (l *drainLab) disturb() []client.Object {
 	l.Helper()
 	about := metav1.ObjectMeta{Namespace: l.namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName}}
@@ -197,7 +195,7 @@ func (l *drainLab) disturb() []client.Object {
 	return []client.Object{config, claim}
 }
 
-// untouched holds that these are there, and the controller has never written them.
+// expectUntouched checks that the objects exist and that the controller never wrote them.
 func (l *drainLab) untouched(objects []client.Object) {
 	l.Helper()
 	for _, was := range objects {
@@ -207,7 +205,7 @@ func (l *drainLab) untouched(objects []client.Object) {
 			return strings.HasPrefix(by.Manager, garagecontroller.Owner)
 		})
 		if is.GetUID() != was.GetUID() || is.GetDeletionTimestamp() != nil || touched {
-			l.Errorf("%T %s is not as it was: %+v", is, is.GetName(), is.GetManagedFields())
+			l.Errorf("%T %s was modified: %+v", is, is.GetName(), is.GetManagedFields())
 		}
 	}
 }

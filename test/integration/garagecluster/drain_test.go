@@ -26,7 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-// A drainLab is one of four nodes in which drains do not take long, with objects on it.
+// A drainFixture is a four-node cluster with objects and shortened drain delays.
 type drainLab struct {
 	*lab
 	cluster *v1beta2.GarageCluster
@@ -35,19 +35,19 @@ type drainLab struct {
 	objects map[string][]byte
 }
 
-// startDrains makes a lab with a controller, which runs until stop is called.
+// startDrains returns a drainFixture whose controller runs until stop is called.
 func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainLab, stop func()) {
 	t.Helper()
 	l = &drainLab{lab: startServers(t, kubelet.ShortDelayGarageFromEnv(t)), clock: fastclock.Clock{}}
 	stop = l.startController(controllerOptions{clock: l.clock})
 	l.cluster, l.objects, l.bucket = l.filled(append(changes, func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"} // a block is checked twice that long after it was written
+		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"} // Garage checks a written block after twice this timeout
 		cluster.Spec.Blocks = v1beta2.BlocksSpec{Size: new(resource.MustParse("64Ki"))}
 	})...)
 	return l, stop
 }
 
-// filled is a GarageCluster of four nodes with objects on them. The claims of a node that is taken away go with it.
+// clusterWithObjects creates a four-node cluster with whenScaled: Delete and writes objects to it.
 func (l *lab) filled(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
 	l.Helper()
 	cluster := l.cluster(append(changes, l.withToken(), func(cluster *v1beta2.GarageCluster) {
@@ -58,7 +58,7 @@ func (l *lab) filled(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCl
 	bucket, err := realgarage.NewBucket(l.Context(), l.server(0), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	objects := map[string][]byte{}
-	for i := range 40 { // of one small block up to nine
+	for i := range 40 { // one to nine blocks each
 		name := fmt.Sprintf("object-%d", i)
 		objects[name] = []byte(strings.Repeat(name+" has blocks of its own ", 1+i*500))
 		l.Eventually(func() error { return bucket.Put(l.Context(), l.server(i%4), name, objects[name]) }).Should(gomega.Succeed())
@@ -67,8 +67,8 @@ func (l *lab) filled(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCl
 	return cluster, objects, bucket
 }
 
-// inTrees waits until these servers have all their rows in the trees by which tables are compared. A row that comes to a tree late is left
-// behind on a node that loses its role.
+// waitForMerkleTrees waits until the servers' table queues are empty. The layout sync would miss a queued row and leave
+// it on the draining node.
 func (l *lab) inTrees(servers ...*realgarage.Server) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
@@ -86,23 +86,21 @@ func (l *lab) inTrees(servers ...*realgarage.Server) {
 	}).Should(gomega.Succeed())
 }
 
-// leftBehind is how long a drain may take: rows that a node was left with, since another one did not answer in time, it compares again after
-// ten minutes.
+// drainTimeout allows for one failed row offload, which Garage retries after ten minutes.
 const leftBehind = 15 * time.Minute
 
-// keeps holds that every object can be read through each of these nodes.
+// expectReadable checks that every object is readable through each of the given nodes.
 func (l *drainLab) keeps(ordinals ...int) {
 	l.Helper()
 	for name, content := range l.objects {
 		for _, i := range ordinals {
 			if got, err := l.bucket.Get(l.Context(), l.server(i), name); err != nil || string(got) != string(content) {
-				l.Errorf("node %d does not have %s: %v", i, name, err)
+				l.Errorf("node %d cannot serve %s: %v", i, name, err)
 			}
 		}
 	}
 }
 
-// scale changes the number of nodes in the spec.
 func (l *lab) scale(cluster *v1beta2.GarageCluster, replicas int32) {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
@@ -111,7 +109,6 @@ func (l *lab) scale(cluster *v1beta2.GarageCluster, replicas int32) {
 	l.Expect(l.client.Patch(l.Context(), scaled, client.MergeFrom(cluster))).To(gomega.Succeed())
 }
 
-// says waits until a condition of the GarageCluster has the reason.
 func (l *lab) says(cluster *v1beta2.GarageCluster, kind, reason string) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
@@ -122,8 +119,8 @@ func (l *lab) says(cluster *v1beta2.GarageCluster, kind, reason string) {
 	}, leftBehind).Should(gomega.Succeed())
 }
 
-// A node that is not asked for any more is drained to the end, and every object is still there. Asked for again it takes up its disk: it is
-// who it was, has a role again, and serves. Fewer nodes than copies are refused. (The killed drains have the claims go with the node.)
+// A scale-down drains the node without losing objects, and is blocked below the replication factor. Scaling up again
+// reuses the retained PVCs and node ID. TestDrainKilledAtEveryCall covers PVC deletion.
 func TestScaleDownAndUpAgain(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t)
@@ -155,8 +152,8 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l.keeps(0, 1, 2, 3)
 }
 
-// A store that is deleted in the middle of a drain keeps every disk, whatever becomes of those that are drained. Made again with as few nodes
-// as were asked for last it says which disk is missing.
+// Deleting a cluster during a drain retains every PVC, despite whenScaled: Delete. A recreated, smaller cluster warns
+// about the unused PVCs.
 func TestStoreIsDeletedInADrain(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
@@ -174,23 +171,22 @@ func TestStoreIsDeletedInADrain(t *testing.T) {
 	l.Eventually(func(g gomega.Gomega) {
 		ready := meta.FindStatusCondition(l.seen(g).Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
-		g.Expect(ready.Message).To(gomega.ContainSubstring("no node runs data-garage-storage-3-0, metadata-garage-storage-3-0"))
+		g.Expect(ready.Message).To(gomega.ContainSubstring("may hold the only replica of some data: data-garage-storage-3-0, metadata-garage-storage-3-0"))
 	}).Should(gomega.Succeed())
 	l.hasClaims(claims)
 }
 
-// hasClaims holds that the claims are those that there were.
 func (l *lab) hasClaims(before map[string]corev1.PersistentVolumeClaim) {
 	l.Helper()
 	after := l.claims()
 	for name, was := range before {
 		if is := after[name]; is.UID != was.UID || is.DeletionTimestamp != nil {
-			l.Errorf("claim %s is not what it was", name)
+			l.Errorf("PVC %s was deleted or replaced", name)
 		}
 	}
 }
 
-// A drain that is called off after the role has gone gives the role back, and takes the proof back if there was one.
+// Cancelling after the removal restores the role and leaves no proof.
 func TestDrainIsCalledOff(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t)
@@ -203,13 +199,13 @@ func TestDrainIsCalledOff(t *testing.T) {
 	l.isReady(cluster)
 	node := l.nodes()["garage-storage-1"]
 	if !*node.Status.InLayout || node.Status.DrainProof.NodeID != "" || meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionDrainPrepared) != nil {
-		t.Errorf("garage-storage-1 is not what it was: %+v", node.Status)
+		t.Errorf("garage-storage-1 was not restored: %+v", node.Status)
 	}
 	l.keeps(1)
 }
 
-// A role that somebody takes away by hand comes back once the others have copied what they were to have: with one copy of each block,
-// everything is still there.
+// A manually removed role is restored after the other nodes have copied their blocks, with no loss even at replication
+// factor 1.
 func TestRoleIsTakenByHand(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
@@ -227,7 +223,7 @@ func TestRoleIsTakenByHand(t *testing.T) {
 	l.keeps(0, 1, 2, 3)
 }
 
-// takeRole takes a role away as a person would.
+// removeRoleOf removes a node's role directly through the Admin API.
 func (l *drainLab) takeRole(ordinal int) {
 	l.Helper()
 	api, err := adminapi.New(l.server(0).Admin, realgarage.Token, nil)
@@ -239,7 +235,6 @@ func (l *drainLab) takeRole(ordinal int) {
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 }
 
-// repaired holds that a node has looked for blocks that it lacks, to the end.
 func (l *drainLab) repaired(ordinal int) {
 	l.Helper()
 	api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
@@ -248,11 +243,10 @@ func (l *drainLab) repaired(ordinal int) {
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	name, _ := adminapi.RepairBlocks.Worker()
 	if !slices.ContainsFunc(answer.Value, func(w adminapi.Worker) bool { return w.Name == name && w.State == adminapi.WorkerDone }) {
-		l.Errorf("node %d has not looked for blocks that it lacks: %+v", ordinal, answer.Value)
+		l.Errorf("node %d has no finished block repair: %+v", ordinal, answer.Value)
 	}
 }
 
-// mark has a node be taken away, or not any more.
 func (l *lab) mark(name, value string) {
 	l.Helper()
 	node := l.nodes()[name]

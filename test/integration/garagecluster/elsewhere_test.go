@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-// A node that runs elsewhere is drained on a person's word, asked through the others, and may be deleted then.
+// With AssumeConsistent, an external node is drained through the other members and can then be deleted.
 func TestANodeElsewhereIsDrained(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) {
@@ -40,8 +40,8 @@ func TestANodeElsewhereIsDrained(t *testing.T) {
 
 	l.mark("elsewhere", "true")
 	l.says(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonCompleted)
-	if got := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady).Message; !strings.HasPrefix(got, "elsewhere runs elsewhere, so that nobody looks at its disks") {
-		t.Errorf("the condition says %s", got)
+	if got := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady).Message; !strings.HasPrefix(got, "elsewhere is external, so its disks are not scanned") {
+		t.Errorf("unexpected condition message: %s", got)
 	}
 	l.Expect(l.deleteNode("elsewhere")).To(gomega.Succeed())
 	l.Eventually(func() bool { _, exists := l.nodes()["elsewhere"]; return exists }, time.Minute).Should(gomega.BeFalse())

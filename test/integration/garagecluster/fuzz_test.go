@@ -19,12 +19,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// seed is what the specs are made from: the same every time.
+// seed makes the generated specs deterministic.
 const seed = 20261221
 
-// TestRandomSpecs hands specs to the API server that a person, or a program, might get wrong. One that is refused has its field
-// named. One that is accepted either brings what runs its nodes into being, or the GarageCluster says which field, or which Secret, is in
-// the way. In the end one good GarageCluster is looked after like any other: nobody's spec is in another's way.
+// Every random spec must be rejected with a field path, produce its workloads, or get a condition that names the field
+// or Secret at fault. Invalid clusters must not block the reconciliation of a valid one.
 func TestRandomSpecs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -33,7 +32,7 @@ func TestRandomSpecs(t *testing.T) {
 	accepted := specfuzz.Create(t, l.client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.namespace,
 		specDice{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	good := l.cluster()
-	l.Eventually(func() string { return l.runs(good) }).Should(gomega.BeEmpty(), "another's spec is in the way")
+	l.Eventually(func() string { return l.runs(good) }).Should(gomega.BeEmpty(), "an invalid cluster blocks the valid one")
 	held, refused := 0, 0
 	for name, sent := range accepted {
 		var why string
@@ -50,7 +49,7 @@ func TestRandomSpecs(t *testing.T) {
 			g.Expect(l.runs(&cluster)).To(gomega.BeEmpty(), ready.Message)
 		}).Should(gomega.Succeed(), specfuzz.Text(sent))
 		switch {
-		case why == "": // carried out
+		case why == "": // reconciled
 		case !strings.Contains(why, "spec.") && !strings.Contains(why, "Secret "):
 			t.Errorf("no field and no Secret in %q\n%s", why, specfuzz.Text(sent))
 		case strings.Contains(why, "is invalid"):
@@ -62,7 +61,7 @@ func TestRandomSpecs(t *testing.T) {
 	specfuzz.Fair(t, len(accepted), held, refused)
 }
 
-// runs says which of a GarageCluster's StatefulSets is not there; empty for none.
+// missingStatefulSet returns the name of a StatefulSet that the cluster lacks, or "".
 func (l *lab) runs(cluster *v1beta2.GarageCluster) (missing string) {
 	for ordinal := range int(*cluster.Spec.Storage.Replicas) {
 		name := render.NodeName(cluster.Name, ordinal)
@@ -77,17 +76,16 @@ func (l *lab) runs(cluster *v1beta2.GarageCluster) (missing string) {
 	return ""
 }
 
-// specDice make specs.
 type specDice struct{ specfuzz.Dice }
 
-// A field is one that a spec may have, with values: good, refused by the schema, refused by the controller, and refused by the API server
-// in an object that is made of it.
+// A field lists candidate values for a spec field. Some are valid. Others are rejected by the schema, by the
+// controller, or by the API server in a rendered object.
 type field struct {
 	name   string
 	values []any
 }
 
-// some puts each field in, one time out of n.
+// some sets each field with probability 1/n.
 func (d specDice) some(into map[string]any, n int, fields ...field) map[string]any {
 	for _, f := range fields {
 		d.Maybe(into, n, f.name, func() any { return d.One(f.values...) })

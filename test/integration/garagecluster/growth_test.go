@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// Larger disks are one edit. While the StorageClass does not let claims grow nothing is written, and that is said; then the claims
-// grow, and when all of them have, the layout counts with it, in one version.
+// While the StorageClass forbids expansion, the operator reports it and changes nothing. Once allowed, all PVCs expand
+// and the layout capacity follows in a single version.
 func TestDisksGrow(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -31,7 +31,7 @@ func TestDisksGrow(t *testing.T) {
 	})
 	l.isReady(cluster)
 	grown := cluster.DeepCopy()
-	edit := `{"spec":{"storage":{"metadata":{"size":"2Gi"},"data":{"size":"2.8Gi"}}}}` // no whole number of bytes
+	edit := `{"spec":{"storage":{"metadata":{"size":"2Gi"},"data":{"size":"2.8Gi"}}}}` // a fractional number of bytes
 	l.Expect(l.client.Patch(t.Context(), grown, client.RawPatch(types.MergePatchType, []byte(edit)))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(grown), grown)).To(gomega.Succeed())
@@ -44,9 +44,9 @@ func TestDisksGrow(t *testing.T) {
 
 	class.AllowVolumeExpansion = new(true)
 	l.Expect(l.client.Update(t.Context(), class)).To(gomega.Succeed())
-	// A user may give one node more than the others have: that stays, and holds nothing else.
+	// A larger size on one GarageNode is kept and does not block the others.
 	l.editNode("garage-storage-1", func(node *v1beta1.GarageNode) { node.Spec.Storage.Data.Size = new(resource.MustParse("4Gi")) })
-	awake := grown.DeepCopy() // a class is looked at once a minute
+	awake := grown.DeepCopy() // trigger a reconcile, since StorageClasses are only polled
 	awake.Annotations = map[string]string{"example.com/awake": "true"}
 	l.Expect(l.client.Patch(t.Context(), awake, client.MergeFrom(grown))).To(gomega.Succeed())
 	l.Eventually(func() string { return l.sizes("metadata") + l.sizes("data") + l.capacities() }).
@@ -63,7 +63,7 @@ func (l *lab) editNode(name string, change func(*v1beta1.GarageNode)) {
 	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
 }
 
-// sizes are what the claims for a volume ask for and have, node by node.
+// sizes formats the requested and actual size of each node's PVC for a volume.
 func (l *lab) sizes(volume string) string {
 	l.Helper()
 	text := ""
@@ -75,7 +75,7 @@ func (l *lab) sizes(volume string) string {
 	return text
 }
 
-// capacities are the layout's version and its roles' capacities.
+// capacities formats the layout version and the capacity of each role.
 func (l *lab) capacities() string {
 	l.Helper()
 	layout, err := l.admin("garage-storage-0-0").GetClusterLayout(l.Context())

@@ -24,8 +24,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-// A node whose metadata disk comes back empty starts as somebody else, without a complaint. It gets no role, no requests, and
-// the identity that is on record stays.
+// With an empty metadata volume, Garage silently generates a new node ID. That process must get no role and no
+// requests, and the recorded ID must not change.
 func TestADiskThatComesBackEmpty(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -53,7 +53,7 @@ func TestADiskThatComesBackEmpty(t *testing.T) {
 	}
 }
 
-// What somebody else has staged is neither applied nor dropped: it is named, and a change waits until it is gone.
+// Foreign staged changes are reported, never applied or reverted, and block the operator's own layout change.
 func TestSomebodyElseStages(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -92,7 +92,7 @@ func TestSomebodyElseStages(t *testing.T) {
 	}
 }
 
-// A store at rest is looked at, and nothing is written but that the machine's disk has filled up by a percent.
+// In steady state the only writes are updates of disk usage.
 func TestAtRest(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -115,7 +115,7 @@ func TestAtRest(t *testing.T) {
 		g.Expect(l.client.List(t.Context(), &serving, client.InNamespace(l.namespace), client.HasLabels{v1beta2.LabelS3Member})).To(gomega.Succeed())
 		g.Expect(serving.Items).To(gomega.HaveLen(3))
 	}).Should(gomega.Succeed())
-	// What a member comes to know of others by gossip is told once, at a look that may be a minute later.
+	// Hostnames and addresses spread by gossip, so they can reach the status a minute later.
 	l.Eventually(func(g gomega.Gomega) {
 		for _, node := range l.nodes() {
 			g.Expect(node.Status.Hostname).NotTo(gomega.BeEmpty())
@@ -129,7 +129,7 @@ func TestAtRest(t *testing.T) {
 	}).Should(gomega.BeZero())
 	before := l.nodes()
 	l.requests.Take()
-	<-time.After(75 * time.Second) // a look each minute
+	<-time.After(75 * time.Second) // covers one periodic reconcile
 	disks, after := 0, l.nodes()
 	for name, was := range before {
 		is := after[name]
@@ -138,10 +138,10 @@ func TestAtRest(t *testing.T) {
 		}
 	}
 	if n := l.writes(); n != disks {
-		t.Errorf("%d writes at rest, and %d for the disk:\n%s", n, disks, cmp.Diff(before, after))
+		t.Errorf("%d writes in steady state, want %d for disk usage:\n%s", n, disks, cmp.Diff(before, after))
 	}
 
-	// A budget that is not wanted any more would go on refusing evictions.
+	// A disabled PodDisruptionBudget must be deleted, or it would keep blocking evictions.
 	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.BudgetName(clusterName)}}
 	l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget)).To(gomega.Succeed())
 	without := cluster.DeepCopy()
@@ -152,7 +152,7 @@ func TestAtRest(t *testing.T) {
 	}).Should(gomega.BeTrue())
 }
 
-// writes are those of the controller since the last look, but for its events.
+// writes counts the controller's writes since the last call, excluding events.
 func (l *lab) writes() int {
 	n := 0
 	for request, times := range l.requests.Take() {
@@ -164,8 +164,8 @@ func (l *lab) writes() int {
 	return n
 }
 
-// Something stands in the way of a new node, and stays there. The store serves on: a Pod that is replaced meanwhile finds its configuration, though
-// somebody has deleted that, and gets requests again.
+// A foreign PVC blocks a new node, but the existing nodes are still reconciled: a deleted ConfigMap is recreated and a
+// replaced Pod rejoins the S3 Service.
 func TestAnObjectInTheWayOfANewNode(t *testing.T) {
 	t.Parallel()
 	l := start(t)

@@ -40,13 +40,13 @@ import (
 func TestMain(m *testing.M) { env.Parallel(m, 6) }
 
 const (
-	// wait bounds whatever has to happen, on a machine that has much else to do.
+	// wait is the default timeout, generous enough for a busy host.
 	wait = 5 * time.Minute
-	// image is the Garage that runs where a test is not about versions.
+	// image is the default Garage image.
 	image = "dxflrs/garage:v2.4.1"
 )
 
-// A lab is a namespace of the test's own with everything that looks after it.
+// A fixture is a test's own namespace, with its clients and simulated kubelet.
 type lab struct {
 	testing.TB
 	*gomega.WithT
@@ -54,12 +54,12 @@ type lab struct {
 	client    client.Client // as administrator, uncached
 	namespace string
 	kubelet   *kubelet.Kubelet
-	// user is who the controller is to the API server, and requests are what it asks of it.
+	// user holds the controller's credentials, and requests records its API calls.
 	user     *rest.Config
 	requests env.Requests
 }
 
-// start makes a lab with real servers and the controller, which sees the lab's namespace alone.
+// start returns a fixture with real servers and a controller that watches only its namespace.
 func start(tb testing.TB) *lab {
 	tb.Helper()
 	l := startServers(tb, kubelet.ShortDelayGarageFromEnv(tb))
@@ -67,7 +67,7 @@ func start(tb testing.TB) *lab {
 	return l
 }
 
-// startServers makes a lab without a controller.
+// startServers returns a fixture without a controller.
 func startServers(tb testing.TB, servers map[string]string) *lab {
 	tb.Helper()
 	l := newLab(tb)
@@ -80,19 +80,19 @@ func startServers(tb testing.TB, servers map[string]string) *lab {
 	return l
 }
 
-// newLab makes a lab in which nothing runs.
+// newFixture returns a fixture with no kubelet and no controller.
 func newLab(tb testing.TB) *lab {
 	tb.Helper()
 	l := &lab{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
 	l.client, l.namespace = l.env.Client, l.env.Namespace(tb)
-	// The controller has the rights of the chart's ServiceAccount and no other.
+	// The controller gets exactly the RBAC permissions of the chart's ServiceAccount.
 	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
 	l.user = l.env.UserWithRole(tb, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace}, Rules: there}, &rbacv1.ClusterRole{Rules: everywhere})
 	l.user.Wrap(l.requests.Through)
 	return l
 }
 
-// look is what the controller's own image does in a drain.
+// scanDisks stands in for the disk-scan Pod's command.
 func look(args []string, folder func(string) (string, error)) (message string, code int32) {
 	var directories []string
 	for _, path := range args[1:] {
@@ -109,14 +109,13 @@ func look(args []string, folder func(string) (string, error)) (message string, c
 	return found.Say(), 0
 }
 
-// controllerOptions are what a test may change about the controller.
 type controllerOptions struct {
-	// api wraps what reads from the cache and writes, and what reads from the API server.
+	// api wraps the cached client and the uncached reader.
 	api func(client.Client, client.Reader) (client.Client, client.Reader)
 	// transport wraps the connections to the API server, and admin carries the requests to the Admin APIs.
 	transport func(http.RoundTripper) http.RoundTripper
 	admin     http.RoundTripper
-	// clock is another one than the machine's.
+	// clock replaces the real clock.
 	clock clock.PassiveClock
 }
 
@@ -142,16 +141,15 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 	})
 }
 
-// clusterName is the name of the one GarageCluster in a lab.
 const clusterName = "garage"
 
-// clusterOf is one with an image of its own.
+// clusterOf creates a GarageCluster with the given image.
 func (l *lab) clusterOf(image string) *v1beta2.GarageCluster {
 	l.Helper()
 	return l.cluster(func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = image })
 }
 
-// cluster is a GarageCluster of three nodes, as small as they can be, unless a change says otherwise.
+// cluster creates a minimal three-node GarageCluster with the given changes.
 func (l *lab) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.GarageCluster {
 	l.Helper()
 	size := resource.MustParse("1Gi")
@@ -170,7 +168,7 @@ func (l *lab) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.GarageCl
 	return cluster
 }
 
-// withToken makes the Secret token with the token that tests ask with, and is the change that has a GarageCluster use it.
+// withToken creates a Secret with the tests' admin token and returns a change that makes a cluster use it.
 func (l *lab) withToken() func(*v1beta2.GarageCluster) {
 	l.Helper()
 	l.Expect(l.client.Create(l.Context(), &corev1.Secret{
@@ -181,7 +179,7 @@ func (l *lab) withToken() func(*v1beta2.GarageCluster) {
 	}
 }
 
-// isReady waits until the GarageCluster is Ready at its present generation.
+// waitReady waits until the GarageCluster is Ready at its current generation.
 func (l *lab) isReady(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
@@ -193,7 +191,7 @@ func (l *lab) isReady(cluster *v1beta2.GarageCluster) {
 	}).Should(gomega.Succeed())
 }
 
-// nodes are the GarageNodes by name.
+// nodes returns the GarageNodes by name.
 func (l *lab) nodes() map[string]v1beta1.GarageNode {
 	l.Helper()
 	var list v1beta1.GarageNodeList
@@ -205,7 +203,7 @@ func (l *lab) nodes() map[string]v1beta1.GarageNode {
 	return found
 }
 
-// admin is the Admin API of a Pod, for a test that does something behind the controller's back.
+// admin returns an Admin API client for a Pod, bypassing the controller.
 func (l *lab) admin(pod string) *adminapi.Client {
 	l.Helper()
 	var secret corev1.Secret
@@ -215,7 +213,6 @@ func (l *lab) admin(pod string) *adminapi.Client {
 	return api
 }
 
-// tell writes what there is into the log of a test that failed.
 func (l *lab) tell() {
 	var clusters v1beta2.GarageClusterList
 	var nodes v1beta1.GarageNodeList

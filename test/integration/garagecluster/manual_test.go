@@ -24,7 +24,7 @@ import (
 
 const rpcSecret = "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed"
 
-// elsewhere starts a Garage that is nobody's Pod, and knows of no other.
+// startExternal starts a Garage server outside Kubernetes, with no peers.
 func (l *lab) elsewhere() *realgarage.Server {
 	l.Helper()
 	programs, err := realgarage.Programs()
@@ -42,7 +42,7 @@ func (l *lab) runElsewhere(program realgarage.Program, settings map[string]any) 
 	return servers[0]
 }
 
-// runsAt has a GarageNode stand for a server that is nobody's Pod.
+// runsAt points a GarageNode at an external server.
 func runsAt(outside *realgarage.Server, id string) func(*v1beta1.GarageNodeSpec) {
 	return func(spec *v1beta1.GarageNodeSpec) {
 		host, port, _ := net.SplitHostPort(outside.RPC)
@@ -51,7 +51,7 @@ func runsAt(outside *realgarage.Server, id string) func(*v1beta1.GarageNodeSpec)
 	}
 }
 
-// userNode is a GarageNode of a user's.
+// userNode creates a user-managed GarageNode.
 func (l *lab) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
 	l.Helper()
 	capacity := resource.MustParse("1Gi")
@@ -63,7 +63,7 @@ func (l *lab) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
 	l.Expect(l.client.Create(l.Context(), node)).To(gomega.Succeed())
 }
 
-// userClaim is a claim of a user's, and a volume of it.
+// userPVC creates a user-managed PVC and returns a volume that references it.
 func (l *lab) userClaim(name string) v1beta1.NodeVolume {
 	l.Helper()
 	l.Expect(l.client.Create(l.Context(), &corev1.PersistentVolumeClaim{
@@ -76,9 +76,9 @@ func (l *lab) userClaim(name string) v1beta1.NodeVolume {
 	return v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: name}}
 }
 
-// One store of a node that the controller makes, one of a user's with claims of the user's own, and one that runs elsewhere. The first
-// is left to the user, and nothing restarts. The store is deleted and made again: the GarageNodes are what they were. What is the
-// user's is never written.
+// The cluster has an operator-created node, a user-managed node with its own PVCs, and an external node. Switching to
+// the Manual policy restarts nothing, recreating the cluster keeps the node IDs, and the user's PVCs are never
+// modified.
 func TestNodesOfUsers(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -117,10 +117,10 @@ func TestNodesOfUsers(t *testing.T) {
 	left.Spec.LayoutPolicy = v1beta2.LayoutPolicyManual
 	l.Expect(l.client.Patch(t.Context(), left, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func() []metav1.OwnerReference { return l.nodes()["garage-storage-0"].OwnerReferences }).Should(gomega.BeEmpty())
-	l.Expect(l.nodes()["garage-storage-0"].Labels).NotTo(gomega.HaveKey(render.LabelInstance)) // by which Argo CD would delete it
+	l.Expect(l.nodes()["garage-storage-0"].Labels).NotTo(gomega.HaveKey(render.LabelInstance)) // Argo CD would prune a node with this label
 	l.isReady(left)
 	if diff := cmp.Diff(pods, l.podUIDs()); diff != "" {
-		t.Errorf("leaving a node to its user restarted something:\n%s", diff)
+		t.Errorf("switching to Manual restarted a Pod:\n%s", diff)
 	}
 
 	l.Expect(l.client.Delete(t.Context(), left)).To(gomega.Succeed())
@@ -142,8 +142,8 @@ func TestNodesOfUsers(t *testing.T) {
 	l.endOfUsers(outside)
 }
 
-// A store that lies on disks of a user's alone is deleted with its GarageNodes, and made again from the same manifests. Nothing in Kubernetes says any more
-// whose the disks were: their layout does.
+// A cluster on user-managed PVCs is deleted with its GarageNodes and recreated from the same manifests. Only the layout
+// on the disks still shows which cluster they belong to.
 func TestAStoreOnDisksOfUsersIsMadeAnew(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -168,7 +168,7 @@ func TestAStoreOnDisksOfUsersIsMadeAnew(t *testing.T) {
 			before = l.identities()
 		}
 		if diff := cmp.Diff(before, l.identities()); diff != "" {
-			t.Errorf("the %s time the identities are others:\n%s", time, diff)
+			t.Errorf("node IDs changed on the %s creation:\n%s", time, diff)
 		}
 		l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
 		l.isGone(names...)
@@ -179,7 +179,7 @@ func TestAStoreOnDisksOfUsersIsMadeAnew(t *testing.T) {
 	}
 }
 
-// endOfUsers deletes the GarageNodes of users whose GarageCluster is gone. Nothing else of theirs goes with them.
+// deleteUserNodes deletes the remaining GarageNodes and checks that the PVCs and the external server survive.
 func (l *lab) endOfUsers(outside *realgarage.Server) {
 	l.Helper()
 	for _, name := range []string{"elsewhere", "mine", "garage-storage-0"} {
@@ -188,15 +188,14 @@ func (l *lab) endOfUsers(outside *realgarage.Server) {
 	l.isGone("known")
 	for name, claim := range l.claims() {
 		if strings.HasPrefix(name, "mine-") && (len(claim.Labels) > 0 || len(claim.Annotations) > 0) {
-			l.Errorf("the user's claim %s was written: %v %v", name, claim.Labels, claim.Annotations)
+			l.Errorf("the user's PVC %s was modified: %v %v", name, claim.Labels, claim.Annotations)
 		}
 	}
 	if !outside.Running() || len(l.claims()) != 4 {
-		l.Errorf("what is the user's is not all there: %d claims", len(l.claims()))
+		l.Errorf("the external server stopped or a PVC is missing: %d PVCs", len(l.claims()))
 	}
 }
 
-// podUIDs are the UIDs of the Pods by name.
 func (l *lab) podUIDs() map[string]string {
 	l.Helper()
 	var list corev1.PodList
@@ -208,7 +207,7 @@ func (l *lab) podUIDs() map[string]string {
 	return found
 }
 
-// roles are those of the layout that a Pod shows, whose token is known.
+// roles returns the layout roles that a Pod reports. The cluster must use the tests' admin token.
 func (l *lab) roles(pod string) []adminapi.NodeRole {
 	l.Helper()
 	api, err := adminapi.New("http://"+l.kubelet.Addr(pod)+":3903", realgarage.Token, nil)

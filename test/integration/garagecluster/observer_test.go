@@ -22,34 +22,32 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-// A glance is what there is at a moment, and what every member then says of itself and of the others, asked at its own address. The
-// controller has no part in it.
+// A snapshot is the state of the cluster at one moment, observed independently of the controller.
 type glance struct {
 	at time.Time
-	// sets is how many StatefulSets there are.
+	// sets is the number of StatefulSets.
 	sets int
-	// serving are the Pods that the S3 Service sends requests to, and answering those whose process answers.
+	// serving lists the Pods in the S3 Service, and answering those whose Admin API responds.
 	serving, answering []string
-	// meshed says that every member answers and is connected to every other.
+	// meshed reports whether every member responds and is connected to all the others.
 	meshed bool
-	// not says of each member that is not whole what it lacks.
+	// problems has one entry per unhealthy member.
 	not []string
 }
 
-// whole says that every member is connected to every other, has the layout, has taken it over and calls the store healthy.
+// healthy reports whether every member is fully connected, has a settled layout, and reports a healthy cluster.
 func (g glance) whole() bool { return len(g.not) == 0 }
 
-// glances is how often the observer looks.
 const glances = 100 * time.Millisecond
 
-// An observer looks at Pods.
+// An observer takes snapshots in the background.
 type observer struct {
 	mu   sync.Mutex
 	seen []glance
 	end  func()
 }
 
-// observe has an observer look at these Pods until its end.
+// observe polls the given Pods until the observer's end is called.
 func (l *lab) observe(names ...string) *observer {
 	ctx, cancel := context.WithCancel(l.Context())
 	o := &observer{}
@@ -75,7 +73,7 @@ func (l *lab) observe(names ...string) *observer {
 	return o
 }
 
-// untilWhole waits until the observer sees all of them whole and in the S3 Service, and returns what it has seen until then.
+// waitHealthy waits until all Pods are healthy and in the S3 Service, stops the observer, and returns its snapshots.
 func (l *lab) untilWhole(o *observer) []glance {
 	l.Helper()
 	defer o.end()
@@ -90,7 +88,7 @@ func (l *lab) untilWhole(o *observer) []glance {
 	return seen
 }
 
-// glance looks once. What cannot be read is not there: the observer only ever waits for what it sees.
+// snapshot observes once. Anything unreadable counts as absent.
 func (l *lab) glance(ctx context.Context, names []string) glance {
 	var (
 		there   corev1.PodList
@@ -123,10 +121,10 @@ func (l *lab) glance(ctx context.Context, names []string) glance {
 	return now
 }
 
-// member is what one member says.
+// member is one member's part of a snapshot.
 type member struct {
 	answers, sees bool
-	// not is what it lacks to be whole; empty when it is.
+	// problem is empty if the member is healthy.
 	not string
 }
 
@@ -147,16 +145,16 @@ func ask(ctx context.Context, address string, nodes int) member {
 	}
 	health, err := api.GetClusterHealth(ctx)
 	if err != nil || health.Status != adminapi.Healthy || health.StorageNodesUp != uint64(nodes) || health.PartitionsAllOK != health.Partitions {
-		return member{answers: true, sees: true, not: fmt.Sprintf("says %+v, %v", health, err)}
+		return member{answers: true, sees: true, not: fmt.Sprintf("reports %+v, %v", health, err)}
 	}
 	history, err := api.GetClusterLayoutHistory(ctx)
 	if err != nil || history.CurrentVersion == 0 || !history.Settled() {
-		return member{answers: true, sees: true, not: fmt.Sprintf("has not taken the layout over: %+v, %v", history, err)}
+		return member{answers: true, sees: true, not: fmt.Sprintf("has an unsettled layout: %+v, %v", history, err)}
 	}
 	return member{answers: true, sees: true}
 }
 
-// first is when the observer first saw that, after a time; zero for never.
+// first returns the time of the first matching snapshot after the given time, or zero.
 func first(seen []glance, after time.Time, holds func(glance) bool) time.Time {
 	for _, now := range seen {
 		if now.at.After(after) && holds(now) {
@@ -166,8 +164,8 @@ func first(seen []glance, after time.Time, holds func(glance) bool) time.Time {
 	return time.Time{}
 }
 
-// since is when that began which held at the last glance before end, and for how long it went on without a break, though not from before
-// begin; zero if it did not hold.
+// since returns the start of the final unbroken run of matching snapshots between begin and end. It returns zero if the
+// last one does not match.
 func since(seen []glance, begin, end time.Time, holds func(glance) bool) (began time.Time) {
 	for _, now := range seen {
 		switch {
@@ -181,7 +179,7 @@ func since(seen []glance, begin, end time.Time, holds func(glance) bool) (began 
 	return began
 }
 
-// calls keeps when the controller has asked the Admin APIs for what.
+// calls records the times of the controller's Admin API calls.
 type calls struct {
 	mu sync.Mutex
 	at map[string][]time.Time
@@ -199,7 +197,7 @@ func (c *calls) RoundTrip(request *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(request)
 }
 
-// last is when something was last asked for before a time; zero for never.
+// last returns the time of the last call to the endpoint before the given time, or zero.
 func (c *calls) last(endpoint string, before time.Time) (found time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

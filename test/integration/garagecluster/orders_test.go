@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// What people ask for by annotation is done once, and they are told how it went.
+// An operation requested by annotation runs once, and its result appears in the status.
 func TestOrders(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -39,7 +39,7 @@ func TestOrders(t *testing.T) {
 	l.order(cluster, v1beta2.AnnotationSkipDeadNodes, "true", "the layout is not waiting for any dead node")
 	l.order(cluster, v1beta2.AnnotationForceLayoutApply, "true", "a layout already exists; force-layout-apply only affects the initial layout")
 
-	// All that somebody has staged is dropped, and the layout stays.
+	// revert-layout discards foreign staged changes without creating a version.
 	api := l.admin("garage-storage-2-0")
 	theirs := adminapi.Assign(adminapi.NodeID("ee00000000000000000000000000000000000000000000000000000000000000"), adminapi.Role{Zone: "theirs", Capacity: adminapi.Bytes(1 << 30)})
 	if _, err := api.UpdateClusterLayout(t.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{theirs}}); err != nil {
@@ -60,7 +60,7 @@ func TestOrders(t *testing.T) {
 	l.isReady(cluster)
 }
 
-// order sets an annotation and waits until it was followed, with that error.
+// requestOperation sets an annotation and waits for the operation to end with the given error, or "" for success.
 func (l *lab) order(cluster *v1beta2.GarageCluster, annotation, value, fails string) {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())

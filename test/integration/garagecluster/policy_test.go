@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// What the policy on DELETE lets through, by nothing but the object's own status, and by the end of its namespace.
+// The policy decides a DELETE from the GarageNode alone, and allows it while the namespace is terminating.
 func TestDeletePolicy(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -40,7 +40,7 @@ func TestDeletePolicy(t *testing.T) {
 		"back":      {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(true), DrainProof: proof(id)}, refused: true},
 		"restarted": {status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), ObservedPodUID: "p", DrainProof: proof(id)}, refused: true},
 		"exchanged": {status: v1beta1.GarageNodeStatus{NodeID: other, EverInLayout: new(true), DrainProof: proof(id)}, refused: true},
-		"nobody":    {status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}, refused: true},
+		"no-id":     {status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}, refused: true},
 		"outside":   {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true)}, refused: true},
 		"emptied":   {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}},
 		"lost":      {givenUp: true, status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)}},
@@ -80,7 +80,7 @@ func TestDeletePolicy(t *testing.T) {
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
 }
 
-// What may change together with the number of nodes.
+// The policy restricts which fields may change during a scale-down or a drain.
 func TestUpdatePolicy(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -139,8 +139,8 @@ func TestUpdatePolicy(t *testing.T) {
 		{settled, "fewer with fsync", 4, fsync, "spec.storage.dataFsync cannot change"},
 		{behind, "fewer too soon", 4, nil, "Wait until StorageRolloutReady is True for the current generation"},
 		{behind, "more", 6, zone, ""},
-		{draining, "called off", 6, nil, ""},
-		{draining, "called off, in another zone", 6, zone, "spec.zone cannot change while garage-storage-5 is draining"},
+		{draining, "cancelled", 6, nil, ""},
+		{draining, "cancelled, in another zone", 6, zone, "spec.zone cannot change while garage-storage-5 is draining"},
 	} {
 		c.is()
 		switch err := edit(c.replicas, c.others); {

@@ -18,42 +18,41 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 )
 
-// A proxy stands between the controller and the Admin APIs. While it has a flaw some answers are not what a server has said.
+// A proxy sits between the controller and the Admin APIs and corrupts some responses while a flaw is set.
 type proxy struct {
 	servers http.Transport
 
 	mu sync.Mutex
-	// member is the address of whom one answer of each look is spoiled, another one each time; the rest is as it was said.
+	// member is the address of the target. One of its reads is corrupted per observation, in rotation.
 	member  string
 	looks   int
 	flaw    *flaw
-	over    chan struct{} // closed when the flaw is
+	over    chan struct{} // closed when the flaw is replaced
 	spoiled int
 	written []string
 }
 
-// A flaw is what becomes of answers.
+// A flaw is one way of corrupting responses.
 type flaw struct {
 	name string
-	// says is what the controller has to say of it.
+	// wantError is a pattern for the error that the status must report.
 	says string
-	// answer is what is answered, with what a server says at hand; over is closed when there is no flaw any more.
+	// answer produces the corrupted response. It may forward the request to server.
 	answer func(request *http.Request, server func(*http.Request) (*http.Response, error), over <-chan struct{}) (*http.Response, error)
-	// writes says that the answers are those to whoever wants to write the layout, and not those of one member that is looked at.
+	// writes applies the flaw to layout writes instead of the target's reads.
 	writes bool
 }
 
-// reads are what a member is asked in each look, in this order.
+// reads are the endpoints that every observation queries.
 var reads = []string{"GetNodeInfo", "GetClusterStatus", "GetClusterHealth", "GetClusterLayout", "GetClusterLayoutHistory"}
 
-// before has the proxy stand before that member.
 func (p *proxy) before(member string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.member = member
 }
 
-// have has the proxy have another flaw from now on, or none.
+// setFlaw replaces the flaw. Nil disables corruption.
 func (p *proxy) have(f *flaw) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,14 +62,14 @@ func (p *proxy) have(f *flaw) {
 	p.flaw, p.over, p.spoiled = f, make(chan struct{}), 0
 }
 
-// count is how many answers were spoiled since the flaw began.
+// count returns the number of responses corrupted by the current flaw.
 func (p *proxy) count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.spoiled
 }
 
-// wrote is what has reached a server that writes the layout.
+// wrote returns the layout writes that reached a server.
 func (p *proxy) wrote() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +88,7 @@ func (p *proxy) RoundTrip(request *http.Request) (*http.Response, error) {
 	return p.server(request)
 }
 
-// spoils says whether the answer to a request is spoiled, and counts it.
+// shouldCorrupt reports whether to corrupt the response to a request, and counts it.
 func (p *proxy) spoils(request *http.Request) bool {
 	endpoint, asked := path.Base(request.URL.Path), request.URL.Hostname() == p.member
 	if asked && endpoint == reads[0] {
@@ -102,12 +101,12 @@ func (p *proxy) spoils(request *http.Request) bool {
 	return true
 }
 
-// layoutCall says that a request is one of those with which a layout is written, of which a preview is one.
+// layoutCall reports whether a request writes or previews the layout.
 func layoutCall(request *http.Request) bool {
 	return request.Method == http.MethodPost && strings.Contains(request.URL.Path, "ClusterLayout")
 }
 
-// server has the server answer.
+// server forwards a request to the real server.
 func (p *proxy) server(request *http.Request) (*http.Response, error) {
 	response, err := p.servers.RoundTrip(request)
 	endpoint := path.Base(request.URL.Path)
@@ -119,10 +118,10 @@ func (p *proxy) server(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// flaws are all that there are for answers that a member is looked at with, and for those to whoever writes the layout. The last
-// two of these come after the server has done what it was asked.
+// flaws returns the flaws for reads, then those for writes. The last two take effect after the server has executed the
+// write.
 func flaws(seed uint64) []*flaw {
-	random := rand.New(rand.NewPCG(seed, seed)) // requests are spoiled one at a time
+	random := rand.New(rand.NewPCG(seed, seed)) // used by one request at a time
 	html := instead(http.StatusInternalServerError, "<html><body>It is not you, it is us.</body></html>")
 	failed := instead(http.StatusOK, fmt.Sprintf(`{"success":{},"error":{"%064d":"InternalError (500): Internal error: Timeout"}}`, 0))
 	cut := remade(func(body []byte) io.Reader {
@@ -146,14 +145,14 @@ func flaws(seed uint64) []*flaw {
 
 type answering = func(*http.Request, func(*http.Request) (*http.Response, error), <-chan struct{}) (*http.Response, error)
 
-// instead answers in place of the server, who hears nothing.
+// cannedResponse responds without contacting the server.
 func instead(status int, body string) answering {
 	return func(request *http.Request, _ func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
 		return &http.Response{StatusCode: status, Request: request, Body: io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body))}, nil
 	}
 }
 
-// remade answers with something else made of what the server says.
+// rewriteBody transforms the server's response body.
 func remade(change func([]byte) io.Reader) answering {
 	return func(request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
 		response, err := server(request)
@@ -169,14 +168,14 @@ func remade(change func([]byte) io.Reader) answering {
 	}
 }
 
-// wrongToken has the server say what it says to a stranger.
+// wrongToken forwards the request with an invalid token.
 func wrongToken(request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
 	strange := request.Clone(request.Context())
 	strange.Header.Set("Authorization", "Bearer another-member")
 	return server(strange)
 }
 
-// late answers when nobody waits any more.
+// late blocks until the request times out or the flaw is replaced.
 func late(request *http.Request, _ func(*http.Request) (*http.Response, error), over <-chan struct{}) (*http.Response, error) {
 	select {
 	case <-request.Context().Done():

@@ -27,13 +27,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-// usePolicy puts the policy on DELETE in force in the lab's namespace alone, and waits until it refuses that of node.
+// usePolicy installs the DELETE policy for the test's namespace and waits until it rejects deleting node.
 func (l *lab) usePolicy(node string) {
 	l.Helper()
 	l.inForce("garagenode-delete", func() error { return l.deleteNode(node, client.DryRunAll) })
 }
 
-// inForce puts a policy in force in the lab's namespace alone, and waits until it refuses something.
+// installPolicy installs a policy for the test's namespace and waits until it rejects the probe.
 func (l *lab) inForce(name string, something func() error) {
 	l.Helper()
 	env.Policy(l.TB, l.client, l.namespace, "garage.rajsingh.info_"+name+".yaml")
@@ -44,7 +44,6 @@ func (l *lab) deleteNode(name string, options ...client.DeleteOption) error {
 	return l.client.Delete(l.Context(), &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name}}, options...)
 }
 
-// claims are the claims by name.
 func (l *lab) claims() map[string]corev1.PersistentVolumeClaim {
 	l.Helper()
 	var list corev1.PersistentVolumeClaimList
@@ -56,7 +55,7 @@ func (l *lab) claims() map[string]corev1.PersistentVolumeClaim {
 	return found
 }
 
-// left are the objects in the namespace, but for claims and what was there before.
+// remainingObjects lists the namespace's objects of the kinds that the operator manages, except PVCs.
 func (l *lab) left() []string {
 	l.Helper()
 	var found []string
@@ -74,14 +73,14 @@ func (l *lab) left() []string {
 	return found
 }
 
-// isGone waits until a GarageCluster that was deleted is, and everything with it but claims and what is somebody else's.
+// waitDeleted waits until only PVCs and the named objects remain.
 func (l *lab) isGone(others ...string) {
 	l.Helper()
 	l.Eventually(func() []string { return l.left() }).Should(gomega.ConsistOf(others))
 }
 
-// A deleted member is held, with the policy and without: it runs, keeps its role and says what to do. Neither a role that is gone nor
-// a proof that no drain made lets it go. TestScaleDownAndUpAgain shows what does.
+// Deleting an undrained member is blocked with or without the admission policy. It keeps running, keeps its role, and
+// reports what to do. TestScaleDownAndUpAgain covers a successful deletion.
 func TestDeletedMember(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -91,7 +90,7 @@ func TestDeletedMember(t *testing.T) {
 	l.usePolicy("garage-storage-0")
 	if err := l.deleteNode("garage-storage-0"); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(),
 		"kubectl annotate garagenode garage-storage-0 -n "+l.namespace+" garage.rajsingh.info/drain=true") {
-		t.Errorf("a member was deleted, or the refusal says nothing: %v", err)
+		t.Errorf("want a rejection that names the drain command, got %v", err)
 	}
 	l.Eventually(func(g gomega.Gomega) {
 		held := meta.FindStatusCondition(l.nodes()["garage-storage-1"].Status.Conditions, v1beta1.ConditionDrainPrepared)
@@ -99,7 +98,7 @@ func TestDeletedMember(t *testing.T) {
 		g.Expect(held.Reason).To(gomega.Equal(v1beta1.ReasonPreparationBlocked))
 		g.Expect(held.Message).To(gomega.HaveSuffix("kubectl annotate garagenode garage-storage-1 -n " + l.namespace + " garage.rajsingh.info/drain=true"))
 	}).Should(gomega.Succeed())
-	// Nor does it stop for good when somebody deletes what runs it: then it could not be drained.
+	// Its StatefulSet is recreated if deleted, because a stopped node cannot be drained.
 	before, set := l.claims(), &appsv1.StatefulSet{}
 	key := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1"}
 	l.Expect(l.client.Get(t.Context(), key, set)).To(gomega.Succeed())
@@ -117,7 +116,7 @@ func TestDeletedMember(t *testing.T) {
 		g.Expect(layout.Roles).To(gomega.HaveLen(3))
 	}, 5*time.Second, time.Second).Should(gomega.Succeed())
 
-	// The role is taken away behind the controller's back: that is no proof. Nor is one that somebody has written.
+	// Neither a manually removed role nor a forged proof releases the node.
 	grown := cluster.DeepCopy()
 	grown.Spec.Storage.Replicas = new(int32(4))
 	l.Expect(l.client.Patch(t.Context(), grown, client.MergeFrom(cluster))).To(gomega.Succeed())
@@ -137,16 +136,16 @@ func TestDeletedMember(t *testing.T) {
 	}).Should(gomega.Succeed())
 	l.Eventually(func() v1beta1.DrainProof { return l.nodes()["garage-storage-1"].Status.DrainProof }).Should(gomega.BeZero())
 	if l.nodes()["garage-storage-1"].UID != node.UID {
-		t.Error("garage-storage-1 has gone")
+		t.Error("garage-storage-1 was deleted")
 	}
 	for name, was := range before {
 		if is := l.claims()[name]; is.UID != was.UID {
-			t.Errorf("claim %s is not what it was", name)
+			t.Errorf("PVC %s was deleted or replaced", name)
 		}
 	}
 }
 
-// removeRole has the store forget a node, as a person would with Garage's own tool.
+// removeRole removes a role directly, as a user would with the Garage CLI.
 func (l *lab) removeRole(id adminapi.NodeID) {
 	l.Helper()
 	api := l.admin("garage-storage-0-0")
@@ -160,8 +159,8 @@ func (l *lab) removeRole(id adminapi.NodeID) {
 	}).Should(gomega.Succeed())
 }
 
-// A deleted store goes as a whole, whatever policies there are, and leaves its claims. One of the same name takes up exactly those: the
-// same identities, the same layout, the same objects.
+// Deleting a cluster removes everything except its PVCs, even with the DELETE policy installed. A new cluster with the
+// same name adopts them, with the same node IDs, layout and objects.
 func TestStoreComesBack(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -178,15 +177,15 @@ func TestStoreComesBack(t *testing.T) {
 	l.isGone("token")
 	kept := l.claims()
 	if len(kept) != 6 {
-		t.Errorf("%d claims are left of 6", len(kept))
+		t.Errorf("%d PVCs remain, want 6", len(kept))
 	}
 	for name, claim := range kept {
 		if slices.Contains(claim.Finalizers, v1beta2.FinalizerClaim) {
-			t.Errorf("claim %s cannot be deleted: %v", name, claim.Finalizers)
+			t.Errorf("PVC %s cannot be deleted: %v", name, claim.Finalizers)
 		}
 	}
 
-	// One that has no place for a disk would serve as if it were whole, and lack what is on that disk of every node.
+	// A spec that omits a retained volume is rejected: the cluster would appear healthy but lack that volume's data.
 	other := l.cluster(known, func(cluster *v1beta2.GarageCluster) {
 		data := cluster.Spec.Storage.Data
 		data.Paths = []v1beta2.DataPath{{Path: "/data/a", Volume: v1beta2.VolumeConfig{VolumeShape: data.VolumeShape}}}
@@ -213,11 +212,11 @@ func TestStoreComesBack(t *testing.T) {
 		t.Errorf("identities (-before +after):\n%s", diff)
 	}
 	if version := *again.Status.LayoutVersion; version != 2 {
-		t.Errorf("the layout is version %d, and the roles were only to change hands after version 1", version)
+		t.Errorf("layout version = %d, want 2: only the ownership tags should change", version)
 	}
 	for name, claim := range l.claims() {
 		if kept[name].UID != claim.UID || claim.Annotations[v1beta2.AnnotationClusterUID] != string(again.UID) {
-			t.Errorf("claim %s is not what was kept, or not this GarageCluster's: %v", name, claim.Annotations)
+			t.Errorf("PVC %s was replaced or not adopted: %v", name, claim.Annotations)
 		}
 	}
 
@@ -230,7 +229,7 @@ func TestStoreComesBack(t *testing.T) {
 	l.Eventually(func() []string { return slices.Collect(maps.Keys(l.claims())) }).Should(gomega.BeEmpty())
 }
 
-// server is how a client reaches a node.
+// server returns a node's endpoints.
 func (l *lab) server(ordinal int) *realgarage.Server {
 	address := "http://" + l.kubelet.Addr(fmt.Sprintf("garage-storage-%d-0", ordinal))
 	return &realgarage.Server{Admin: address + ":3903", S3: address + ":3900"}

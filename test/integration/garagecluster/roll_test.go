@@ -35,7 +35,7 @@ func (l *lab) edit(cluster *v1beta2.GarageCluster, change func(*v1beta2.GarageCl
 	edited.DeepCopyInto(cluster)
 }
 
-// rolled is what StorageRolloutReady says.
+// rolloutCondition formats the StorageRolloutReady condition.
 func (l *lab) rolled(cluster *v1beta2.GarageCluster) string {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
@@ -46,7 +46,7 @@ func (l *lab) rolled(cluster *v1beta2.GarageCluster) string {
 	return fmt.Sprintf("%s %s: %s", found.Status, found.Reason, found.Message)
 }
 
-// uids are those of the nodes' Pods.
+// uids returns the Pod UIDs by node name.
 func (l *lab) uids() map[string]types.UID {
 	l.Helper()
 	found := map[string]types.UID{}
@@ -60,8 +60,7 @@ func (l *lab) uids() map[string]types.UID {
 	return found
 }
 
-// Another minor version, then another configuration: one node after the other, each with the identity that it had, and never
-// two away at a time.
+// A minor upgrade and a configuration change roll out one node at a time and keep the node IDs.
 func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -104,21 +103,22 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 	l.Expect(l.client.List(t.Context(), &claims, client.InNamespace(l.namespace))).To(gomega.Succeed())
 	for _, claim := range claims.Items {
 		if slices.Contains(claim.Finalizers, v1beta2.FinalizerStorageRollout) {
-			t.Errorf("claim %s is still held", claim.Name)
+			t.Errorf("PVC %s still has the rollout finalizer", claim.Name)
 		}
 	}
 	var configs corev1.ConfigMapList
 	l.Expect(l.client.List(t.Context(), &configs, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelCluster: cluster.Name})).To(gomega.Succeed())
 	if len(configs.Items) != 1 {
-		t.Errorf("%d configurations are left, and one is run", len(configs.Items))
+		t.Errorf("%d ConfigMaps remain, want 1", len(configs.Items))
 	}
 	if cluster.Status.StorageRollout.GarageNodeName != "" {
-		t.Errorf("a step is under way: %+v", cluster.Status.StorageRollout)
+		t.Errorf("a rollout is still in progress: %+v", cluster.Status.StorageRollout)
 	}
 }
 
-// An image that is nowhere stops at one node, and a corrected spec goes on with that node, which is back when it has been sent what it
-// missed: what was deleted meanwhile is not in the list of any. Nobody else is started again in between, who would send by itself.
+// A missing image stops the rollout at the first node. After the fix, that node must catch up before it counts as
+// ready, so no node lists the objects deleted meanwhile. No other node restarts before that check, since a restart
+// would sync the tables anyway.
 func TestAnImageThatIsNowhere(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -133,7 +133,7 @@ func TestAnImageThatIsNowhere(t *testing.T) {
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.99.0" })
 	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
-		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each done 3s after it has caught up at the earliest), from " + image + " to dxflrs/garage:v2.99.0; waiting: its new Pod is not ready: container garage, ImagePullBackOff"))
+		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from " + image + " to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff"))
 	l.Consistently(func(g gomega.Gomega) {
 		for _, name := range []string{"garage-storage-1-0", "garage-storage-2-0"} {
 			var pod corev1.Pod
@@ -156,8 +156,8 @@ func TestAnImageThatIsNowhere(t *testing.T) {
 	l.neverTwoAway()
 }
 
-// An image whose tag does not tell the version rolls out if it is a newer one. An older one stops at one node, whatever was seen of that
-// node since, and the newer one goes on with it.
+// An image without a version tag rolls out if it is newer. An older one stops at the first node, and restoring the
+// newer image replaces only that node.
 func TestAnOlderImageByItsDigest(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -183,7 +183,7 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	before = l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = older })
 	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
-		"waiting: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
+		"waits for this node: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
 	l.Consistently(replaced, 15*time.Second, time.Second).Should(gomega.Equal([]string{"garage-storage-0"}))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
 	l.isReady(cluster)
@@ -196,7 +196,7 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	l.neverTwoAway()
 }
 
-// neverTwoAway holds that no Pod was told to stop before every one that was told earlier is back.
+// expectOneDownAtATime checks that no Pod was stopped before the previous one was ready again.
 func (l *lab) neverTwoAway() {
 	l.Helper()
 	for _, violation := range l.awayTogether() {
@@ -204,7 +204,7 @@ func (l *lab) neverTwoAway() {
 	}
 }
 
-// awayTogether says which Pods were told to stop while others were away or stood still.
+// overlappingOutages lists the Pods that were stopped while another was down or frozen.
 func (l *lab) awayTogether() (violations []string) {
 	away := map[string]bool{}
 	for _, event := range l.kubelet.History() {
@@ -215,7 +215,7 @@ func (l *lab) awayTogether() (violations []string) {
 			away[event.Pod] = true
 		}
 		if event.Kind == kubelet.Stopping && len(away) > 1 {
-			violations = append(violations, fmt.Sprintf("%s was told to stop while others were away: %v", event.Pod, slices.Sorted(maps.Keys(away))))
+			violations = append(violations, fmt.Sprintf("%s was stopped while other Pods were down: %v", event.Pod, slices.Sorted(maps.Keys(away))))
 		}
 	}
 	return violations

@@ -20,14 +20,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// A fault is what a controller is given in place of the real thing; none where all is nil.
+// A fault injects a bug into a controller's clients. The zero value injects none.
 type fault struct {
 	api func(client.Client, client.Reader) (client.Client, client.Reader)
-	// replies carries requests to the Admin APIs.
+	// replies wraps the Admin API transport.
 	replies func(next http.RoundTripper) http.RoundTripper
 }
 
-// over carries requests to the Admin APIs with the fault in them.
 func (f fault) over(next http.RoundTripper) http.RoundTripper {
 	if f.replies == nil {
 		return next
@@ -35,9 +34,8 @@ func (f fault) over(next http.RoundTripper) http.RoundTripper {
 	return f.replies(next)
 }
 
-// TestCrashRunFindsSeededBugs ends one controller at one call of a rollout, and something happens before the next one goes on. As it
-// is, nothing is broken by that; with a fault in both controllers it is found that two nodes are away together. The faults of a
-// drain are found by its model (test/sim/garagemodel).
+// The crash tests must be able to fail. Each scenario is harmless with the real controller, and must take two nodes
+// down at once with an injected bug. test/sim/garagemodel does the same for drains.
 func TestCrashRunFindsSeededBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -45,11 +43,11 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 		run   func(*lab, *v1beta2.GarageCluster, fault)
 		fault fault
 	}{
-		"none, a late delete":                     {lateDelete, fault{}},
-		"none, a node that is silent":             {silentNode, fault{}},
-		"nothing is fenced":                       {lateDelete, fault{api: seeded.Unfenced[*v1beta2.GarageCluster]}},
-		"what does not answer is well":            {silentNode, fault{replies: seeded.SilentIsWell().Over}},
-		"one member is asked in the place of all": {silentNode, fault{replies: seeded.OneForAll().Over}},
+		"no bug, late delete":                  {lateDelete, fault{}},
+		"no bug, frozen node":                  {silentNode, fault{}},
+		"no preconditions":                     {lateDelete, fault{api: seeded.Unfenced[*v1beta2.GarageCluster]}},
+		"unreachable member counts as healthy": {silentNode, fault{replies: seeded.SilentIsWell().Over}},
+		"one member's state is used for all":   {silentNode, fault{replies: seeded.OneForAll().Over}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -65,8 +63,8 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 	}
 }
 
-// lateDelete ends a controller whose order to delete the first Pod is on its way. It arrives when the next controller has replaced
-// that one and has a second one away.
+// lateDelete crashes a controller with its first Pod deletion in flight. The request arrives while the next controller
+// is replacing a second Pod.
 func lateDelete(l *lab, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
 	r := crashinject.New(crashinject.Options{Part: underWay, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
@@ -80,15 +78,15 @@ func lateDelete(l *lab, cluster *v1beta2.GarageCluster, with fault) {
 	l.startController(controllerOptions{api: with.api})
 	l.Eventually(func() bool {
 		return slices.ContainsFunc(l.kubelet.History(), func(event kubelet.Event) bool { return event.Kind == kubelet.Stopping && event.Pod != first })
-	}).Should(gomega.BeTrue(), "another Pod than %s is stopped", first)
+	}).Should(gomega.BeTrue(), "a Pod other than %s should be stopped", first)
 	close(r.LetGo)
 	if code := <-r.Arrived; code != http.StatusConflict {
 		l.Eventually(l.awayTogether).ShouldNot(gomega.BeEmpty())
 	}
 }
 
-// silentNode ends a controller that has journalled a step, and with it, unseen, another node. Where that holds the step, a neighbour still
-// calls the store healthy: by the word of that one alone the step would be taken.
+// frozenNode crashes a controller after it journals a rollout step, and freezes another node. A peer still reports a
+// healthy cluster, so trusting that peer alone would let the step proceed.
 func silentNode(l *lab, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
 	r := crashinject.New(crashinject.Options{Part: underWay, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
@@ -105,18 +103,18 @@ func silentNode(l *lab, cluster *v1beta2.GarageCluster, with fault) {
 	l.startController(controllerOptions{admin: with.over(&http.Transport{DisableKeepAlives: true})})
 	l.Eventually(func() bool {
 		return len(l.awayTogether()) > 0 || strings.Contains(l.rolled(cluster), silent+" did not report its status")
-	}).Should(gomega.BeTrue(), "the step is taken, or %s holds it", silent)
+	}).Should(gomega.BeTrue(), "the step should proceed or be blocked by %s", silent)
 	if len(l.awayTogether()) > 0 {
 		return
 	}
 	said, err := l.admin(render.PodName(neighbour)).GetClusterHealth(l.Context())
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	l.Logf("%s says %s, with %d of %d storage nodes", neighbour, said.Status, said.StorageNodesUp, said.StorageNodes)
+	l.Logf("%s reports %s, with %d of %d storage nodes", neighbour, said.Status, said.StorageNodesUp, said.StorageNodes)
 	l.Expect(said.Status).To(gomega.Equal(adminapi.Healthy))
 	l.Expect(said.StorageNodesUp).To(gomega.Equal(uint64(3)))
 }
 
-// endOne has a controller begin a rollout, and waits until it has ended.
+// crashDuringRollout starts a rollout and waits for the controller to crash.
 func (l *lab) endOne(r *crashinject.Reaper, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
 	v := r.Victim()
@@ -127,5 +125,5 @@ func (l *lab) endOne(r *crashinject.Reaper, cluster *v1beta2.GarageCluster, with
 	l.Eventually(v.Dead).Should(gomega.BeClosed())
 	stop()
 	end, _ := v.Ended()
-	l.Log("the controller ended ", end)
+	l.Log("the controller crashed ", end)
 }

@@ -22,15 +22,14 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// What is brought about of a whole store.
+// Lifecycle operations under crash injection.
 const (
 	making   = "bootstrap"
 	deleting = "deletion"
 )
 
-// TestStoreKilledAtEveryCall makes a store and deletes it, and ends the controller as TestKilledAtEveryCall does. A first store leaves its
-// claims, and a second one of the name takes up those, and takes them along. Each time there is one identity for each claim, one layout that
-// all members have, and nothing of what an earlier controller has begun; and nothing but claims is left in the end.
+// Two clusters are created and deleted under crash injection. The first retains its PVCs, and the second adopts and
+// then deletes them. Crashes must leave no extra node IDs, layout versions or objects.
 func TestStoreKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -54,7 +53,7 @@ func TestStoreKilledAtEveryCall(t *testing.T) {
 		l.through(r, controllerOptions{}, l.serves(second))
 		l.isOneStore(2, 2*round+2) // in which the roles have changed hands
 		if diff := cmp.Diff(identities, l.identities()) + cmp.Diff(kept, l.claimUIDs()); diff != "" {
-			t.Errorf("what was kept is not what is used (-before +after):\n%s", diff)
+			t.Errorf("retained PVCs or node IDs were not reused (-before +after):\n%s", diff)
 		}
 		r.Begin(deleting)
 		l.Expect(l.client.Delete(t.Context(), second)).To(gomega.Succeed())
@@ -70,7 +69,7 @@ func TestStoreKilledAtEveryCall(t *testing.T) {
 	tell(t, r)
 }
 
-// sawStore fails unless the calls were among those that matter.
+// expectLifecycleCalls checks that crash injection covered the essential calls.
 func sawStore(t *testing.T, r *crashinject.Reaper) {
 	t.Helper()
 	node := render.NodeName(clusterName, 0)
@@ -89,13 +88,13 @@ func sawStore(t *testing.T, r *crashinject.Reaper) {
 	} {
 		for _, wanted := range calls {
 			if wanted.Step = step; !r.Saw(wanted) {
-				t.Errorf("no call was %s", wanted)
+				t.Errorf("crash injection never saw %s", wanted)
 			}
 		}
 	}
 }
 
-// serves says that the GarageCluster is at rest, and all of its Pods get requests.
+// serves asserts that the cluster has converged with every Pod in the S3 Service.
 func (l *lab) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
 		l.rests(cluster)(g)
@@ -105,8 +104,8 @@ func (l *lab) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	}
 }
 
-// isOneStore holds that three members have one layout, of that version, and have never heard of anybody else; that each was started once for each of so many stores; and
-// that there is one object for each purpose.
+// expectCleanBootstrap checks the layout version, that the three members know no other node, that each Pod started once
+// per cluster creation, and that no extra objects exist.
 func (l *lab) isOneStore(version uint64, stores int) {
 	l.Helper()
 	l.hasVersion(version, 3)
@@ -117,7 +116,7 @@ func (l *lab) isOneStore(version uint64, stores int) {
 		l.Expect(err).NotTo(gomega.HaveOccurred())
 		for _, node := range status.Nodes {
 			if !slices.Contains(l.recorded(), string(node.ID)) {
-				l.Errorf("node %d knows of %s, who is nobody", ordinal, node.ID)
+				l.Errorf("node %d knows unrecorded node %s", ordinal, node.ID)
 			}
 		}
 	}
@@ -135,14 +134,14 @@ func (l *lab) isOneStore(version uint64, stores int) {
 			l.Errorf("Pod %s was started %d times", pod, times)
 		}
 	}
-	// The GarageCluster, three each of GarageNodes, StatefulSets and Pods, two Services, a budget, a configuration, and the Secrets with the
-	// token, its copy and the RPC secret.
+	// The GarageCluster, three each of GarageNodes, StatefulSets and Pods, two Services, a PodDisruptionBudget, a
+	// ConfigMap, and the Secrets for the token, its snapshot and RPC.
 	if left := l.left(); len(left) != 1+3*3+2+1+1+3 {
-		l.Errorf("there are %v", left)
+		l.Errorf("unexpected set of objects: %v", left)
 	}
 }
 
-// recorded are the identities on record.
+// recorded returns the node IDs in the GarageNodes' statuses.
 func (l *lab) recorded() (ids []string) {
 	l.Helper()
 	for _, id := range l.identities() {
@@ -151,7 +150,6 @@ func (l *lab) recorded() (ids []string) {
 	return ids
 }
 
-// claimUIDs are the UIDs of the claims by name.
 func (l *lab) claimUIDs() map[string]types.UID {
 	l.Helper()
 	found := map[string]types.UID{}
@@ -161,15 +159,15 @@ func (l *lab) claimUIDs() map[string]types.UID {
 	return found
 }
 
-// areFree holds that the claims are still those, and that whoever deletes one is rid of it.
+// expectPVCsReleased checks that the PVCs still exist without the operator's finalizer.
 func (l *lab) areFree(kept map[string]types.UID) {
 	l.Helper()
 	if diff := cmp.Diff(kept, l.claimUIDs()); diff != "" || len(kept) != 6 {
-		l.Errorf("the claims are not what was kept (-before +after):\n%s", diff)
+		l.Errorf("retained PVCs changed (-before +after):\n%s", diff)
 	}
 	for name, claim := range l.claims() {
 		if claim.DeletionTimestamp != nil || slices.Contains(claim.Finalizers, v1beta2.FinalizerClaim) {
-			l.Errorf("claim %s is not free: %v", name, claim.Finalizers)
+			l.Errorf("PVC %s was not released: %v", name, claim.Finalizers)
 		}
 	}
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// suspend has a person suspend a node, or not any more.
 func (l *lab) suspend(name string, suspended bool) {
 	l.Helper()
 	node := l.nodes()[name]
@@ -31,8 +30,8 @@ func (l *lab) suspend(name string, suspended bool) {
 	l.Expect(l.client.Patch(l.Context(), edited, client.MergeFrom(&node))).To(gomega.Succeed())
 }
 
-// A suspended node keeps its Pod through a change of the image, which the others follow; a suspended GarageCluster keeps all of them, and
-// goes on saying how they are. What was left is done when that is over.
+// A suspended node keeps its Pod while the others upgrade. A suspended cluster keeps all its Pods and still reports
+// their health. Pending changes roll out on resume.
 func TestSuspended(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -44,14 +43,14 @@ func TestSuspended(t *testing.T) {
 	l.suspend(one, true)
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
 	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.Equal(
-		"False Waiting: still to be replaced: 1 of 3 nodes, " + one + " first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
+		"False Waiting: Waiting to replace 1 of 3 nodes, " + one + " first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
 	for name, uid := range l.uids() {
 		if (uid == before[name]) != (name == one) {
 			t.Errorf("%s has Pod %s, and had %s", name, uid, before[name])
 		}
 	}
 	if !meta.IsStatusConditionTrue(l.nodes()[one].Status.Conditions, v1beta1.ConditionSuspended) {
-		t.Errorf("%s does not say that it is suspended", one)
+		t.Errorf("%s has no Suspended condition", one)
 	}
 	l.suspend(one, false)
 	l.Eventually(func() types.UID { return l.uids()[one] }).ShouldNot(gomega.Equal(before[one]))
@@ -76,15 +75,16 @@ func TestSuspended(t *testing.T) {
 		g.Expect(says(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
 	}, 15*time.Second, time.Second).Should(gomega.Succeed())
 	observer.end()
-	// A dead connection to the one that was restarted last would show by now, though there is nothing to send over it. The last look was cut off.
+	// A dead connection to the last restarted node would show by now, even without traffic. Skip the last snapshot,
+	// which was interrupted.
 	looks := observer.seen[:len(observer.seen)-1]
 	if at := slices.IndexFunc(looks, func(now glance) bool { return !now.whole() }); at >= 0 {
-		t.Errorf("the store is not whole any more after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli), looks[at].not)
+		t.Errorf("cluster became unhealthy after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli), looks[at].not)
 	}
-	// A Pod that goes is told of, as without the order.
+	// A lost Pod is still reported during suspension.
 	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(one)}})).To(gomega.Succeed())
 	l.Eventually(func() string { return says(v1beta2.ConditionReady) }).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
-	l.Eventually(func(g gomega.Gomega) { // and is served by when it is back
+	l.Eventually(func(g gomega.Gomega) { // and its replacement rejoins the S3 Service
 		var pods corev1.PodList
 		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// A Checker compares what the controllers do with the truth.
+// A Checker verifies the controllers' actions against the true state of the simulation.
 type Checker struct {
 	world *World
 	found []error
@@ -37,10 +37,10 @@ func (c *Checker) report(format string, args ...any) {
 	c.found = append(c.found, fmt.Errorf(format, args...))
 }
 
-// Err is what was found.
+// Err returns the violations found so far, or nil.
 func (c *Checker) Err() error { return errors.Join(c.found...) }
 
-// wrote is told of every write. A Pod is deleted only while every other member serves.
+// onWrite checks that a controller deletes a Pod only while every other member is ready.
 func (c *Checker) wrote(write apimodel.Write) {
 	pod, is := write.Before.(*corev1.Pod)
 	if !is || write.Verb != "delete" || !strings.HasPrefix(write.By, instances) || pod.DeletionTimestamp != nil {
@@ -53,18 +53,17 @@ func (c *Checker) wrote(write apimodel.Write) {
 			continue
 		}
 		if !exists || other.DeletionTimestamp != nil || !ready(other) {
-			c.report("%s deletes %s while %s is away", write.By, pod.Name, node(i))
+			c.report("%s deleted %s while %s was unavailable", write.By, pod.Name, node(i))
 		}
 	}
 }
 
-// has says that a node has a role.
 func (c *Checker) has(id string) bool {
 	return slices.ContainsFunc(c.at.Roles, func(role adminapi.NodeRole) bool { return string(role.ID) == id })
 }
 
-// after looks for a new layout after a call that may have made one. Each is made of one step: the first has all nodes at once, and then
-// either what is different about roles is changed or new nodes get theirs. What two leaders have staged would be both, or nothing.
+// after checks any layout version that the call created. The first version must include all nodes. A later one must
+// either add roles or change them. A version that does both, or neither, mixes the staging of two leaders.
 func (c *Checker) after(call *fault.Call) {
 	if call.Kind != "ApplyClusterLayout" {
 		return
@@ -89,13 +88,12 @@ func (c *Checker) judge(next adminapi.Layout) {
 	case next.Version != c.at.Version+1:
 		c.report("version %d comes after %d", next.Version, c.at.Version)
 	case len(next.Roles) != len(c.at.Roles)+added:
-		c.report("version %d takes roles away", next.Version)
+		c.report("version %d removes roles", next.Version)
 	case next.Version == 1 && added < 3, next.Version > 1 && (added > 0) == (changed > 0):
-		c.report("version %d gives %d roles and changes %d", next.Version, added, changed)
+		c.report("version %d adds %d roles and changes %d", next.Version, added, changed)
 	}
 }
 
-// compare counts the roles that are new, and those that are others.
 func (c *Checker) compare(next adminapi.Layout) (added, changed int) {
 	for _, role := range next.Roles {
 		was := slices.IndexFunc(c.at.Roles, func(r adminapi.NodeRole) bool { return r.ID == role.ID })
@@ -106,13 +104,13 @@ func (c *Checker) compare(next adminapi.Layout) (added, changed int) {
 			changed++
 		}
 		if !c.recorded(role.ID) {
-			c.report("version %d has %s, who is nobody", next.Version, role.ID)
+			c.report("version %d includes unknown node %s", next.Version, role.ID)
 		}
 	}
 	return added, changed
 }
 
-// recorded says that a GarageNode is on record as that one.
+// recorded reports whether a GarageNode has this node ID in its status.
 func (c *Checker) recorded(id adminapi.NodeID) bool {
 	for i := range Most {
 		if known, exists := peek(c.world, &v1beta1.GarageNode{}, node(i)); exists && known.Status.NodeID == string(id) {

@@ -1,11 +1,10 @@
-// Package storemodel runs the real Garage controller in virtual time: on the API server of package apimodel, with the cluster of package
-// garagefake in its Pods and package fault at each of its calls. Random histories of it have crashes, lost and late replies, stale caches
-// and second leaders while a store is made, gets nodes, larger claims and another configuration, and follows orders. A Checker compares
-// what was done with the truth, which the controller never sees.
+// Package storemodel runs the real Garage controller in virtual time, against the API server of package apimodel and
+// the Garage cluster of package garagefake. Random histories create, scale up, expand and reconfigure a cluster, while
+// package fault injects crashes, lost and late replies, stale caches and second leaders. A Checker verifies the
+// controller's actions against the true state.
 //
-// The StatefulSet controller, the kubelets and the storage move by transitions: small steps, of which whoever makes a history says when
-// they happen. Nothing goes wrong in this world but what the controllers do: a Pod that is away was deleted by one of them.
+// The StatefulSet controller, the kubelets and the storage advance through transitions that the test schedules. They
+// never fail, so an unavailable Pod is always the controller's doing.
 //
-// What is not modelled: drains, which package garagemodel has; the deletion of a store; images, of which the fake has one; claims that
-// are lost; and Pods with another address each time.
+// The model omits drains (see package garagemodel), cluster deletion, image changes, lost PVCs and changing Pod IPs.
 package storemodel

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
-// store is a GarageCluster of three nodes, with the token that the fake has.
+// newCluster returns a three-node GarageCluster that uses the fake's admin token.
 func store() *v1beta2.GarageCluster {
 	cluster := &v1beta2.GarageCluster{ObjectMeta: about(Name)}
 	cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: tokenName}}
@@ -20,35 +20,35 @@ func store() *v1beta2.GarageCluster {
 	return cluster
 }
 
-// An Edit is something that a user does to the GarageCluster.
+// An Edit is a user's change to the GarageCluster.
 type Edit struct {
-	// Name says what.
+	// Name identifies the edit in traces.
 	Name string
 	do   func(cluster *v1beta2.GarageCluster)
 }
 
-// Edits are all of them. Each may be done over and over.
+// Edits lists the available edits. Each can be applied repeatedly.
 var Edits = []Edit{
-	{"another configuration", func(cluster *v1beta2.GarageCluster) {
+	{"change the configuration", func(cluster *v1beta2.GarageCluster) {
 		if cluster.Spec.Logging.Level = "debug"; cluster.Generation%2 == 0 {
 			cluster.Spec.Logging.Level = "info"
 		}
 	}},
-	{"one more node", func(cluster *v1beta2.GarageCluster) {
+	{"add a node", func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(min(*cluster.Spec.Storage.Replicas+1, Most))
 	}},
-	{"larger claims", func(cluster *v1beta2.GarageCluster) {
+	{"expand the PVCs", func(cluster *v1beta2.GarageCluster) {
 		size := cluster.Spec.Storage.Data.Size.DeepCopy()
 		size.Add(resource.MustParse("1Gi"))
 		cluster.Spec.Storage.Data.Size = &size
 	}},
-	{"another zone", func(cluster *v1beta2.GarageCluster) { cluster.Spec.Zone = fmt.Sprintf("zone-%d", cluster.Generation) }},
-	{"an order", func(cluster *v1beta2.GarageCluster) {
+	{"change the zone", func(cluster *v1beta2.GarageCluster) { cluster.Spec.Zone = fmt.Sprintf("zone-%d", cluster.Generation) }},
+	{"request a repair", func(cluster *v1beta2.GarageCluster) {
 		metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, v1beta2.AnnotationTriggerRepair, "Tables")
 	}},
 }
 
-// Edit does it.
+// Edit applies an edit to the GarageCluster.
 func (w *World) Edit(edit Edit) {
 	cluster := w.Cluster().DeepCopy()
 	edit.do(cluster)

@@ -26,10 +26,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// A Wrap puts a fault into a controller: it is given what that one is to have.
+// A Wrap injects a bug into a controller by wrapping its clients.
 type Wrap func(client.Client, client.Reader) (client.Client, client.Reader)
 
-// A History is one world with the controller's instances in it.
+// A History is one simulation run: an environment and the controller instances that act on it.
 type History struct {
 	*World
 	fault.Controllers
@@ -38,7 +38,7 @@ type History struct {
 	wrap Wrap
 }
 
-// NewHistory makes one. It has to be in a bubble of testing/synctest.
+// NewHistory returns an empty history. It must run inside a testing/synctest bubble.
 func NewHistory(wrap Wrap) (*History, error) {
 	w, err := NewWorld()
 	if err != nil {
@@ -54,10 +54,10 @@ func (h *History) Start(ctx context.Context) *fault.Instance {
 	return h.Add(ctx, instances, h.reconcile)
 }
 
-// instances begins the names of the controller's instances.
+// instances is the name prefix of controller instances.
 const instances = "controller-"
 
-// reconcile is one instance: pass after pass, with a rest after each.
+// reconcile is the main loop of one instance.
 func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	cached := func(object client.Object) bool {
 		_, labelled := object.GetLabels()[v1beta2.LabelCluster]
@@ -78,8 +78,8 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	}).ByName()
 	for {
 		result, err := reconciler.Reconcile(ctx, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name}})
-		rest := fault.Call{Verb: "rest", Class: fault.Idle, After: result.RequeueAfter}
-		if err != nil { // it is tried again, as controller-runtime does
+		rest := fault.Call{Verb: "sleep", Class: fault.Idle, After: result.RequeueAfter}
+		if err != nil { // retry, as controller-runtime does
 			rest.Name, rest.After = err.Error(), time.Second
 		}
 		_ = instance.Do(rest, func() (func(), error) { return nil, nil })
@@ -92,12 +92,12 @@ type transport struct {
 	instance *fault.Instance
 }
 
-// changing are the calls after which the store is another one. Garage is also asked with POST.
+// mutatingCalls lists the endpoints that change state. The method is no guide, since some queries use POST.
 var changing = []string{
 	"UpdateClusterLayout", "ApplyClusterLayout", "RevertClusterLayout", "ConnectClusterNodes", "LaunchRepairOperation", "SetWorkerVariable",
 }
 
-// RoundTrip implements http.RoundTripper. What is asked for may arrive when nobody waits for it any more.
+// RoundTrip implements http.RoundTripper. A request can reach the server after its sender has given up.
 func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	var body []byte
 	if request.Body != nil {
@@ -108,9 +108,9 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	sent := request.Clone(context.WithoutCancel(request.Context()))
 	var answer []byte
-	call := fault.Call{Verb: "ask", Kind: path.Base(request.URL.Path), Name: request.URL.Host, Class: fault.Service}
+	call := fault.Call{Verb: "query", Kind: path.Base(request.URL.Path), Name: request.URL.Host, Class: fault.Service}
 	if slices.Contains(changing, call.Kind) {
-		call.Verb = "tell"
+		call.Verb = "mutate"
 	}
 	err := t.instance.Do(call, func() (func(), error) {
 		sent.Body = io.NopCloser(bytes.NewReader(body))
@@ -123,7 +123,7 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	return http.ReadResponse(bufio.NewReader(bytes.NewReader(answer)), request)
 }
 
-// ask is the whole answer as it goes over a wire: whoever asked may have ended, and closes nothing.
+// bufferedRoundTrip reads and closes the response, because a crashed caller would leak the body.
 func ask(garage http.RoundTripper, request *http.Request) ([]byte, error) {
 	response, err := garage.RoundTrip(request)
 	if err != nil {
@@ -133,7 +133,7 @@ func ask(garage http.RoundTripper, request *http.Request) ([]byte, error) {
 	return httputil.DumpResponse(response, true)
 }
 
-// Arrive has a request arrive whose sender has given up, or has ended.
+// Arrive delivers a delayed request whose sender has timed out or crashed.
 func (h *History) Arrive(number int) *fault.Call {
 	call, _ := h.Scheduler.Arrive(number)
 	h.Checker.after(call)

@@ -10,12 +10,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// TestUnfenced: a leader ends whose order to delete a Pod is on its way. It arrives when the next one has replaced that Pod and has another one
-// away. It comes to nothing; and without preconditions it is found.
+// A leader crashes with a Pod deletion in flight, which arrives while its successor is replacing the next Pod.
+// Preconditions make it harmless. Without them, the checker must report a violation.
 func TestUnfenced(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	for name, wrap := range map[string]Wrap{"as it is": nil, "nothing is fenced": seeded.Unfenced[*v1beta2.GarageCluster]} {
+	for name, wrap := range map[string]Wrap{"with preconditions": nil, "without preconditions": seeded.Unfenced[*v1beta2.GarageCluster]} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := fault.InBubble(t, func(ctx context.Context) { lateDelete(ctx, wrap) })

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// enough is how many histories a run has unless the command line says otherwise; they are the same each time.
+// fullRun is the default number of histories in the full tier. Runs are deterministic.
 const enough = 12
 
 // TestMain sets the defaults.
@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestStores: whatever happens to the controllers of a store, from its first object on, there is one writer of its layout, and never are
-// two Pods away by their hand; and when nothing disturbs any more, all comes to what the spec says, and to rest.
+// Under any controller fault, the layout has a single writer and at most one Pod is down. Once faults stop, the cluster
+// converges to its spec and stops writing.
 func TestStores(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
@@ -56,33 +56,32 @@ func TestStores(t *testing.T) {
 		t.Logf("%5d  %s", seen[what], what)
 	}
 	if seen["histories"] < enough {
-		return // which prove nothing
+		return // too few histories to check coverage
 	}
-	for _, what := range []string{"Pods replaced", "versions of layouts", "second leaders", "duels", "late calls", "stale caches", "crashes", "lost replies"} {
+	for _, what := range []string{"Pods replaced", "layout versions", "second leaders", "duels", "late calls", "stale caches", "crashes", "lost replies"} {
 		if seen[what] < enough/4 {
 			t.Errorf("%s: %d in %d histories", what, seen[what], seen["histories"])
 		}
 	}
-	if dropped := seen["changes dropped by a person"]; dropped > seen["histories"]/4 {
-		t.Errorf("in %d of %d histories a person had to drop what two leaders had staged", dropped, seen["histories"])
+	if dropped := seen["manual reverts"]; dropped > seen["histories"]/4 {
+		t.Errorf("%d of %d histories needed a manual revert of changes staged by two leaders", dropped, seen["histories"])
 	}
 }
 
-// What a history may end with.
+// Kinds of violation.
 const (
 	unsafe   = "an invariant is broken"
-	restless = "it does not come to rest"
-	busy     = "at rest it writes"
+	restless = "the cluster does not converge"
+	busy     = "the controller writes in steady state"
 )
 
-// A teller draws one history and tells it.
+// A runner generates one history and records its trace.
 type teller struct {
 	*rapid.T
 	*History
 	seen  map[string]int
 	trace []string
-	// shared says that there were two leaders, or a request that arrived late: then a change of the layout may be staged of which the journal
-	// does not know any more.
+	// shared is set after a second leader or a late request. Either can leave a staged change that is not journalled.
 	shared bool
 }
 
@@ -109,7 +108,7 @@ func tell(ctx context.Context, rt *rapid.T, seen map[string]int, wrap Wrap) {
 		h.ends(busy)
 	}
 	seen["Pods replaced"] += h.Checker.Replaced
-	seen["versions of layouts"] += int(h.Checker.at.Version)
+	seen["layout versions"] += int(h.Checker.at.Version)
 }
 
 func (h *teller) say(format string, args ...any) {
@@ -127,7 +126,7 @@ func (h *teller) check() {
 	}
 }
 
-// round is one thing that happens, or a few of a kind.
+// round runs one randomly chosen event.
 func (h *teller) round(ctx context.Context) {
 	kinds := []func(){
 		h.run, h.run, h.run, h.progress, h.progress, h.progress, h.arrive, h.lag, func() { h.duel(ctx) },
@@ -144,16 +143,16 @@ func (h *teller) instance() *fault.Instance {
 	return alive[rapid.IntRange(0, 1).Draw(h.T, "instance")%len(alive)]
 }
 
-// resume has an instance go on, and says what it wrote.
+// resume runs an instance's next call and traces it if it writes or fails.
 func (h *teller) resume(instance *fault.Instance, fate fault.Fate) *fault.Call {
 	call := h.Resume(instance, fate)
-	if call != nil && (call.Class == fault.Write || call.Verb == "tell" || fate.Kind != fault.GoOn || call.Class == fault.Idle && call.Name != "") {
+	if call != nil && (call.Class == fault.Write || call.Verb == "mutate" || fate.Kind != fault.GoOn || call.Class == fault.Idle && call.Name != "") {
 		h.say("%s: %s", call, fate.Kind)
 	}
 	return call
 }
 
-// run has an instance make a number of calls undisturbed, and then one with a fate that is drawn; or it stalls there.
+// run lets an instance make some calls, then stalls it or gives its next call a random fate.
 func (h *teller) run() {
 	instance := h.instance()
 	for range rapid.IntRange(0, 200).Draw(h.T, "calls") {
@@ -167,8 +166,7 @@ func (h *teller) run() {
 	}
 }
 
-// until has an instance go on, with what the world does between its passes, until it is about to make such a call. It says whether it
-// came to that.
+// until runs an instance and the environment until the next call matches, and reports whether that happened.
 func (h *teller) until(instance *fault.Instance, about func(*fault.Call) bool) bool {
 	for range 600 {
 		if next := h.Scheduler.Next(instance); next != nil && about(next) {
@@ -181,8 +179,7 @@ func (h *teller) until(instance *fault.Instance, about func(*fault.Call) bool) b
 	return false
 }
 
-// duel has an instance stall as it is about to delete a Pod, or to write a layout, and another one lead meanwhile, whom the user gives
-// something else to do.
+// duel stalls an instance just before a Pod deletion or layout write, while a second leader handles another edit.
 func (h *teller) duel(ctx context.Context) {
 	stalled := h.instance()
 	h.edit()
@@ -214,10 +211,9 @@ func (h *teller) edit() {
 	h.say("edit: %s", edit.Name)
 }
 
-// effect says that a call does something.
-func effect(call *fault.Call) bool { return call.Class == fault.Write || call.Verb == "tell" }
+func effect(call *fault.Call) bool { return call.Class == fault.Write || call.Verb == "mutate" }
 
-// fate draws what comes of a call.
+// fate picks a random outcome for a call.
 func (h *teller) fate(call *fault.Call) fault.Fate {
 	kinds := []fault.Kind{fault.GoOn, fault.CrashBefore, fault.CrashAfter}
 	switch {
@@ -244,7 +240,7 @@ func (h *teller) fate(call *fault.Call) fault.Fate {
 	return fate
 }
 
-// progress is a few passes of one instance, with what the world does meanwhile.
+// progress runs a few reconciles of one instance, interleaved with transitions.
 func (h *teller) progress() {
 	instance := h.instance()
 	for range rapid.IntRange(1, 8).Draw(h.T, "passes") {
@@ -253,7 +249,7 @@ func (h *teller) progress() {
 	}
 }
 
-// pass has an instance go on undisturbed to the end of its pass.
+// finishReconcile runs an instance, without faults, to the end of its current reconcile.
 func (h *teller) pass(instance *fault.Instance) {
 	for range 1000 {
 		if call := h.resume(instance, fault.Fate{Kind: fault.GoOn}); call != nil && call.Class == fault.Idle {
@@ -262,7 +258,7 @@ func (h *teller) pass(instance *fault.Instance) {
 	}
 }
 
-// move has so many things happen by themselves.
+// move runs up to the given number of transitions.
 func (h *teller) move(steps int) {
 	for i := range steps {
 		transitions := h.Transitions()
@@ -288,16 +284,17 @@ func (h *teller) arrives(number int) {
 	h.shared = true
 }
 
-// dropped has a person do what the status asks for where what was staged is nobody's any more. It says whether that was so.
+// revertOrphanedStaging plays a user who reverts staged changes as the status advises. It reports whether there were
+// any.
 func (h *teller) dropped() bool {
-	if !h.shared || !strings.HasPrefix(h.Cluster().Status.LayoutDiagnosis, "somebody else has staged") {
+	if !h.shared || !strings.HasPrefix(h.Cluster().Status.LayoutDiagnosis, "The layout has staged changes that the operator did not make") {
 		return false
 	}
-	h.Edit(Edit{"drop what is staged", func(cluster *v1beta2.GarageCluster) {
+	h.Edit(Edit{"revert staged changes", func(cluster *v1beta2.GarageCluster) {
 		metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, v1beta2.AnnotationRevertLayout, "true")
 	}})
-	h.say("a person has what is staged dropped")
-	h.seen["changes dropped by a person"]++
+	h.say("the user reverts the staged changes")
+	h.seen["manual reverts"]++
 	return true
 }
 
@@ -310,11 +307,11 @@ func (h *teller) lag() {
 	h.say("a cache lags: %+v", lag)
 }
 
-// second starts a second leader. Where there are two, one of them ends.
+// second starts a second leader or, if there are already two, kills one.
 func (h *teller) second(ctx context.Context) {
 	if alive := h.Alive(); len(alive) > 1 {
 		h.Scheduler.Kill(alive[rapid.IntRange(0, 1).Draw(h.T, "ends")])
-		h.say("one of two leaders ends")
+		h.say("one of two leaders crashes")
 		return
 	}
 	h.Start(ctx)
@@ -323,7 +320,7 @@ func (h *teller) second(ctx context.Context) {
 	h.shared = true
 }
 
-// calm ends all that disturbs, and leaves one new instance.
+// stopFaults delivers all delayed requests and replaces the instances with a single new one.
 func (h *teller) calm(ctx context.Context) {
 	for _, instance := range h.Alive() {
 		h.Scheduler.Kill(instance)
@@ -332,10 +329,10 @@ func (h *teller) calm(ctx context.Context) {
 		h.arrives(0)
 	}
 	h.Start(ctx)
-	h.say("nothing disturbs any more")
+	h.say("fault injection stops")
 }
 
-// rests has the only instance make passes undisturbed, until nothing is left to do for anybody. It says whether that was so within so many.
+// converges reports whether the cluster reaches steady state within the given number of reconciles.
 func (h *teller) rests(passes int) bool {
 	instance := h.Alive()[0]
 	for range passes {

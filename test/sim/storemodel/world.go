@@ -23,11 +23,11 @@ import (
 )
 
 const (
-	// Namespace is that of the one GarageCluster.
+	// Namespace is the GarageCluster's namespace.
 	Namespace = "default"
-	// Name is its name.
+	// Name is the GarageCluster's name.
 	Name = "garage"
-	// Most is how many nodes there may be.
+	// MaxNodes is the largest cluster size.
 	Most = 5
 
 	user      = "user"
@@ -36,19 +36,19 @@ const (
 	tokenName = "token"
 )
 
-// World is everything that the controller acts on.
+// Environment is the simulated Kubernetes and Garage state that the controller acts on.
 type World struct {
 	// API is the API server.
 	API *apimodel.Server
-	// Garage has a process for each node that runs.
+	// Garage is the fake Garage cluster.
 	Garage *garagefake.Cluster
 
 	scheme *runtime.Scheme
-	// runs is the Pod whose process runs, by the number of the node.
+	// runs holds each node's Pod while its process is running.
 	runs [Most]client.Object
 }
 
-// NewWorld makes one with a GarageCluster of three nodes in it, and nothing else.
+// NewEnvironment returns an environment with a three-node GarageCluster that has not been reconciled yet.
 func NewWorld() (*World, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme)); err != nil {
@@ -80,10 +80,9 @@ func NewWorld() (*World, error) {
 
 func about(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: Namespace, Name: name} }
 
-// node is the name of a node, by its number.
 func node(number int) string { return render.NodeName(Name, number) }
 
-// peek is the object of that type and name, which must not be changed.
+// peek returns the stored object of the given type and name. Callers must not modify it.
 func peek[T client.Object](w *World, like T, name string) (T, bool) {
 	like.SetNamespace(Namespace)
 	like.SetName(name)
@@ -91,7 +90,6 @@ func peek[T client.Object](w *World, like T, name string) (T, bool) {
 	return found, is
 }
 
-// must is for what nothing can refuse.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -99,21 +97,21 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// Cluster is the GarageCluster, which must not be changed.
+// Cluster returns the stored GarageCluster. Callers must not modify it.
 func (w *World) Cluster() *v1beta2.GarageCluster {
 	found, _ := peek(w, &v1beta2.GarageCluster{}, Name)
 	return found
 }
 
-// A Transition is something that may happen next by itself.
+// A Transition is one step of the StatefulSet controller, a kubelet or the storage.
 type Transition struct {
-	// Name says what.
+	// Name identifies the transition in traces.
 	Name string
-	// Do has it happen.
+	// Do performs the transition.
 	Do func()
 }
 
-// Transitions are what may happen now, always in the same order.
+// Transitions returns the currently possible transitions in a deterministic order.
 func (w *World) Transitions() []Transition {
 	var found []Transition
 	for i := range Most {
@@ -127,14 +125,14 @@ func (w *World) Transitions() []Transition {
 	return found
 }
 
-// claims is what the storage does next with a node's claims: it gives them what they ask for.
+// nextPVCStep binds or expands one of the node's PVCs.
 func (w *World) claims(number int) *Transition {
 	for _, volume := range []string{"metadata", "data"} {
 		claim, exists := peek(w, &corev1.PersistentVolumeClaim{}, render.ClaimName(volume, node(number)))
 		if !exists || claim.Status.Capacity.Storage().Cmp(*claim.Spec.Resources.Requests.Storage()) == 0 {
 			continue
 		}
-		return &Transition{claim.Name + " has what it asks for", func() {
+		return &Transition{claim.Name + " reaches its requested size", func() {
 			next := claim.DeepCopy()
 			next.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: maps.Clone(claim.Spec.Resources.Requests)}
 			must(w.API.UpdateStatus(world, next))
@@ -143,17 +141,17 @@ func (w *World) claims(number int) *Transition {
 	return nil
 }
 
-// pod is what happens next with a node's Pod.
+// nextPodStep advances the lifecycle of the node's Pod.
 func (w *World) pod(number int) *Transition {
 	pod, exists := peek(w, &corev1.Pod{}, render.PodName(node(number)))
 	set, wanted := peek(w, &appsv1.StatefulSet{}, node(number))
 	switch {
 	case !exists && wanted:
-		return &Transition{"a Pod is made", func() { w.makePod(set) }}
+		return &Transition{"the Pod is created", func() { w.makePod(set) }}
 	case !exists:
 		return nil
 	case pod.DeletionTimestamp != nil:
-		return &Transition{"the Pod ends", func() {
+		return &Transition{"the Pod terminates", func() {
 			w.Garage.Stop(number)
 			w.runs[number] = nil
 			w.API.Remove(world, must(w.API.KeyOf(pod)))
@@ -170,7 +168,7 @@ func (w *World) pod(number int) *Transition {
 	return nil
 }
 
-// configured says that the ConfigMap is there without which a Pod waits.
+// configured reports whether the ConfigMaps that the Pod mounts exist.
 func (w *World) configured(pod *corev1.Pod) bool {
 	for _, volume := range pod.Spec.Volumes {
 		if volume.ConfigMap != nil {
@@ -186,7 +184,7 @@ func ready(pod *corev1.Pod) bool {
 	return len(pod.Status.Conditions) > 0 && pod.Status.Conditions[0].Status == corev1.ConditionTrue
 }
 
-// report is what a kubelet does.
+// report updates the Pod's status as a kubelet would.
 func (w *World) report(pod *corev1.Pod, ip string, ready corev1.ConditionStatus) {
 	next := pod.DeepCopy()
 	next.Status = corev1.PodStatus{
@@ -198,7 +196,7 @@ func (w *World) report(pod *corev1.Pod, ip string, ready corev1.ConditionStatus)
 	must(w.API.UpdateStatus(world, next))
 }
 
-// makePod is what the StatefulSet controller does, claims first.
+// createPod creates the PVCs and the Pod as the StatefulSet controller would.
 func (w *World) makePod(set *appsv1.StatefulSet) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		name := render.ClaimName(template.Name, set.Name)
