@@ -85,7 +85,7 @@ func TestPreconditions(t *testing.T) {
 }
 
 // A no-op apply writes nothing, and an apply keeps the fields of other managers.
-func TestNothingChanges(t *testing.T) {
+func TestNoOpApply(t *testing.T) {
 	s := server(t)
 	_, key := created(t, s, config())
 	apply := func(manager, data string) client.Object {

@@ -56,7 +56,7 @@ type Server struct {
 	uids     int
 	objects  map[Key][]version
 	onWrite  func(Write)
-	told     []Write // not yet passed to onWrite
+	pending  []Write // not yet passed to onWrite
 }
 
 // New returns an empty server that tracks managedFields for the given kinds.
@@ -139,10 +139,10 @@ func clone(object client.Object) client.Object {
 
 // unlock releases the lock and then runs the OnWrite callback, so that the callback can read.
 func (s *Server) unlock() {
-	told := s.told
-	s.told = nil
+	pending := s.pending
+	s.pending = nil
 	s.mu.Unlock()
-	for _, write := range told {
+	for _, write := range pending {
 		s.onWrite(write)
 	}
 }
@@ -169,7 +169,7 @@ func (s *Server) commit(write Write) client.Object {
 		write.After = nil
 	}
 	s.objects[write.Key] = append(s.objects[write.Key], version{s.revision, write.After})
-	s.told = append(s.told, write)
+	s.pending = append(s.pending, write)
 	return after
 }
 
@@ -178,7 +178,7 @@ func (s *Server) remove(write Write) {
 	s.revision++
 	write.After = nil
 	s.objects[write.Key] = append(s.objects[write.Key], version{s.revision, nil})
-	s.told = append(s.told, write)
+	s.pending = append(s.pending, write)
 }
 
 // graceful reports whether the object's kind uses graceful deletion.

@@ -65,7 +65,7 @@ func (i *Instance) SetLag(lag Lag) {
 }
 
 // cachedRevision advances the cache of a kind as far as the lag allows and returns its revision.
-func (i *Instance) show(kind string, newest int64) int64 {
+func (i *Instance) cachedRevision(kind string, newest int64) int64 {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	state := i.cache(kind, newest)
@@ -87,7 +87,7 @@ func (i *Instance) cache(kind string, newest int64) *cacheState {
 }
 
 // advanceCache moves the cache of a kind to at least the given revision.
-func (i *Instance) saw(kind string, version int64) {
+func (i *Instance) advanceCache(kind string, version int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	state := i.cache(kind, version)
@@ -108,7 +108,7 @@ func (c *Client) get(class Class, key client.ObjectKey, into client.Object) erro
 	return c.instance.Do(call, func() (func(), error) {
 		at := apimodel.Newest
 		if class == Cached {
-			at = c.instance.show(gvk.Kind, c.api.Revision())
+			at = c.instance.cachedRevision(gvk.Kind, c.api.Revision())
 		}
 		found := c.api.Get(apimodel.Key{Kind: gvk, Namespace: key.Namespace, Name: key.Name}, at)
 		if found == nil || class == Cached && c.options.Cached != nil && !c.options.Cached(found) {
@@ -135,7 +135,7 @@ func (c *Client) list(class Class, into client.ObjectList, options []client.List
 	return c.instance.Do(call, func() (func(), error) {
 		at := apimodel.Newest
 		if class == Cached {
-			at = c.instance.show(gvk.Kind, c.api.Revision())
+			at = c.instance.cachedRevision(gvk.Kind, c.api.Revision())
 		}
 		var items []runtime.Object
 		for _, object := range c.api.List(gvk, how.Namespace, how.LabelSelector, at) {
@@ -234,7 +234,7 @@ func (c *Client) write(verb string, object client.Object, dryRun, unseen bool, s
 		version := c.api.Revision()
 		return func() {
 			if c.options.ReadYourWrites && !unseen && !dryRun {
-				c.instance.saw(gvk.Kind, version)
+				c.instance.advanceCache(gvk.Kind, version)
 			}
 			if answer != nil {
 				set(object, answer)

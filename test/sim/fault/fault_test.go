@@ -34,9 +34,9 @@ func TestFates(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var s Scheduler
 				var happened, delivered bool
-				var heard error
+				var callErr error
 				i := s.Start(t.Context(), "i", func(_ context.Context, i *Instance) {
-					heard = i.Do(Call{Verb: "do"}, func() (func(), error) { happened = true; return func() { delivered = true }, nil })
+					callErr = i.Do(Call{Verb: "do"}, func() (func(), error) { happened = true; return func() { delivered = true }, nil })
 					_ = i.Do(Call{Verb: "rest"}, nil)
 				})
 				s.Settle()
@@ -45,8 +45,8 @@ func TestFates(t *testing.T) {
 					fate.Err = refused
 				}
 				s.Resume(i, fate)
-				if happened != want.effect || i.Alive() != want.alive || s.Late() == 1 != want.late || !errors.Is(heard, want.err) || delivered != (kind == GoOn) {
-					t.Errorf("effect %t, alive %t, late %d, delivered %t, error %v", happened, i.Alive(), s.Late(), delivered, heard)
+				if happened != want.effect || i.Alive() != want.alive || s.Late() == 1 != want.late || !errors.Is(callErr, want.err) || delivered != (kind == GoOn) {
+					t.Errorf("effect %t, alive %t, late %d, delivered %t, error %v", happened, i.Alive(), s.Late(), delivered, callErr)
 				}
 				if want.late {
 					if _, err := s.Arrive(0); err != nil || !happened || delivered {
@@ -124,7 +124,7 @@ func TestCache(t *testing.T) {
 			}
 		})
 		s.Settle()
-		look := func(wantCached, wantLive, wantLabel string) {
+		expect := func(wantCached, wantLive, wantLabel string) {
 			t.Helper()
 			s.Resume(i, Fate{Kind: GoOn})
 			s.Resume(i, Fate{Kind: GoOn})
@@ -133,20 +133,20 @@ func TestCache(t *testing.T) {
 			}
 			s.Resume(i, Fate{Kind: Refuse, Err: errors.New("no")})
 		}
-		look("1", "1", "")
+		expect("1", "1", "")
 		i.SetLag(Lag{Frozen: true})
 		write("2")
-		look("1", "2", "")
+		expect("1", "2", "")
 		i.SetLag(Lag{Frozen: true, Except: "ConfigMap"})
-		look("2", "2", "")
+		expect("2", "2", "")
 		i.SetLag(Lag{Writes: 1})
 		write("3")
-		look("2", "3", "")
+		expect("2", "3", "")
 		i.SetLag(Lag{Frozen: true})
 		s.Resume(i, Fate{Kind: GoOn})
 		s.Resume(i, Fate{Kind: GoOn})
 		s.Resume(i, Fate{Kind: GoOn}) // its own write, which it sees from then on
-		look("3", "3", "write")
+		expect("3", "3", "write")
 		s.Kill(i)
 	})
 }

@@ -26,16 +26,16 @@ import (
 )
 
 // garageFixture runs three Garage servers, store-0 to store-2, each in its own StatefulSet.
-type garageBench struct {
-	*bench
+type garageFixture struct {
+	*fixture
 	ids []string // Garage node IDs
 }
 
 // startGarage creates the servers, applying change to each StatefulSet. It does not wait for them.
-func startGarage(t *testing.T, change func(server int, set *appsv1.StatefulSet)) *garageBench {
+func startGarage(t *testing.T, change func(server int, set *appsv1.StatefulSet)) *garageFixture {
 	t.Helper()
 	e := env.Start(t)
-	b := &garageBench{bench: &bench{T: t, WithT: gomega.NewWithT(t), env: e, ns: e.Namespace(t)}}
+	b := &garageFixture{fixture: &fixture{T: t, WithT: gomega.NewWithT(t), env: e, ns: e.Namespace(t)}}
 	b.SetDefaultEventuallyTimeout(wait)
 	b.SetDefaultEventuallyPollingInterval(50 * time.Millisecond)
 	b.k = Start(t, e.Config, Options{Namespace: b.ns, Servers: GarageFromEnv(t)})
@@ -52,7 +52,7 @@ func startGarage(t *testing.T, change func(server int, set *appsv1.StatefulSet))
 
 func unchanged(int, *appsv1.StatefulSet) {}
 
-func (b *bench) create(object client.Object) {
+func (b *fixture) create(object client.Object) {
 	b.Helper()
 	if err := b.env.Client.Create(b.Context(), object); err != nil {
 		b.Fatal(err)
@@ -60,7 +60,7 @@ func (b *bench) create(object client.Object) {
 }
 
 // update modifies an object, retrying on conflicts.
-func update[T client.Object](b *bench, name string, object T, change func(T)) {
+func update[T client.Object](b *fixture, name string, object T, change func(T)) {
 	b.Helper()
 	for {
 		if err := b.env.Client.Get(b.Context(), types.NamespacedName{Namespace: b.ns, Name: name}, object); err != nil {
@@ -78,7 +78,7 @@ func update[T client.Object](b *bench, name string, object T, change func(T)) {
 }
 
 // request calls the Admin API of the Pod's server and decodes the reply into answer, unless that is nil.
-func (b *garageBench) ask(pod, call string, body, answer any) error {
+func (b *garageFixture) request(pod, call string, body, answer any) error {
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Second)
 	defer cancel()
 	method := http.MethodGet
@@ -109,9 +109,9 @@ func (b *garageBench) ask(pod, call string, body, answer any) error {
 }
 
 // id returns the server's node ID, or "" if it does not respond.
-func (b *garageBench) id(pod string) string {
+func (b *garageFixture) id(pod string) string {
 	var info struct{ Success map[string]any }
-	if err := b.ask(pod, "/v2/GetNodeInfo?node=self", nil, &info); err != nil {
+	if err := b.request(pod, "/v2/GetNodeInfo?node=self", nil, &info); err != nil {
 		return ""
 	}
 	for id := range info.Success {
@@ -129,9 +129,9 @@ type node struct {
 }
 
 // members returns the nodes that the Pod's server knows. Peer hostnames arrive seconds later, so they are cleared.
-func (b *garageBench) members(pod string) []node {
+func (b *garageFixture) members(pod string) []node {
 	var status struct{ Nodes []node }
-	if err := b.ask(pod, "/v2/GetClusterStatus", nil, &status); err != nil {
+	if err := b.request(pod, "/v2/GetClusterStatus", nil, &status); err != nil {
 		return nil
 	}
 	for i := range status.Nodes {
@@ -145,14 +145,14 @@ func (b *garageBench) members(pod string) []node {
 
 // connect connects the Pod's server to all others. Garage persists its peer list only after a minute, so a restarted
 // server may not find them itself.
-func (b *garageBench) connect(pod string) {
+func (b *garageFixture) connect(pod string) {
 	b.Helper()
 	var peers []string
 	for i, id := range b.ids {
 		peers = append(peers, id+"@"+b.k.Addr(store(i)+"-0")+":3901")
 	}
 	var answer []struct{ Success bool }
-	b.Eventually(func() error { return b.ask(pod, "/v2/ConnectClusterNodes", peers, &answer) }).Should(gomega.Succeed())
+	b.Eventually(func() error { return b.request(pod, "/v2/ConnectClusterNodes", peers, &answer) }).Should(gomega.Succeed())
 	if want := []struct{ Success bool }{{true}, {true}, {true}}; !cmp.Equal(want, answer) {
 		b.Errorf("connecting %v answered %v", peers, answer)
 	}
@@ -161,7 +161,7 @@ func (b *garageBench) connect(pod string) {
 func store(i int) string { return fmt.Sprintf("store-%d", i) }
 
 // form makes one cluster of the three servers.
-func (b *garageBench) form() {
+func (b *garageFixture) form() {
 	b.Helper()
 	var roles []any
 	for i := range 3 {
@@ -172,17 +172,17 @@ func (b *garageBench) form() {
 		roles = append(roles, map[string]any{"id": id, "zone": "z", "tags": []string{}, "capacity": 1 << 30})
 	}
 	b.connect("store-0-0")
-	if err := b.ask("store-0-0", "/v2/UpdateClusterLayout", map[string]any{"roles": roles}, nil); err != nil {
+	if err := b.request("store-0-0", "/v2/UpdateClusterLayout", map[string]any{"roles": roles}, nil); err != nil {
 		b.Fatal(err)
 	}
-	if err := b.ask("store-0-0", "/v2/ApplyClusterLayout", map[string]any{"version": 1}, nil); err != nil {
+	if err := b.request("store-0-0", "/v2/ApplyClusterLayout", map[string]any{"version": 1}, nil); err != nil {
 		b.Fatal(err)
 	}
-	b.whole("store-0-0", "store-1-0", "store-2-0")
+	b.waitHealthy("store-0-0", "store-1-0", "store-2-0")
 }
 
 // waitHealthy waits until each given Pod's server is connected to every other at its Pod IP.
-func (b *garageBench) whole(pods ...string) {
+func (b *garageFixture) waitHealthy(pods ...string) {
 	b.Helper()
 	for _, pod := range pods {
 		var want []node
@@ -195,12 +195,12 @@ func (b *garageBench) whole(pods ...string) {
 		}
 		slices.SortFunc(want, func(a, b node) int { return strings.Compare(a.ID, b.ID) })
 		b.Eventually(func() []node { return b.members(pod) }).Should(gomega.Equal(want), "what %s sees", pod)
-		b.Eventually(func() error { return b.ask(pod, "/health", nil, nil) }).Should(gomega.Succeed())
+		b.Eventually(func() error { return b.request(pod, "/health", nil, nil) }).Should(gomega.Succeed())
 	}
 }
 
 // replaced deletes the Pod and waits for the next one to be ready.
-func (b *garageBench) replaced(name string) {
+func (b *garageFixture) replaced(name string) {
 	b.Helper()
 	before := b.pod(name)
 	if err := b.env.Client.Delete(b.Context(), before.DeepCopy()); err != nil {
@@ -210,7 +210,7 @@ func (b *garageBench) replaced(name string) {
 }
 
 // scaled scales the StatefulSets to 0 or 1 replicas and waits for the result.
-func (b *bench) scaled(replicas int32, names ...string) {
+func (b *fixture) scaled(replicas int32, names ...string) {
 	b.Helper()
 	for _, name := range names {
 		update(b, name, &appsv1.StatefulSet{}, func(set *appsv1.StatefulSet) { set.Spec.Replicas = &replicas })
@@ -233,7 +233,7 @@ func TestGarage(t *testing.T) {
 	t.Run("an empty volume gives a new node ID", b.emptied)
 }
 
-func (b *garageBench) onDelete(t *testing.T) {
+func (b *garageFixture) onDelete(t *testing.T) {
 	before := b.pod("store-1-0")
 	b.retemplate("store-1", func(template *corev1.PodTemplateSpec) {
 		template.Spec.Containers[0].Env = append(template.Spec.Containers[0].Env, corev1.EnvVar{Name: "RUST_LOG", Value: "garage=warn"})
@@ -246,10 +246,10 @@ func (b *garageBench) onDelete(t *testing.T) {
 	b.replaced("store-1-0")
 	b.rolledOut("store-1", 2)
 	b.connect("store-1-0")
-	b.whole("store-1-0")
+	b.waitHealthy("store-1-0")
 	version := imageVersion(garageImage)
 	want := []string{"Started " + version, "Ready " + version, "Stopping " + version, "Exited " + version, "Started " + version, "Ready " + version}
-	got := b.story("store-1")
+	got := b.events("store-1")
 	revision := got[0][strings.LastIndex(got[0], " "):]
 	for i := range want {
 		want[i] += revision
@@ -259,7 +259,7 @@ func (b *garageBench) onDelete(t *testing.T) {
 	}
 }
 
-func (b *garageBench) probeless(t *testing.T) {
+func (b *garageFixture) probeless(t *testing.T) {
 	thaw := b.k.Freeze("store-1-0")
 	b.Eventually(func() bool { return isReady(b.pod("store-1-0")) }).Should(gomega.BeFalse())
 	thaw()
@@ -269,16 +269,16 @@ func (b *garageBench) probeless(t *testing.T) {
 		gomega.HaveField("RestartCount", int32(1)), gomega.HaveField("Ready", true),
 	))
 	b.connect("store-1-0")
-	b.whole("store-1-0")
+	b.waitHealthy("store-1-0")
 	if events := b.k.History(); !slices.ContainsFunc(events, func(e Event) bool { return e.Kind == NotReady && e.Pod == "store-1-0" }) {
 		t.Error("no NotReady event was recorded")
 	}
 }
 
-func (b *garageBench) grown(t *testing.T) {
+func (b *garageFixture) grown(t *testing.T) {
 	const name = "data-store-0-0"
 	asked, begun := resource.MustParse("2Gi"), time.Now()
-	update(b.bench, name, &corev1.PersistentVolumeClaim{}, func(claim *corev1.PersistentVolumeClaim) {
+	update(b.fixture, name, &corev1.PersistentVolumeClaim{}, func(claim *corev1.PersistentVolumeClaim) {
 		claim.Spec.Resources.Requests[corev1.ResourceStorage] = asked
 	})
 	size := func() string {
@@ -294,7 +294,7 @@ func (b *garageBench) grown(t *testing.T) {
 	}
 }
 
-func (b *garageBench) swapped(_ *testing.T) {
+func (b *garageFixture) swapped(_ *testing.T) {
 	b.scaled(0, "store-1", "store-2")
 	b.k.SwapClaims("metadata-store-1-0", "metadata-store-2-0")
 	b.k.SwapClaims("data-store-1-0", "data-store-2-0")
@@ -302,10 +302,10 @@ func (b *garageBench) swapped(_ *testing.T) {
 	b.ids[1], b.ids[2] = b.ids[2], b.ids[1]
 	b.connect("store-1-0")
 	b.connect("store-2-0")
-	b.whole("store-1-0", "store-2-0")
+	b.waitHealthy("store-1-0", "store-2-0")
 }
 
-func (b *garageBench) emptied(t *testing.T) {
+func (b *garageFixture) emptied(t *testing.T) {
 	b.k.EmptyClaim("metadata-store-2-0")
 	if id := b.id("store-2-0"); id != b.ids[2] {
 		t.Errorf("node ID = %s, want %s: a running Pod must keep its volume", id, b.ids[2])

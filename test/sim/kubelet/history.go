@@ -61,7 +61,7 @@ func (k *Kubelet) History() []Event {
 }
 
 // logHistory logs the events and each server's latest output.
-func (k *Kubelet) tell() {
+func (k *Kubelet) logHistory() {
 	k.t.Helper()
 	for _, event := range k.History() {
 		k.t.Log(event)

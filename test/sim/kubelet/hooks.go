@@ -14,13 +14,13 @@ func (k *Kubelet) Addr(pod string) string {
 func (k *Kubelet) NoRoom(pod string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.noRoom[pod] = true
+	k.unschedulable[pod] = true
 }
 
-func (k *Kubelet) hasNoRoom(pod string) bool {
+func (k *Kubelet) isUnschedulable(pod string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.noRoom[pod]
+	return k.unschedulable[pod]
 }
 
 // Kill sends SIGKILL to the Pod's server. The test fails if it is not running.
@@ -36,10 +36,10 @@ func (k *Kubelet) Freeze(pod string) (thaw func()) {
 	k.t.Helper()
 	w, p := k.running(pod)
 	resume := p.freeze()
-	w.rouse()
+	w.notify()
 	return func() {
 		resume()
-		w.rouse()
+		w.notify()
 	}
 }
 
@@ -66,7 +66,7 @@ func (p *process) freeze() (thaw func()) {
 }
 
 // notify makes the worker check whether its process is frozen.
-func (w *worker) rouse() {
+func (w *worker) notify() {
 	select {
 	case w.wake <- struct{}{}:
 	default:

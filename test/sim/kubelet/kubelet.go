@@ -51,15 +51,15 @@ type Kubelet struct {
 	dir       string
 	kick      chan struct{}
 	workersWG sync.WaitGroup
-	growing   map[types.UID]growth // only the loop touches it
+	growing   map[types.UID]expansion // only the loop touches it
 
-	mu        sync.Mutex
-	workers   map[types.UID]*worker
-	history   []Event
-	troubles  map[string]string
-	addresses addresses
-	disks     map[types.UID]string // directories of emptied or swapped PVCs
-	noRoom    map[string]bool
+	mu            sync.Mutex
+	workers       map[types.UID]*worker
+	history       []Event
+	troubles      map[string]string
+	addresses     addresses
+	disks         map[types.UID]string // directories of emptied or swapped PVCs
+	unschedulable map[string]bool
 }
 
 // Start starts a Kubelet against an API server that has no controllers. config needs administrator permissions. Test
@@ -69,7 +69,7 @@ func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 	k := &Kubelet{
 		t: tb, namespace: options.Namespace, servers: options.Servers, job: options.Job, dir: tb.TempDir(), kick: make(chan struct{}, 1),
 		workers: map[types.UID]*worker{}, troubles: map[string]string{},
-		growing: map[types.UID]growth{}, disks: map[types.UID]string{}, noRoom: map[string]bool{},
+		growing: map[types.UID]expansion{}, disks: map[types.UID]string{}, unschedulable: map[string]bool{},
 	}
 	scheme := runtime.NewScheme()
 	err := clientgoscheme.AddToScheme(scheme)
@@ -104,7 +104,7 @@ func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 			tb.Error("the simulated kubelet's cache:", err)
 		}
 		if tb.Failed() {
-			k.tell()
+			k.logHistory()
 		}
 	})
 	return k
@@ -157,7 +157,7 @@ func (k *Kubelet) watch(ctx context.Context) error {
 }
 
 // snapshot holds the cached objects for one reconcile.
-type world struct {
+type snapshot struct {
 	sets     appsv1.StatefulSetList
 	pods     corev1.PodList
 	claims   corev1.PersistentVolumeClaimList
@@ -165,24 +165,24 @@ type world struct {
 }
 
 func (k *Kubelet) sync(ctx context.Context) {
-	var w world
+	var w snapshot
 	for _, list := range []client.ObjectList{&w.sets, &w.pods, &w.claims, &w.services} {
 		if err := k.cache.List(ctx, list, client.InNamespace(k.namespace)); err != nil {
-			k.complain("", err)
+			k.recordError("", err)
 			return
 		}
 	}
 	k.syncClaims(ctx, &w)
 	for i := range w.sets.Items {
 		set := &w.sets.Items[i]
-		k.complain(set.Name, k.syncSet(ctx, set, &w))
+		k.recordError(set.Name, k.syncSet(ctx, set, &w))
 	}
 	k.syncPods(ctx, &w)
-	k.complain("", k.collect(ctx))
+	k.recordError("", k.collect(ctx))
 }
 
 // recordError records the error of a step that will be retried. It ignores cancellation and write conflicts.
-func (k *Kubelet) complain(about string, err error) {
+func (k *Kubelet) recordError(about string, err error) {
 	if err == nil || errors.Is(err, context.Canceled) || apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 		return
 	}
@@ -190,18 +190,18 @@ func (k *Kubelet) complain(about string, err error) {
 }
 
 // syncPods starts a worker for each Pod, stops deleted Pods and updates /etc/hosts.
-func (k *Kubelet) syncPods(ctx context.Context, w *world) {
+func (k *Kubelet) syncPods(ctx context.Context, w *snapshot) {
 	names := hosts(w.pods.Items, w.services.Items)
 	seen := map[types.UID]bool{}
 	for i := range w.pods.Items {
 		pod := &w.pods.Items[i]
 		seen[pod.UID] = true
 		if pod.Spec.RestartPolicy == corev1.RestartPolicyNever && k.job != nil {
-			k.complain(pod.Name, k.syncJob(ctx, pod, w.pods.Items))
+			k.recordError(pod.Name, k.syncJob(ctx, pod, w.pods.Items))
 			continue
 		}
 		if err := k.syncPod(ctx, pod, names); err != nil {
-			k.complain(pod.Name, err)
+			k.recordError(pod.Name, err)
 		}
 	}
 	k.mu.Lock()
@@ -216,7 +216,7 @@ func (k *Kubelet) syncPods(ctx context.Context, w *world) {
 
 func (k *Kubelet) syncPod(ctx context.Context, pod *corev1.Pod, names string) error {
 	if pod.Spec.NodeName == "" {
-		if k.hasNoRoom(pod.Name) {
+		if k.isUnschedulable(pod.Name) {
 			return nil
 		}
 		binding := &corev1.Binding{Target: corev1.ObjectReference{Kind: "Node", Name: nodeName}}
@@ -227,7 +227,7 @@ func (k *Kubelet) syncPod(ctx context.Context, pod *corev1.Pod, names string) er
 		return err
 	}
 	if pod.DeletionTimestamp != nil {
-		w.tell(pod.DeletionTimestamp.Time)
+		w.terminate(pod.DeletionTimestamp.Time)
 	}
 	if pod.DeletionTimestamp == nil || !w.hasFinished() {
 		if pod.Status.PodIP == "" { // not in /etc/hosts yet

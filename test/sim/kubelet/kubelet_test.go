@@ -32,7 +32,7 @@ func TestMain(m *testing.M) { env.Main(m) }
 // wait is the timeout for each condition, sized for a busy host.
 const wait = 60 * time.Second
 
-type bench struct {
+type fixture struct {
 	*testing.T
 	*gomega.WithT
 	env *env.Env
@@ -41,10 +41,10 @@ type bench struct {
 }
 
 // start creates three NATS servers. A ConfigMap named "owner" owns everything except the PVCs.
-func start(t *testing.T) *bench {
+func start(t *testing.T) *fixture {
 	t.Helper()
 	e := env.Start(t)
-	b := &bench{T: t, WithT: gomega.NewWithT(t), env: e, ns: e.Namespace(t)}
+	b := &fixture{T: t, WithT: gomega.NewWithT(t), env: e, ns: e.Namespace(t)}
 	b.SetDefaultEventuallyTimeout(wait)
 	b.SetDefaultEventuallyPollingInterval(50 * time.Millisecond)
 	b.k = Start(t, e.Config, Options{Namespace: b.ns, Servers: ServersFromEnv(t)})
@@ -63,7 +63,7 @@ func start(t *testing.T) *bench {
 	return b
 }
 
-func (b *bench) pod(name string) *corev1.Pod {
+func (b *fixture) pod(name string) *corev1.Pod {
 	b.Helper()
 	pod := &corev1.Pod{}
 	if err := b.env.Client.Get(b.Context(), types.NamespacedName{Namespace: b.ns, Name: name}, pod); err != nil && !apierrors.IsNotFound(err) {
@@ -72,7 +72,7 @@ func (b *bench) pod(name string) *corev1.Pod {
 	return pod
 }
 
-func (b *bench) set(name string) *appsv1.StatefulSet {
+func (b *fixture) set(name string) *appsv1.StatefulSet {
 	b.Helper()
 	set := &appsv1.StatefulSet{}
 	if err := b.env.Client.Get(b.Context(), types.NamespacedName{Namespace: b.ns, Name: name}, set); err != nil {
@@ -81,7 +81,7 @@ func (b *bench) set(name string) *appsv1.StatefulSet {
 	return set
 }
 
-func (b *bench) retemplate(name string, change func(*corev1.PodTemplateSpec)) {
+func (b *fixture) retemplate(name string, change func(*corev1.PodTemplateSpec)) {
 	b.Helper()
 	set := b.set(name)
 	change(&set.Spec.Template)
@@ -95,7 +95,7 @@ func (b *bench) retemplate(name string, change func(*corev1.PodTemplateSpec)) {
 }
 
 // peers returns the names of the servers to which the Pod's server has routes.
-func (b *bench) peers(pod string) []string {
+func (b *fixture) peers(pod string) []string {
 	response, err := http.Get("http://" + b.k.Addr(pod) + ":8222/routez")
 	if err != nil {
 		return nil
@@ -118,7 +118,7 @@ func (b *bench) peers(pod string) []string {
 }
 
 // events returns a server's history without timestamps.
-func (b *bench) story(server string) []string {
+func (b *fixture) events(server string) []string {
 	var lines []string
 	for _, e := range b.k.History() {
 		if e.Server == server {
@@ -129,7 +129,7 @@ func (b *bench) story(server string) []string {
 }
 
 // rolledOut waits until the given generation of the StatefulSet is ready.
-func (b *bench) rolledOut(set string, generation int64) {
+func (b *fixture) rolledOut(set string, generation int64) {
 	b.Helper()
 	b.Eventually(func() appsv1.StatefulSetStatus { return b.set(set).Status }).Should(gomega.And(
 		gomega.HaveField("ObservedGeneration", generation),
@@ -137,7 +137,7 @@ func (b *bench) rolledOut(set string, generation int64) {
 	))
 }
 
-func (b *bench) formed() {
+func (b *fixture) formed() {
 	b.Helper()
 	for i := range 3 {
 		var others []string
@@ -164,7 +164,7 @@ func TestServers(t *testing.T) {
 	t.Run("a frozen server is left alone until it thaws", b.frozen)
 }
 
-func (b *bench) retemplated(t *testing.T) {
+func (b *fixture) retemplated(t *testing.T) {
 	before := b.pod("demo-2-0")
 	disk := b.k.named("demo-2-0").box.root + "/data"
 	if err := os.WriteFile(filepath.Join(disk, "marker"), nil, 0o644); err != nil {
@@ -178,7 +178,7 @@ func (b *bench) retemplated(t *testing.T) {
 	b.rolledOut("demo-2", 2)
 	b.formed()
 	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Stopping 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.2 r1", "Ready 2.15.2 r1"}
-	if diff := cmp.Diff(want, b.story("demo-2")); diff != "" {
+	if diff := cmp.Diff(want, b.events("demo-2")); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	if log := previous.log.String(); !strings.Contains(log, "Entering lame duck mode") {
@@ -196,13 +196,13 @@ func (b *bench) retemplated(t *testing.T) {
 	}
 }
 
-func (b *bench) killed(t *testing.T) {
+func (b *fixture) killed(t *testing.T) {
 	before := b.pod("demo-1-0")
 	b.k.Kill("demo-1-0")
 	b.Eventually(func() int32 { return b.pod("demo-1-0").Status.ContainerStatuses[0].RestartCount }).Should(gomega.Equal(int32(1)))
 	b.Eventually(func() bool { return isReady(b.pod("demo-1-0")) }).Should(gomega.BeTrue())
 	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.3 r1", "Ready 2.15.3 r1"}
-	if diff := cmp.Diff(want, b.story("demo-1")); diff != "" {
+	if diff := cmp.Diff(want, b.events("demo-1")); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	if after := b.pod("demo-1-0"); after.UID != before.UID {
@@ -210,14 +210,14 @@ func (b *bench) killed(t *testing.T) {
 	}
 }
 
-func (b *bench) frozen(t *testing.T) {
+func (b *fixture) frozen(t *testing.T) {
 	thaw := b.k.Freeze("demo-0-0")
 	b.Eventually(func() bool { return isReady(b.pod("demo-0-0")) }).Should(gomega.BeFalse())
 	before := b.pod("demo-0-0")
 	if err := b.env.Client.Delete(t.Context(), before.DeepCopy()); err != nil {
 		t.Fatal(err)
 	}
-	b.Eventually(func() []string { return b.story("demo-0") }).Should(gomega.ContainElement("Stopping 2.15.3 r1"))
+	b.Eventually(func() []string { return b.events("demo-0") }).Should(gomega.ContainElement("Stopping 2.15.3 r1"))
 	b.Consistently(func() types.UID { return b.pod("demo-0-0").UID }, "2s").Should(gomega.Equal(before.UID))
 	thaw()
 	b.Eventually(func() types.UID { return b.pod("demo-0-0").UID }).ShouldNot(gomega.BeElementOf(before.UID, types.UID("")))
@@ -233,7 +233,7 @@ func TestHanging(t *testing.T) {
 	before := b.pod("demo-0-0")
 	_, p := b.k.running("demo-0-0")
 	p.signal(syscall.SIGSTOP)
-	b.Eventually(func() []string { return b.story("demo-0") }).Should(gomega.ContainElements("NotReady 2.15.3 r1", "Trouble", "Stopping 2.15.3 r1"))
+	b.Eventually(func() []string { return b.events("demo-0") }).Should(gomega.ContainElements("NotReady 2.15.3 r1", "Trouble", "Stopping 2.15.3 r1"))
 	if err := b.env.Client.Delete(t.Context(), before, client.GracePeriodSeconds(2)); err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func TestHanging(t *testing.T) {
 // Deleting the owner during startup removes everything except the PVCs.
 func TestOwnerGone(t *testing.T) {
 	b := start(t)
-	b.Eventually(func() []string { return b.story("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
+	b.Eventually(func() []string { return b.events("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
 	owner := &corev1.ConfigMap{}
 	owner.Namespace, owner.Name = b.ns, "owner"
 	if err := b.env.Client.Delete(t.Context(), owner); err != nil {
@@ -321,5 +321,5 @@ func TestTrouble(t *testing.T) {
 		return ""
 	}).Should(gomega.ContainSubstring(`violates PodSecurity "restricted:latest"`))
 	b.retemplate("demo-0", func(template *corev1.PodTemplateSpec) { template.Spec.Containers[0].Image = "nats:2.15.3" })
-	b.Eventually(func() []string { return b.story("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
+	b.Eventually(func() []string { return b.events("demo-0") }).Should(gomega.ContainElement("Started 2.15.3 r1"))
 }

@@ -20,7 +20,7 @@ func (w *worker) report(ctx context.Context) {
 		err = w.k.client.Status().Patch(ctx, pod, client.RawPatch(types.MergePatchType, patch))
 	}
 	if ctx.Err() == nil {
-		w.k.complain(w.pod.Name, client.IgnoreNotFound(err))
+		w.k.recordError(w.pod.Name, client.IgnoreNotFound(err))
 	}
 }
 

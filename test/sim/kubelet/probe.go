@@ -103,9 +103,9 @@ func check(ctx context.Context, box *sandbox, probe *corev1.Probe) bool {
 	defer cancel()
 	switch {
 	case probe.HTTPGet != nil:
-		return answers(ctx, box, probe.HTTPGet)
+		return probeHTTP(ctx, box, probe.HTTPGet)
 	case probe.TCPSocket != nil:
-		return accepts(ctx, address(box, probe.TCPSocket.Port))
+		return probeTCP(ctx, address(box, probe.TCPSocket.Port))
 	}
 	return false // the other kinds are not simulated
 }
@@ -114,7 +114,7 @@ func address(box *sandbox, port intstr.IntOrString) string {
 	return net.JoinHostPort(box.ip, strconv.Itoa(portOf(box.container, port)))
 }
 
-func accepts(ctx context.Context, address string) bool {
+func probeTCP(ctx context.Context, address string) bool {
 	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return false
@@ -123,7 +123,7 @@ func accepts(ctx context.Context, address string) bool {
 	return true
 }
 
-func answers(ctx context.Context, box *sandbox, get *corev1.HTTPGetAction) bool {
+func probeHTTP(ctx context.Context, box *sandbox, get *corev1.HTTPGetAction) bool {
 	url := fmt.Sprintf("%s://%s/%s", strings.ToLower(string(get.Scheme)), address(box, get.Port), strings.TrimPrefix(get.Path, "/"))
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

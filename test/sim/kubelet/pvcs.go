@@ -18,7 +18,7 @@ import (
 )
 
 func (k *Kubelet) ensureClaim(
-	ctx context.Context, set *appsv1.StatefulSet, template corev1.PersistentVolumeClaim, name string, w *world,
+	ctx context.Context, set *appsv1.StatefulSet, template corev1.PersistentVolumeClaim, name string, w *snapshot,
 ) error {
 	i := slices.IndexFunc(w.claims.Items, func(c corev1.PersistentVolumeClaim) bool { return c.Name == name })
 	if i >= 0 {
@@ -42,7 +42,7 @@ func (k *Kubelet) ensureClaim(
 
 // ownClaims sets the owner of each PVC according to the retention policy: the StatefulSet, the Pod being scaled down,
 // or none.
-func (k *Kubelet) ownClaims(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, w *world) error {
+func (k *Kubelet) ownClaims(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, w *snapshot) error {
 	if pod == nil {
 		return nil
 	}
@@ -84,7 +84,7 @@ func claimOwner(set *appsv1.StatefulSet, pod *corev1.Pod) *metav1.OwnerReference
 }
 
 // syncClaims binds and expands PVCs, and finalizes deleted ones that no Pod uses.
-func (k *Kubelet) syncClaims(ctx context.Context, w *world) {
+func (k *Kubelet) syncClaims(ctx context.Context, w *snapshot) {
 	for i := range w.claims.Items {
 		claim := &w.claims.Items[i]
 		var err error
@@ -96,11 +96,11 @@ func (k *Kubelet) syncClaims(ctx context.Context, w *world) {
 		case claim.DeletionTimestamp == nil && requested(claim).Cmp(capacity(claim)) > 0:
 			err = k.growClaim(ctx, claim)
 		}
-		k.complain(claim.Name, client.IgnoreNotFound(err))
+		k.recordError(claim.Name, client.IgnoreNotFound(err))
 	}
 }
 
-func (k *Kubelet) inUse(claim string, w *world) bool {
+func (k *Kubelet) inUse(claim string, w *snapshot) bool {
 	for _, pod := range w.pods.Items {
 		for _, volume := range pod.Spec.Volumes {
 			if source := volume.PersistentVolumeClaim; source != nil && source.ClaimName == claim {
@@ -136,7 +136,7 @@ func (k *Kubelet) releaseClaim(ctx context.Context, claim *corev1.PersistentVolu
 const growAfter = 250 * time.Millisecond
 
 // expansion tracks a PVC resize in progress.
-type growth struct {
+type expansion struct {
 	size resource.Quantity
 	due  time.Time
 	// larger is true once the volume has grown and only the filesystem resize is pending.
@@ -156,7 +156,7 @@ func (k *Kubelet) growClaim(ctx context.Context, claim *corev1.PersistentVolumeC
 	coming, known := k.growing[claim.UID]
 	switch {
 	case !known || coming.size.Cmp(*requested(claim)) != 0:
-		k.grows(claim, false)
+		k.startExpansionPhase(claim, false)
 		return nil
 	case time.Now().Before(coming.due):
 		return nil
@@ -167,14 +167,14 @@ func (k *Kubelet) growClaim(ctx context.Context, claim *corev1.PersistentVolumeC
 		if err := k.client.Status().Update(ctx, grown); err != nil {
 			return err
 		}
-		k.grows(claim, true)
+		k.startExpansionPhase(claim, true)
 		return nil
 	}
 	grown.Status.Conditions, grown.Status.Capacity = nil, claim.Spec.Resources.Requests
 	return k.client.Status().Update(ctx, grown)
 }
 
-func (k *Kubelet) grows(claim *corev1.PersistentVolumeClaim, larger bool) {
-	k.growing[claim.UID] = growth{size: *requested(claim), due: time.Now().Add(growAfter), larger: larger}
+func (k *Kubelet) startExpansionPhase(claim *corev1.PersistentVolumeClaim, larger bool) {
+	k.growing[claim.UID] = expansion{size: *requested(claim), due: time.Now().Add(growAfter), larger: larger}
 	time.AfterFunc(growAfter, k.poke)
 }

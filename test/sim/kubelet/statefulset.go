@@ -19,7 +19,7 @@ import (
 )
 
 // syncSet reconciles a StatefulSet with at most one replica: it creates a missing Pod and deletes an outdated one.
-func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *world) error {
+func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *snapshot) error {
 	if set.DeletionTimestamp != nil {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *world
 	case pod != nil && pod.DeletionTimestamp == nil && (replicas == 0 || outdated(set, pod, revision)):
 		step = client.IgnoreNotFound(k.client.Delete(ctx, pod.DeepCopy(), client.Preconditions{UID: &pod.UID}))
 	}
-	k.complain(set.Name, step)
+	k.recordError(set.Name, step)
 	return k.reportSet(ctx, set, pod, revision)
 }
 
@@ -53,7 +53,7 @@ func revisionOf(set *appsv1.StatefulSet) (string, error) {
 	return set.Name + "-" + hex.EncodeToString(sum[:5]), err
 }
 
-func podOf(set *appsv1.StatefulSet, w *world) (pod *corev1.Pod, foreign bool) {
+func podOf(set *appsv1.StatefulSet, w *snapshot) (pod *corev1.Pod, foreign bool) {
 	i := slices.IndexFunc(w.pods.Items, func(p corev1.Pod) bool { return p.Name == set.Name+"-0" })
 	if i < 0 {
 		return nil, false
@@ -69,7 +69,7 @@ func outdated(set *appsv1.StatefulSet, pod *corev1.Pod, revision string) bool {
 		pod.Labels[appsv1.ControllerRevisionHashLabelKey] != revision
 }
 
-func (k *Kubelet) createPod(ctx context.Context, set *appsv1.StatefulSet, revision string, w *world) error {
+func (k *Kubelet) createPod(ctx context.Context, set *appsv1.StatefulSet, revision string, w *snapshot) error {
 	name := set.Name + "-0"
 	spec := *set.Spec.Template.Spec.DeepCopy()
 	spec.Hostname, spec.Subdomain = name, set.Spec.ServiceName

@@ -37,7 +37,7 @@ func (s *sandbox) mount(ctx context.Context, mount corev1.VolumeMount) (config [
 		if mount.SubPath != "" {
 			return s.mountFile(dir, mount, files)
 		}
-		config = s.show(mount, files)
+		config = s.rewriteConfig(mount, files)
 		return config, writeFiles(dir, files)
 	case mount.SubPath != "":
 		return nil, errors.New("subPath is simulated only for ConfigMap and Secret files")
@@ -56,7 +56,7 @@ func (s *sandbox) mountFile(path string, mount corev1.VolumeMount, files map[str
 		return nil, errors.New("there is no file " + mount.SubPath)
 	}
 	files = map[string]file{"": one}
-	config = s.show(mount, files)
+	config = s.rewriteConfig(mount, files)
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // it may be read-only
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (s *sandbox) fileMode(own, volume *int32) fs.FileMode {
 
 // rewriteConfig adapts the server's configuration in files to the Pod's IP. It returns the original content, or nil if
 // files has no configuration.
-func (s *sandbox) show(mount corev1.VolumeMount, files map[string]file) (config []byte) {
+func (s *sandbox) rewriteConfig(mount corev1.VolumeMount, files map[string]file) (config []byte) {
 	for path, f := range files {
 		if filepath.Join(mount.MountPath, path) == s.config {
 			files[path] = file{content: s.service.view(f.content, s.ip), mode: f.mode}
@@ -161,7 +161,7 @@ func (s *sandbox) refresh(ctx context.Context) {
 			continue
 		}
 		if files, err := s.files(ctx, s.k.cache, volume.VolumeSource); err == nil {
-			s.show(mount, files)
+			s.rewriteConfig(mount, files)
 			_ = writeFiles(filepath.Join(s.root, mount.MountPath), files)
 		}
 	}

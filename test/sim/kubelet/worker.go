@@ -13,7 +13,7 @@ import (
 
 // startDelay is the time between assigning a Pod's IP and starting its server. It lets Pods created together resolve
 // each other at once; servers retry a failed lookup only after seconds.
-const settleDown = 300 * time.Millisecond
+const startDelay = 300 * time.Millisecond
 
 // refreshEvery is how often ConfigMap and Secret volumes are refreshed. A real kubelet takes up to two minutes.
 const refreshEvery = time.Second
@@ -48,7 +48,7 @@ type worker struct {
 }
 
 // terminate begins graceful termination. Later calls can only shorten the deadline.
-func (w *worker) tell(deadline time.Time) {
+func (w *worker) terminate(deadline time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.deadline.IsZero() {
@@ -86,7 +86,7 @@ func (w *worker) run(ctx context.Context) {
 	defer close(w.done)
 	w.since, w.begun = metav1.Now(), metav1.Now()
 	w.waiting = &corev1.ContainerStateWaiting{Reason: "ContainerCreating"}
-	pause := w.introduce(ctx)
+	pause := w.publishAddress(ctx)
 	for w.sleep(ctx, pause) {
 		p := w.start(ctx)
 		if p == nil {
@@ -99,8 +99,8 @@ func (w *worker) run(ctx context.Context) {
 }
 
 // publishAddress reports the Pod's IP, waits for /etc/hosts, and returns the remaining start delay.
-func (w *worker) introduce(ctx context.Context) time.Duration {
-	settled := time.Now().Add(settleDown)
+func (w *worker) publishAddress(ctx context.Context) time.Duration {
+	settled := time.Now().Add(startDelay)
 	w.report(ctx)
 	for !w.box.hasHosts() && w.sleep(ctx, retryAfter) {
 		w.report(ctx) // retry in case the status write failed
@@ -206,7 +206,7 @@ func (w *worker) supervise(ctx context.Context, p *process) {
 		case <-w.wake:
 			w.thawed(ctx, p)
 		case v := <-verdicts:
-			if w.heard(ctx, p, v) && !stopping {
+			if w.handleProbe(ctx, p, v) && !stopping {
 				w.k.trouble(w.pod.Name, serverOf(w.pod), probeFailed)
 				w.setProcess(p, time.Now().Add(grace(w.pod)))
 				end()
@@ -219,7 +219,7 @@ const probeFailed = "a probe reached its failure threshold: restarting the conta
 
 // handleProbe applies a probe result and reports whether the container must restart. It ignores readiness and liveness
 // results for a frozen process, whose kubelet would be frozen too.
-func (w *worker) heard(ctx context.Context, p *process, v verdict) (dead bool) {
+func (w *worker) handleProbe(ctx context.Context, p *process, v verdict) (dead bool) {
 	switch {
 	case v == startedUp:
 		w.started = true

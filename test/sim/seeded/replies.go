@@ -11,7 +11,7 @@ import (
 )
 
 // replyTimeout is how long to wait before substituting another reply.
-const patience = time.Second
+const replyTimeout = time.Second
 
 // Replies hides unreachable servers by answering a failed HTTP GET with the last successful reply.
 type Replies struct {
@@ -40,10 +40,10 @@ func (r replies) RoundTrip(request *http.Request) (*http.Response, error) {
 	ctx := request.Context()
 	if has {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, patience)
+		ctx, cancel = context.WithTimeout(ctx, replyTimeout)
 		defer cancel()
 	}
-	body, err := r.ask(request.Clone(ctx))
+	body, err := r.fetch(request.Clone(ctx))
 	switch {
 	case err == nil:
 		r.keep(what, body)
@@ -56,7 +56,7 @@ func (r replies) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // fetch sends the request and returns its body, or an error unless the status is 200.
-func (r replies) ask(request *http.Request) ([]byte, error) {
+func (r replies) fetch(request *http.Request) ([]byte, error) {
 	response, err := r.next.RoundTrip(request)
 	if err != nil {
 		return nil, err

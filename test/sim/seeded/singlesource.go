@@ -23,29 +23,31 @@ type Spokesman struct {
 func OneForAll() *Spokesman { return &Spokesman{selves: SilentIsWell()} }
 
 // Over wraps the transport next.
-func (s *Spokesman) Over(next http.RoundTripper) http.RoundTripper { return spokesman{s, next} }
+func (s *Spokesman) Over(next http.RoundTripper) http.RoundTripper {
+	return singleSourceTransport{s, next}
+}
 
-type spokesman struct {
+type singleSourceTransport struct {
 	*Spokesman
 	next http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
-func (s spokesman) RoundTrip(request *http.Request) (*http.Response, error) {
+func (s singleSourceTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	selves := replies{s.selves, s.next}
 	if request.Method != http.MethodGet || request.URL.Query().Has("node") {
 		return selves.RoundTrip(request)
 	}
 	err := errors.New("no member responded")
 	for _, host := range s.known(request.URL.Host) {
-		ctx, cancel := context.WithTimeout(request.Context(), patience)
+		ctx, cancel := context.WithTimeout(request.Context(), replyTimeout)
 		to := request.Clone(ctx)
 		to.URL.Host, to.Host = host, host
 		var body []byte
-		body, err = selves.ask(to)
+		body, err = selves.fetch(to)
 		cancel()
 		if err == nil {
-			s.speaks(host)
+			s.prefer(host)
 			return &http.Response{StatusCode: http.StatusOK, Request: request, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body))}, nil
 		}
 	}
@@ -63,7 +65,7 @@ func (s *Spokesman) known(host string) []string {
 }
 
 // prefer moves host to the front of the list.
-func (s *Spokesman) speaks(host string) {
+func (s *Spokesman) prefer(host string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if at := slices.Index(s.hosts, host); at > 0 {

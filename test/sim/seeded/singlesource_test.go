@@ -9,7 +9,7 @@ import (
 )
 
 // One member answers all cluster queries, with failover. Node queries get that node's own or last reply.
-func TestOneForAll(t *testing.T) {
+func TestSingleSource(t *testing.T) {
 	var servers [3]*httptest.Server
 	silent := [3]chan struct{}{}
 	for i := range servers {
@@ -25,7 +25,7 @@ func TestOneForAll(t *testing.T) {
 		defer servers[i].Close()
 	}
 	client := &http.Client{Transport: OneForAll().Over(http.DefaultTransport)}
-	says := func(member int, what, want string) {
+	expect := func(member int, what, want string) {
 		t.Helper()
 		response, err := client.Get(servers[member].URL + what)
 		if err != nil {
@@ -37,12 +37,12 @@ func TestOneForAll(t *testing.T) {
 		}
 	}
 	for i := range 3 {
-		says(i, "/self?node=self", fmt.Sprintf("%d of /self", i))
-		says(i, "/store", "0 of /store")
+		expect(i, "/self?node=self", fmt.Sprintf("%d of /self", i))
+		expect(i, "/store", "0 of /store")
 	}
 	close(silent[0])
 	for i := range 3 {
-		says(i, "/self?node=self", fmt.Sprintf("%d of /self", i))
-		says(i, "/store", "1 of /store")
+		expect(i, "/self?node=self", fmt.Sprintf("%d of /self", i))
+		expect(i, "/store", "1 of /store")
 	}
 }
