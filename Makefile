@@ -77,7 +77,7 @@ bench: ## Run the benchmarks; RUN selects some
 mutate: ## Run mutation testing on the decision code in PACKAGE
 	@$(dev) mutate -package '$(PACKAGE)'
 
-images: ## the images as OCI archives, in out/images
+images: ## Write the local test cluster's images to out/images
 	@go -C test/cluster run ./cmd/images $(if $(SYSTEM),--system $(SYSTEM)) $(ARGS)
 
 release_flags = -system '$(SYSTEM)' -namespace '$(NAMESPACE)'

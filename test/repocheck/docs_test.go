@@ -24,57 +24,103 @@ var (
 	quoted = regexp.MustCompile("`[^`\n]+`")
 )
 
-// code is what a page shows as code.
+// code returns the fenced and inline code of a page.
 func code(page string) string {
 	blocks := fenced.FindAllString(page, -1)
 	return strings.Join(append(blocks, quoted.FindAllString(fenced.ReplaceAllString(page, ""), -1)...), "\n")
 }
 
-// TestCommands wants every `make x` that a page shows to be a verb of the Makefile, and the Makefile to have
-// the verbs that people and scripts count on.
-func TestCommands(t *testing.T) {
-	var verbs []string
-	for _, found := range regexp.MustCompile(`(?m)^([a-z0-9]+):.* ## .+$`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
-		verbs = append(verbs, found[1])
+func TestDocumentedMakeTargetsExist(t *testing.T) {
+	var targets []string
+	for _, found := range regexp.MustCompile(`(?m)^([a-z0-9-]+):.* ## .+$`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+		targets = append(targets, found[1])
 	}
-	for verb := range strings.FieldsSeq("help demo up down test verify generate lint unit envtest e2e bench mutate images chart clean") {
-		if !slices.Contains(verbs, verb) {
-			t.Errorf("the Makefile has no verb %s with a line of help", verb)
+	const expected = "help demo up down test test-unit test-integration test-e2e test-full compat verify lint " +
+		"generate tidy bench mutate deploy undeploy dist images clean"
+	for target := range strings.FieldsSeq(expected) {
+		if !slices.Contains(targets, target) {
+			t.Errorf("the Makefile has no target %s with help text", target)
 		}
 	}
-	shown := regexp.MustCompile(`\bmake ([a-z0-9]+)`)
+	shown := regexp.MustCompile(`\bmake ([a-z0-9-]+)`)
 	for _, name := range files(t) {
 		if path.Ext(name) != ".md" {
 			continue
 		}
 		for _, found := range shown.FindAllStringSubmatch(code(read(t, name)), -1) {
-			if !slices.Contains(verbs, found[1]) {
+			if !slices.Contains(targets, found[1]) {
 				t.Errorf("%s shows %q, which the Makefile does not have", name, found[0])
 			}
 		}
 	}
 }
 
-// TestLinks wants every relative link of a page to lead to a file or folder.
-func TestLinks(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#\s]+)(#[^)]*)?\)`)
+func TestRelativeLinksResolve(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)#\s]*)(?:#([^)]*))?\)`)
 	for _, name := range files(t) {
 		if path.Ext(name) != ".md" {
 			continue
 		}
 		for _, found := range link.FindAllStringSubmatch(read(t, name), -1) {
-			if target := path.Join(path.Dir(name), found[1]); !strings.Contains(found[1], "://") && !exists(target) {
-				t.Errorf("%s links to %s, which is not there", name, found[1])
+			target := name
+			if found[1] != "" {
+				target = path.Join(path.Dir(name), found[1])
+			}
+			switch {
+			case strings.Contains(found[1], "://"):
+			case !exists(target):
+				t.Errorf("%s links to %s, which does not exist", name, target)
+			case found[2] != "" && !slices.Contains(anchors(read(t, target)), found[2]):
+				t.Errorf("%s links to %s, which has no heading #%s", name, target, found[2])
 			}
 		}
 	}
 }
 
-// TestPermissions wants the guide to give the system user what the tests give it, no more and no less.
-func TestPermissions(t *testing.T) {
+// anchors returns the link fragments that GitHub generates for a page's headings.
+func anchors(page string) []string {
+	var all []string
+	punctuation := regexp.MustCompile(`[^\w -]`)
+	for line := range strings.Lines(page) {
+		if strings.HasPrefix(line, "#") {
+			title := strings.TrimSpace(punctuation.ReplaceAllString(line, ""))
+			all = append(all, strings.ReplaceAll(strings.ToLower(title), " ", "-"))
+		}
+	}
+	return all
+}
+
+var testName = regexp.MustCompile(`\b(Test[A-Z]\w+)(?:\]\(\.\./([^)]+)\))?`)
+
+func TestGuaranteesLinkToExistingTests(t *testing.T) {
+	cited, all := testName.FindAllStringSubmatch(read(t, "docs/guarantees.md"), -1), files(t)
+	if len(cited) == 0 {
+		t.Error("docs/guarantees.md cites no tests")
+	}
+	for _, found := range cited {
+		test, dir := found[1], found[2]
+		declares := func(name string) bool {
+			return path.Dir(name) == dir && strings.Contains(read(t, name), "\nfunc "+test+"(")
+		}
+		if !slices.ContainsFunc(all, declares) {
+			t.Errorf("docs/guarantees.md cites %s, which is not declared in %q", test, dir)
+		}
+	}
+}
+
+func TestUserGuidesCiteNoTests(t *testing.T) {
+	guide := regexp.MustCompile(`^(README|SECURITY|docs/(getting-started|install|how-to|concepts|troubleshooting))`)
+	for _, name := range files(t) {
+		if guide.MatchString(name) && testName.MatchString(read(t, name)) {
+			t.Errorf("%s cites a test: move the citation to docs/guarantees.md", name)
+		}
+	}
+}
+
+func TestDocumentedNATSPermissionsMatchTests(t *testing.T) {
 	var shown jwt.Permissions
 	flag := regexp.MustCompile(`--allow-(pub|sub) '([^']*)'`)
-	for _, found := range flag.FindAllStringSubmatch(read(t, "docs/natscluster.md"), -1) {
+	for _, found := range flag.FindAllStringSubmatch(read(t, "docs/how-to/nats-auth.md"), -1) {
 		allow := &shown.Pub.Allow
 		if found[1] == "sub" {
 			allow = &shown.Sub.Allow
@@ -82,19 +128,17 @@ func TestPermissions(t *testing.T) {
 		allow.Add(strings.Split(found[2], ",")...)
 	}
 	if diff := cmp.Diff(testjwt.ClusterController(), shown); diff != "" {
-		t.Errorf("permissions (-given in tests +shown):\n%s", diff)
+		t.Errorf("permissions (-tested +documented):\n%s", diff)
 	}
 }
 
-// pages has the page of each kind, and the packages with its constants.
+// pages maps each troubleshooting page to the API packages that it covers.
 var pages = map[string][]string{
-	"docs/natscluster.md":   {"api/nats/cluster/v1beta1"},
-	"docs/garagecluster.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
+	"docs/troubleshooting/nats.md":   {"api/nats/cluster/v1beta1"},
+	"docs/troubleshooting/garage.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
 }
 
-// TestReasons wants a kind's page to name every condition, reason and gate of its API, and its part "Conditions"
-// to name no other.
-func TestReasons(t *testing.T) {
+func TestTroubleshootingListsExactlyTheAPIReasons(t *testing.T) {
 	word := regexp.MustCompile("`([A-Z][A-Za-z]+)`|\\*\\*([A-Z][A-Za-z]+)\\*\\*")
 	words := func(text string) []string {
 		var all []string
@@ -118,7 +162,7 @@ func TestReasons(t *testing.T) {
 		part, _, _ = strings.Cut(part, "\n## ")
 		named := words(part)
 		if len(named) == 0 {
-			t.Errorf("%s has no part \"Conditions\" with names in it", page)
+			t.Errorf("%s has no Conditions section with reasons", page)
 		}
 		for _, value := range named {
 			if !slices.Contains(values, value) {
@@ -128,9 +172,8 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-// TestOrderOfReasons wants each table of reasons to have them in the order of the API's constants: of those that hold, the first
-// is told.
-func TestOrderOfReasons(t *testing.T) {
+// TestReasonsAreListedInPriorityOrder compares each table with the order of the API constants.
+func TestReasonsAreListedInPriorityOrder(t *testing.T) {
 	reason := regexp.MustCompile("(?m)^\\| [A-Z][a-z]+ \\| `([A-Za-z]+)` \\|")
 	for page, pkgs := range pages {
 		_, part, _ := strings.Cut(read(t, page), "\n## Conditions\n")
@@ -156,9 +199,8 @@ func TestOrderOfReasons(t *testing.T) {
 	}
 }
 
-// TestGates wants the page of GarageCluster to name every gate that metrics and conditions name.
-func TestGates(t *testing.T) {
-	page, n := read(t, "docs/garagecluster.md"), 0
+func TestGarageGatesAreDocumented(t *testing.T) {
+	page, n := read(t, "docs/troubleshooting/garage.md"), 0
 	for _, pkg := range []string{"internal/garage/cluster/rollout", "internal/garage/cluster/topology/drain", "internal/garage/cluster/topology/layout"} {
 		for name, value := range constants(t, pkg) {
 			if !strings.HasPrefix(name, "Gate") {
@@ -171,13 +213,12 @@ func TestGates(t *testing.T) {
 		}
 	}
 	if n == 0 {
-		t.Error("there are no gates")
+		t.Error("found no Gate constants")
 	}
 }
 
-// TestRefusedFields wants no field that the page of GarageCluster says is refused to be one of its kind.
-func TestRefusedFields(t *testing.T) {
-	_, part, _ := strings.Cut(read(t, "docs/garagecluster.md"), "\n## Fields that are refused\n")
+func TestUnsupportedFieldsAreAbsentFromCRDs(t *testing.T) {
+	_, part, _ := strings.Cut(read(t, "docs/reference/garage-compatibility.md"), "\n## Unsupported fields\n")
 	part, _, _ = strings.Cut(part, "\n## ")
 	for kind, file := range map[string]string{"GarageCluster": "garageclusters", "GarageNode": "garagenodes"} {
 		var crd apiextensionsv1.CustomResourceDefinition
@@ -188,7 +229,7 @@ func TestRefusedFields(t *testing.T) {
 		row, _, _ = strings.Cut(row, "\n")
 		fields := regexp.MustCompile("`((?:spec|status)\\.[A-Za-z.]+)`").FindAllStringSubmatch(row, -1)
 		if len(fields) == 0 {
-			t.Errorf("the page names no field that %s does not have", kind)
+			t.Errorf("the page lists no unsupported field of %s", kind)
 		}
 		for _, field := range fields {
 			schema, there := *crd.Spec.Versions[0].Schema.OpenAPIV3Schema, true
@@ -198,13 +239,13 @@ func TestRefusedFields(t *testing.T) {
 				}
 			}
 			if there {
-				t.Errorf("%s has %s, and the page says that it is refused", kind, field[1])
+				t.Errorf("%s has %s, but the page lists it as unsupported", kind, field[1])
 			}
 		}
 	}
 }
 
-// blocks are the values of packages' constants for reasons, block by block as they are declared.
+// blocks returns the values of the packages' Reason constants, grouped by const block.
 func blocks(t *testing.T, pkgs ...string) (all [][]string) {
 	t.Helper()
 	for _, pkg := range pkgs {
@@ -221,14 +262,14 @@ func blocksOf(t *testing.T, pkg string) (all [][]string) {
 		for _, found := range regexp.MustCompile(`(?m)^\t(Reason\w+) +=`).FindAllStringSubmatch(block[1], -1) {
 			one = append(one, values[found[1]])
 		}
-		if len(one) > 0 { // or else it is of conditions
+		if len(one) > 0 { // skip blocks of condition types
 			all = append(all, one)
 		}
 	}
 	return all
 }
 
-// constants are the values of a package's constants for conditions, reasons and gates, by name.
+// constants returns the values of a package's Condition, Reason and Gate constants by name.
 func constants(t *testing.T, pkg string) map[string]string {
 	t.Helper()
 	values := map[string]string{}
@@ -257,9 +298,9 @@ func constants(t *testing.T, pkg string) map[string]string {
 	return values
 }
 
-// TestCommandsInMessages wants each command that a message hands to people to say its namespace: without one it may do the same
-// to an object of that name somewhere else.
-func TestCommandsInMessages(t *testing.T) {
+// TestCommandsInMessagesIncludeNamespace guards against suggested commands that would act on an object with the
+// same name in another namespace.
+func TestCommandsInMessagesIncludeNamespace(t *testing.T) {
 	command, found := regexp.MustCompile(`\bkubectl [a-z]+ [^;]*`), 0
 	for _, name := range files(t) {
 		if !strings.HasPrefix(name, "internal/") || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
@@ -277,7 +318,7 @@ func TestCommandsInMessages(t *testing.T) {
 			for _, shown := range command.FindAllString(literal.Value, -1) {
 				found++
 				if !strings.Contains(shown, " -n %s") {
-					t.Errorf("%s tells people to run %q, without the namespace", name, shown)
+					t.Errorf("%s suggests %q without a namespace", name, shown)
 				}
 			}
 			return true

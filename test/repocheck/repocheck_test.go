@@ -49,7 +49,7 @@ func read(t *testing.T, name string) string {
 // picture, and the picture has no folder that is not there. A line `a/b/**` stands for a/b and all below it.
 func TestPicture(t *testing.T) {
 	picture := map[string]bool{}
-	for line := range strings.SplitSeq(block(t, read(t, "docs/architecture.md"), "house"), "\n") {
+	for line := range strings.SplitSeq(block(t, read(t, "docs/architecture.md"), "packages"), "\n") {
 		folder, what, _ := strings.Cut(line, " ")
 		if folder == "" {
 			continue

@@ -49,7 +49,7 @@ func generateVerb(ctx context.Context, r *repo, args []string) error {
 	if err := r.run(ctx, ".", generator, "object", "crd", "paths=./api/...", "output:crd:dir="+crdFolder); err != nil {
 		return err
 	}
-	return errors.Join(r.narrowQuantities(), r.dropForeignDescriptions(), r.copyToCharts())
+	return errors.Join(r.narrowQuantities(), r.dropForeignDescriptions(), r.copyToCharts(), r.generateAPIReference(ctx))
 }
 
 // controller-gen's quantity pattern accepts fractional and very long exponents, which the Go parser rejects. One such

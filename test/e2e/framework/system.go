@@ -54,7 +54,7 @@ type System struct {
 // NATS returns the NATS cluster controller with the newest nats-server.
 func NATS() System {
 	return System{
-		Name: images.NATS, Release: Namespace, chart: "holdfast-nats", valuesKey: "cluster",
+		Name: images.NATS, Release: Namespace + "-nats", chart: "holdfast-nats", valuesKey: "cluster",
 		program: "nats-cluster-controller", tag: "dev", lease: "cluster.nats.mikluko.io",
 		serverImage: images.NATSServer(toolbox.Newest(toolbox.NATSServers)), sidecars: []string{images.Exporter},
 		kind: &v1beta1.NatsCluster{}, kinds: "natsclusters", label: v1beta1.LabelCluster, server: v1beta1.LabelServer,

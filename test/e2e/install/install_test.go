@@ -160,9 +160,8 @@ func startCluster(t *testing.T) *cluster.Cluster {
 	box, err := toolbox.New(".", t.Output())
 	must(t, err)
 	config.Images, err = images.Build(t.Context(), box, filepath.Join(box.Cache, "images"),
-		"docker.io/library/nats:"+toolbox.Newest(toolbox.NATSServers),
-		"docker.io/natsio/prometheus-nats-exporter:0.20.2",
-		"docker.io/dxflrs/garage:v"+toolbox.Newest(toolbox.GarageServers))
+		images.NATSServer(toolbox.Newest(toolbox.NATSServers)), images.Exporter,
+		images.GarageServer(toolbox.Newest(toolbox.GarageServers)))
 	must(t, err)
 	t.Cleanup(func() { must(t, cluster.Down(context.Background(), config.Name)) })
 	c, err := cluster.Up(t.Context(), config)

@@ -139,6 +139,11 @@ func Pages(tb testing.TB) map[string][]*unstructured.Unstructured {
 	if err != nil {
 		tb.Fatal(err)
 	}
+	nested, err := filepath.Glob(filepath.Join(root, "docs", "*", "*.md"))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	paths = append(append(paths, nested...), filepath.Join(root, "README.md"))
 	pages := map[string][]*unstructured.Unstructured{}
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
