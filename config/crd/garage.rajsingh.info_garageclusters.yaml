@@ -2605,35 +2605,36 @@ spec:
                   deleted or its role is restored.
                 properties:
                   blocks:
-                    description: blocks is how many lie on the node's disks, as a
-                      power of ten that they are not above.
+                    description: blocks is the number of block files on the node's
+                      disks, rounded up to a power of ten.
                     format: int64
                     minimum: 0
                     type: integer
                   cancelled:
-                    description: 'cancelled says that it was called off: the role
-                      is given back.'
+                    description: cancelled is true if the drain was cancelled and
+                      the role is being restored.
                     type: boolean
                   checks:
-                    description: checks are the repairs by which every other node
-                      looks once more for what it lacks.
+                    description: checks are the second block repairs of the remaining
+                      nodes, in phase VerifyingDestinations.
                     items:
-                      description: DrainRepair is a repair of one node's blocks.
+                      description: DrainRepair records a Garage repair that a drain
+                        runs on one node.
                       properties:
                         baseline:
-                          description: baseline is the highest number of a worker
-                            of the process before it.
+                          description: baseline is the node's highest worker ID before
+                            the launch. Only a worker with a higher ID counts.
                           format: int64
                           minimum: 0
                           type: integer
                         doneAt:
-                          description: doneAt is when it was seen to have ended without
-                            an error.
+                          description: doneAt is when the repair was first seen finished
+                            without errors.
                           format: date-time
                           type: string
                         idle:
-                          description: idle are the numbers of the workers that check
-                            blocks and were seen idle after that.
+                          description: idle lists the IDs of the resync workers seen
+                            idle since doneAt.
                           items:
                             format: int64
                             minimum: 0
@@ -2642,25 +2643,26 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         life:
-                          description: life is the Pod of the process and how often
-                            it was started again. With another one the repair counts
-                            no more.
+                          description: life identifies the Garage process by Pod UID
+                            and restart count. The repair is repeated if it changes.
                           maxLength: 128
                           minLength: 1
                           type: string
                         nodeId:
-                          description: nodeId is the node's identity.
+                          description: nodeId is the ID of the node that runs the
+                            repair.
                           maxLength: 64
                           minLength: 64
                           pattern: ^[0-9a-f]{64}$
                           type: string
                         startedAt:
-                          description: startedAt is when it was decided on.
+                          description: startedAt is when the operator decided to launch
+                            the repair.
                           format: date-time
                           type: string
                         worker:
-                          description: worker is the number of its worker; unset while
-                            none was seen.
+                          description: worker is the ID of the repair's worker. It
+                            is unset until the worker appears.
                           format: int64
                           minimum: 1
                           type: integer
@@ -2675,29 +2677,30 @@ spec:
                     - nodeId
                     x-kubernetes-list-type: map
                   completedAt:
-                    description: completedAt is when all was seen.
+                    description: completedAt is when every phase had passed.
                     format: date-time
                     type: string
                   copies:
-                    description: copies are the repairs by which every other node
-                      fetches what it lacks, while the node that goes still has it.
+                    description: copies are the block repairs with which the remaining
+                      nodes fetch their missing blocks, in phase CopyingBlocks.
                     items:
-                      description: DrainRepair is a repair of one node's blocks.
+                      description: DrainRepair records a Garage repair that a drain
+                        runs on one node.
                       properties:
                         baseline:
-                          description: baseline is the highest number of a worker
-                            of the process before it.
+                          description: baseline is the node's highest worker ID before
+                            the launch. Only a worker with a higher ID counts.
                           format: int64
                           minimum: 0
                           type: integer
                         doneAt:
-                          description: doneAt is when it was seen to have ended without
-                            an error.
+                          description: doneAt is when the repair was first seen finished
+                            without errors.
                           format: date-time
                           type: string
                         idle:
-                          description: idle are the numbers of the workers that check
-                            blocks and were seen idle after that.
+                          description: idle lists the IDs of the resync workers seen
+                            idle since doneAt.
                           items:
                             format: int64
                             minimum: 0
@@ -2706,25 +2709,26 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         life:
-                          description: life is the Pod of the process and how often
-                            it was started again. With another one the repair counts
-                            no more.
+                          description: life identifies the Garage process by Pod UID
+                            and restart count. The repair is repeated if it changes.
                           maxLength: 128
                           minLength: 1
                           type: string
                         nodeId:
-                          description: nodeId is the node's identity.
+                          description: nodeId is the ID of the node that runs the
+                            repair.
                           maxLength: 64
                           minLength: 64
                           pattern: ^[0-9a-f]{64}$
                           type: string
                         startedAt:
-                          description: startedAt is when it was decided on.
+                          description: startedAt is when the operator decided to launch
+                            the repair.
                           format: date-time
                           type: string
                         worker:
-                          description: worker is the number of its worker; unset while
-                            none was seen.
+                          description: worker is the ID of the repair's worker. It
+                            is unset until the worker appears.
                           format: int64
                           minimum: 1
                           type: integer
@@ -2739,45 +2743,50 @@ spec:
                     - nodeId
                     x-kubernetes-list-type: map
                   destinationsLeft:
-                    description: destinationsLeft is how many of the others still
-                      have a repair to end.
+                    description: destinationsLeft is the number of remaining nodes
+                      that have not finished the current round of repairs.
                     format: int32
                     minimum: 0
                     type: integer
                   earliestEnd:
-                    description: earliestEnd is before when it cannot end, whatever
-                      happens.
+                    description: earliestEnd is the earliest time at which the drain
+                      can complete, given Garage's fixed delays.
                     format: date-time
                     type: string
                   garageNodeId:
-                    description: garageNodeId is the identity whose role goes.
+                    description: garageNodeId is the Garage node ID whose role is
+                      being removed.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
                   garageNodeName:
-                    description: garageNodeName is the node's name.
+                    description: garageNodeName is the name of the GarageNode being
+                      drained.
                     maxLength: 63
                     minLength: 1
                     type: string
                   lastListing:
-                    description: lastListing is the look that ends the proof.
+                    description: lastListing is the scan of the node's disks in phase
+                      FinalCheck.
                     properties:
                       empty:
-                        description: empty says that it has ended, and found no block.
+                        description: empty is true if the scan finished and found
+                          no block files.
                         type: boolean
                       life:
-                        description: life is the Pod of the node's process and how
-                          often it was started again.
+                        description: life identifies the Garage process by Pod UID
+                          and restart count. The scan is repeated if it changes.
                         maxLength: 128
                         minLength: 1
                         type: string
                       orderedAt:
-                        description: orderedAt is when it was decided on.
+                        description: orderedAt is when the operator requested the
+                          scan.
                         format: date-time
                         type: string
                       token:
-                        description: token tells it from every other.
+                        description: token uniquely identifies the scan and its Pod.
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -2787,29 +2796,32 @@ spec:
                     - token
                     type: object
                   layoutVersion:
-                    description: layoutVersion is the version of the layout that the
-                      removal makes.
+                    description: layoutVersion is the layout version that removes
+                      the role.
                     format: int64
                     minimum: 1
                     type: integer
                   listing:
-                    description: listing is a look at its disks for blocks.
+                    description: listing is the scan of the node's disks in phase
+                      VerifyingSourceEmpty.
                     properties:
                       empty:
-                        description: empty says that it has ended, and found no block.
+                        description: empty is true if the scan finished and found
+                          no block files.
                         type: boolean
                       life:
-                        description: life is the Pod of the node's process and how
-                          often it was started again.
+                        description: life identifies the Garage process by Pod UID
+                          and restart count. The scan is repeated if it changes.
                         maxLength: 128
                         minLength: 1
                         type: string
                       orderedAt:
-                        description: orderedAt is when it was decided on.
+                        description: orderedAt is when the operator requested the
+                          scan.
                         format: date-time
                         type: string
                       token:
-                        description: token tells it from every other.
+                        description: token uniquely identifies the scan and its Pod.
                         maxLength: 63
                         minLength: 1
                         type: string
@@ -2819,22 +2831,21 @@ spec:
                     - token
                     type: object
                   paced:
-                    description: paced are the nodes that check blocks without rests
-                      for as long as the drain lasts, since they did not come to an
-                      end.
+                    description: paced lists the nodes whose resync-tranquility is
+                      set to 0 until the drain ends, because their resync lagged.
                     items:
                       description: PacedNode is a node whose resync-tranquility the
                         drain has set to 0.
                       properties:
                         nodeId:
-                          description: nodeId is the node's identity.
+                          description: nodeId is the Garage node ID.
                           maxLength: 64
                           minLength: 64
                           pattern: ^[0-9a-f]{64}$
                           type: string
                         resyncTranquility:
-                          description: resyncTranquility is what it was before, and
-                            is to be again.
+                          description: resyncTranquility is the value to restore when
+                            the drain ends.
                           format: int64
                           minimum: 1
                           type: integer
@@ -2848,34 +2859,35 @@ spec:
                     - nodeId
                     x-kubernetes-list-type: map
                   queueLength:
-                    description: queueLength is how many blocks the node is to look
-                      at, as a power of ten that they are not above.
+                    description: queueLength is the node's resync queue length, rounded
+                      up to a power of ten.
                     format: int64
                     minimum: 0
                     type: integer
                   quietSince:
-                    description: quietSince is since when the node has had no row
-                      in any table.
+                    description: quietSince is when the node's metadata tables became
+                      empty.
                     format: date-time
                     type: string
                   recount:
-                    description: recount is the repair by which the node that goes
-                      counts anew what refers to its blocks.
+                    description: |-
+                      recount is the repair that recalculates the draining node's block reference counts. It runs only if a disk scan
+                      finds remaining blocks.
                     properties:
                       baseline:
-                        description: baseline is the highest number of a worker of
-                          the process before it.
+                        description: baseline is the node's highest worker ID before
+                          the launch. Only a worker with a higher ID counts.
                         format: int64
                         minimum: 0
                         type: integer
                       doneAt:
-                        description: doneAt is when it was seen to have ended without
-                          an error.
+                        description: doneAt is when the repair was first seen finished
+                          without errors.
                         format: date-time
                         type: string
                       idle:
-                        description: idle are the numbers of the workers that check
-                          blocks and were seen idle after that.
+                        description: idle lists the IDs of the resync workers seen
+                          idle since doneAt.
                         items:
                           format: int64
                           minimum: 0
@@ -2884,25 +2896,25 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       life:
-                        description: life is the Pod of the process and how often
-                          it was started again. With another one the repair counts
-                          no more.
+                        description: life identifies the Garage process by Pod UID
+                          and restart count. The repair is repeated if it changes.
                         maxLength: 128
                         minLength: 1
                         type: string
                       nodeId:
-                        description: nodeId is the node's identity.
+                        description: nodeId is the ID of the node that runs the repair.
                         maxLength: 64
                         minLength: 64
                         pattern: ^[0-9a-f]{64}$
                         type: string
                       startedAt:
-                        description: startedAt is when it was decided on.
+                        description: startedAt is when the operator decided to launch
+                          the repair.
                         format: date-time
                         type: string
                       worker:
-                        description: worker is the number of its worker; unset while
-                          none was seen.
+                        description: worker is the ID of the repair's worker. It is
+                          unset until the worker appears.
                         format: int64
                         minimum: 1
                         type: integer
@@ -2912,23 +2924,24 @@ spec:
                     - startedAt
                     type: object
                   refused:
-                    description: refused is Garage's reason for not making that version.
+                    description: refused is Garage's reason for rejecting the layout
+                      change.
                     maxLength: 1024
                     minLength: 1
                     type: string
                   role:
-                    description: role is the one that it had, and gets back if the
-                      drain is called off.
+                    description: role is the node's layout role before the drain.
+                      It is restored if the drain is cancelled.
                     properties:
                       capacity:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: capacity is its capacity in bytes.
+                        description: capacity is the role's storage capacity in bytes.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
                         x-kubernetes-int-or-string: true
                       tags:
-                        description: tags are its tags.
+                        description: tags are the role's tags.
                         items:
                           maxLength: 512
                           minLength: 1
@@ -2937,7 +2950,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       zone:
-                        description: zone is its zone.
+                        description: zone is the role's zone.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -2946,46 +2959,46 @@ spec:
                     - zone
                     type: object
                   roleHash:
-                    description: roleHash is a digest of that layout's roles.
+                    description: roleHash is a digest of the roles in seenLayoutVersion.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
                   rows:
-                    description: rows is how many are in the node's tables, as a power
-                      of ten that they are not above.
+                    description: rows is the number of rows in the node's metadata
+                      tables, rounded up to a power of ten.
                     format: int64
                     minimum: 0
                     type: integer
                   seenLayoutVersion:
-                    description: seenLayoutVersion is the layout without the node
-                      that every member has shown.
+                    description: seenLayoutVersion is the layout version without the
+                      node that every member has reported.
                     format: int64
                     minimum: 1
                     type: integer
                   settledAt:
-                    description: settledAt is since when no member has used an older
-                      layout.
+                    description: settledAt is when all members had stopped using older
+                      layout versions.
                     format: date-time
                     type: string
                   sourceRepair:
-                    description: sourceRepair is the repair by which the node that
-                      goes looks at all its blocks.
+                    description: sourceRepair is the block repair of the draining
+                      node, in phase FlushingSource.
                     properties:
                       baseline:
-                        description: baseline is the highest number of a worker of
-                          the process before it.
+                        description: baseline is the node's highest worker ID before
+                          the launch. Only a worker with a higher ID counts.
                         format: int64
                         minimum: 0
                         type: integer
                       doneAt:
-                        description: doneAt is when it was seen to have ended without
-                          an error.
+                        description: doneAt is when the repair was first seen finished
+                          without errors.
                         format: date-time
                         type: string
                       idle:
-                        description: idle are the numbers of the workers that check
-                          blocks and were seen idle after that.
+                        description: idle lists the IDs of the resync workers seen
+                          idle since doneAt.
                         items:
                           format: int64
                           minimum: 0
@@ -2994,25 +3007,25 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       life:
-                        description: life is the Pod of the process and how often
-                          it was started again. With another one the repair counts
-                          no more.
+                        description: life identifies the Garage process by Pod UID
+                          and restart count. The repair is repeated if it changes.
                         maxLength: 128
                         minLength: 1
                         type: string
                       nodeId:
-                        description: nodeId is the node's identity.
+                        description: nodeId is the ID of the node that runs the repair.
                         maxLength: 64
                         minLength: 64
                         pattern: ^[0-9a-f]{64}$
                         type: string
                       startedAt:
-                        description: startedAt is when it was decided on.
+                        description: startedAt is when the operator decided to launch
+                          the repair.
                         format: date-time
                         type: string
                       worker:
-                        description: worker is the number of its worker; unset while
-                          none was seen.
+                        description: worker is the ID of the repair's worker. It is
+                          unset until the worker appears.
                         format: int64
                         minimum: 1
                         type: integer
@@ -3022,7 +3035,7 @@ spec:
                     - startedAt
                     type: object
                   startedAt:
-                    description: startedAt is when the drain began.
+                    description: startedAt is when the drain started.
                     format: date-time
                     type: string
                   step:
@@ -3035,8 +3048,8 @@ spec:
                     minLength: 2
                     type: string
                   targetHash:
-                    description: targetHash is of the removal, by which it is known
-                      as the controller's own where it is staged.
+                    description: targetHash is a digest of the removal. The operator
+                      uses it to recognize its own staged change.
                     maxLength: 64
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$

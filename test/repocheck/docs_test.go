@@ -61,7 +61,7 @@ func TestRelativeLinksResolve(t *testing.T) {
 		if path.Ext(name) != ".md" {
 			continue
 		}
-		for _, found := range link.FindAllStringSubmatch(read(t, name), -1) {
+		for _, found := range link.FindAllStringSubmatch(quoted.ReplaceAllString(read(t, name), ""), -1) {
 			target := name
 			if found[1] != "" {
 				target = path.Join(path.Dir(name), found[1])

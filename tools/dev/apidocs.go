@@ -1,6 +1,11 @@
 package main
 
-import "context"
+import (
+	"context"
+	"os"
+	"regexp"
+	"strings"
+)
 
 // generateAPIReference writes docs/reference/<system>-api.md from the API types.
 func (r *repo) generateAPIReference(ctx context.Context) error {
@@ -9,12 +14,32 @@ func (r *repo) generateAPIReference(ctx context.Context) error {
 		return err
 	}
 	for _, op := range operators {
+		file := r.path("docs", "reference", op.system+"-api.md")
 		err := r.run(ctx, ".", generator, "--config=tools/crd-ref-docs/config.yaml", "--renderer=markdown",
-			"--log-level=ERROR", "--max-depth=20",
-			"--source-path=api/"+op.system, "--output-path=docs/reference/"+op.system+"-api.md")
+			"--log-level=ERROR", "--max-depth=20", "--source-path=api/"+op.system, "--output-path="+file)
 		if err != nil {
+			return err
+		}
+		page, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, []byte(tidyReference(string(page))), 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// tidyReference makes crd-ref-docs output readable on GitHub.
+func tidyReference(page string) string {
+	page = strings.NewReplacer(
+		`Optional: \{\}`, "Optional", `Required: \{\}`, "Required", `\{`, "{", `\}`, "}",
+		// Keep the breaks between validation rules, and drop those that come from wrapped comments.
+		" <br />", "<br />", "<br />", " ",
+	).Replace(page)
+	// A placeholder such as <name> would be hidden as an HTML tag.
+	page = regexp.MustCompile(`<([\w -]+)>`).ReplaceAllString(page, "&lt;$1&gt;")
+	page = regexp.MustCompile(`\n{3,}`).ReplaceAllString(page, "\n\n")
+	return "<!-- Generated from api/ by `make generate`. Do not edit. -->\n\n" + strings.TrimSpace(page) + "\n"
 }
