@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
-var trio = []string{"garage-storage-0-0", "garage-storage-1-0", "garage-storage-2-0"}
+var threePods = []string{"garage-storage-0-0", "garage-storage-1-0", "garage-storage-2-0"}
 
 // BenchmarkFirstPut measures the time from creating a three-node cluster to the first stored object, by stage.
 func BenchmarkFirstPut(b *testing.B) {
@@ -42,31 +42,31 @@ func BenchmarkFirstPut(b *testing.B) {
 
 func firstPut(b *testing.B) map[string]time.Duration {
 	b.Helper()
-	l, asked := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
-	stop := l.startController(controllerOptions{admin: asked})
+	l, queried := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
+	stop := l.startController(controllerOptions{admin: queried})
 	defer stop()
 	change := l.withToken()
-	l.untilAtWork()
-	observer := l.observe(trio...)
+	l.waitForController()
+	observer := l.observe(threePods...)
 	begun := time.Now()
 	l.cluster(change)
 	put := l.putFirst()
-	seen := l.untilWhole(observer)
-	connected := first(seen, begun, func(now glance) bool { return now.meshed })
-	laidOut := first(seen, begun, glance.whole)
+	seen := l.waitHealthy(observer)
+	connected := first(seen, begun, func(now snapshot) bool { return now.meshed })
+	laidOut := first(seen, begun, snapshot.healthy)
 
 	parts, now := map[string]time.Duration{"all": put.Sub(begun)}, begun
 	for _, next := range []struct {
 		part  string
 		until time.Time
 	}{
-		{"ours", first(seen, begun, func(now glance) bool { return now.sets == len(trio) })},
-		{"pods", first(seen, begun, func(now glance) bool { return len(now.answering) == len(trio) })},
-		{"ours", asked.last("ConnectClusterNodes", connected)},
+		{"ours", first(seen, begun, func(now snapshot) bool { return now.sets == len(threePods) })},
+		{"pods", first(seen, begun, func(now snapshot) bool { return len(now.answering) == len(threePods) })},
+		{"ours", queried.last("ConnectClusterNodes", connected)},
 		{"connect", connected},
-		{"ours", asked.last("ApplyClusterLayout", laidOut)},
+		{"ours", queried.last("ApplyClusterLayout", laidOut)},
 		{"layout", laidOut},
-		{"ours", first(seen, begun, func(now glance) bool { return len(now.serving) > 0 })},
+		{"ours", first(seen, begun, func(now snapshot) bool { return len(now.serving) > 0 })},
 		{"put", put},
 	} {
 		if next.until.IsZero() {
@@ -84,7 +84,7 @@ func firstPut(b *testing.B) map[string]time.Duration {
 }
 
 // waitForController waits for a first reconcile, which keeps the controller's startup out of the measurement.
-func (l *lab) untilAtWork() {
+func (l *fixture) waitForController() {
 	l.Helper()
 	other := l.cluster(func(cluster *v1beta2.GarageCluster) {
 		cluster.Name, cluster.Spec.Maintenance.Suspended = "other", new(true)
@@ -96,13 +96,13 @@ func (l *lab) untilAtWork() {
 }
 
 // putFirst writes an object as soon as a Pod joins the S3 Service, and returns the time of the acknowledgement.
-func (l *lab) putFirst() time.Time {
+func (l *fixture) putFirst() time.Time {
 	l.Helper()
 	ordinal := -1
 	l.Eventually(func() bool {
-		ordinal = slices.IndexFunc(trio, func(pod string) bool { return slices.Contains(l.glance(l.Context(), nil).serving, pod) })
+		ordinal = slices.IndexFunc(threePods, func(pod string) bool { return slices.Contains(l.snapshot(l.Context(), nil).serving, pod) })
 		return ordinal >= 0
-	}).WithPolling(glances).Should(gomega.BeTrue())
+	}).WithPolling(pollInterval).Should(gomega.BeTrue())
 	bucket, err := realgarage.NewBucket(l.Context(), l.server(ordinal), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.Expect(bucket.Put(l.Context(), l.server(ordinal), "object", []byte("first"))).To(gomega.Succeed())
@@ -121,21 +121,21 @@ func BenchmarkImageChange(b *testing.B) {
 	rollouts.Report(b)
 }
 
-func (l *lab) changeImage() benchutil.Rolled {
+func (l *fixture) changeImage() benchutil.Rolled {
 	l.Helper()
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	l.putFirst() // an empty server shuts down unrealistically fast
-	l.untilWhole(l.observe(trio...))
+	l.waitHealthy(l.observe(threePods...))
 	past := len(l.kubelet.History())
-	observer := l.observe(trio...)
+	observer := l.observe(threePods...)
 	r := benchutil.Rolled{Begun: time.Now()}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	r.Ended = time.Now()
-	seen := l.untilWhole(observer)
+	seen := l.waitHealthy(observer)
 	r.Servers = benchutil.Restarts(l.kubelet.History()[past:])
-	if len(r.Servers) != len(trio) {
+	if len(r.Servers) != len(threePods) {
 		l.Fatalf("%d servers were restarted", len(r.Servers))
 	}
 	idle := r.Begun
@@ -145,14 +145,14 @@ func (l *lab) changeImage() benchutil.Rolled {
 			until = r.Servers[i+1].Signalled
 		}
 		pod := server.Name + "-0"
-		server.Out = since(seen, idle, server.Signalled, func(now glance) bool { return !slices.Contains(now.serving, pod) })
-		server.Back = first(seen, server.Started, func(now glance) bool { return slices.Contains(now.answering, pod) })
-		server.Whole = since(seen, server.Back, until, glance.whole)
+		server.Out = since(seen, idle, server.Signalled, func(now snapshot) bool { return !slices.Contains(now.serving, pod) })
+		server.Back = first(seen, server.Started, func(now snapshot) bool { return slices.Contains(now.answering, pod) })
+		server.Whole = since(seen, server.Back, until, snapshot.healthy)
 		idle = server.Whole
 		if server.Back.IsZero() || server.Whole.IsZero() {
 			for _, now := range seen {
 				if now.at.After(server.Started) && now.at.Before(until.Add(time.Second)) {
-					l.Logf("%s: %q", now.at.Format(time.StampMilli), now.not)
+					l.Logf("%s: %q", now.at.Format(time.StampMilli), now.problems)
 				}
 			}
 			l.Fatalf("%s was not seen to recover by %s", server.Name, until.Format(time.StampMilli))
@@ -164,10 +164,10 @@ func (l *lab) changeImage() benchutil.Rolled {
 // BenchmarkDrain drains one of four nodes with Garage's real delays. It compares the total with the time Garage itself
 // needs, from applying the layout to deleting the node's last block.
 func BenchmarkDrain(b *testing.B) {
-	l, asked := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
-	l.startController(controllerOptions{admin: asked})
-	cluster, _, _ := l.filled()
-	d := drained{begun: time.Now(), steps: map[string]time.Duration{}}
+	l, queried := startServers(b, kubelet.GarageFromEnv(b)), &calls{}
+	l.startController(controllerOptions{admin: queried})
+	cluster, _, _ := l.clusterWithObjects()
+	d := drainTimings{begun: time.Now(), steps: map[string]time.Duration{}}
 	d.last = d.begun
 	disks := map[string]string{}
 	for _, event := range l.kubelet.History() {
@@ -176,14 +176,14 @@ func BenchmarkDrain(b *testing.B) {
 	l.scale(cluster, 3)
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
-		d.look(cluster.Status.StorageDrain.Step, disks)
+		d.sample(cluster.Status.StorageDrain.Step, disks)
 		_, exists := l.nodes()[leaving]
 		g.Expect(exists || cluster.Status.StorageDrain.GarageNodeName != "").To(gomega.BeFalse())
 	}, 25*time.Minute, time.Second).Should(gomega.Succeed())
 	if d.blocks == 0 || d.gone.IsZero() {
 		b.Fatalf("the observer has not seen the blocks move: %+v", d)
 	}
-	whole, servers := d.last.Sub(d.begun), d.gone.Sub(asked.last("ApplyClusterLayout", d.gone))
+	whole, servers := d.last.Sub(d.begun), d.gone.Sub(queried.last("ApplyClusterLayout", d.gone))
 	b.ReportMetric(whole.Seconds(), "whole-s")
 	b.ReportMetric(servers.Seconds(), "servers-s")
 	b.ReportMetric((whole - servers).Seconds(), "beyond-s")
@@ -197,7 +197,7 @@ func BenchmarkDrain(b *testing.B) {
 const leaving = "garage-storage-3"
 
 // drainTimings records a drain as seen on the disks and in the status.
-type drained struct {
+type drainTimings struct {
 	begun, last time.Time
 	// copied is when the destinations last gained a block, and gone is when the source had none left.
 	copied, gone time.Time
@@ -207,7 +207,7 @@ type drained struct {
 }
 
 // sample counts the blocks on each disk and attributes the time since the last sample to the phase.
-func (d *drained) look(step string, disks map[string]string) {
+func (d *drainTimings) sample(step string, disks map[string]string) {
 	now, others := time.Now(), 0
 	d.steps[cmp.Or(step, "none")] += now.Sub(d.last)
 	d.last = now

@@ -37,25 +37,25 @@ func TestKilledAtEveryCall(t *testing.T) {
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
 	stop := l.startController(controllerOptions{})
 	cluster := l.cluster()
-	l.isReady(cluster)
-	l.isGuarded(cluster)
+	l.waitReady(cluster)
+	l.waitForPDB(cluster)
 	stop()
 	identities := l.identities()
-	r := newReaper()
+	r := newInjector()
 
-	for round := 0; round == 0 || !all(r); round++ {
+	for round := 0; round == 0 || !allCrashesFired(r); round++ {
 		if round == 5 {
 			calls, due, fired := r.Count()
 			t.Fatalf("after %d rounds: %d calls, %d of %d crashes", round, calls, fired, due)
 		}
 		r.Begin(rolling)
 		l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = []string{"debug", "info"}[round%2] })
-		l.through(r, controllerOptions{}, l.rests(cluster))
+		l.runWithCrashes(r, controllerOptions{}, l.converged(cluster))
 	}
 	r.Begin(growing)
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
-	l.through(r, controllerOptions{}, l.rests(cluster))
-	sawAll(t, r)
+	l.runWithCrashes(r, controllerOptions{}, l.converged(cluster))
+	expectRolloutCalls(t, r)
 	if layout, err := l.admin("garage-storage-0-0").GetClusterLayout(t.Context()); err != nil || layout.Version != 2 || len(layout.Roles) != 4 {
 		t.Errorf("the layout is %+v, %v", layout, err)
 	}
@@ -65,13 +65,13 @@ func TestKilledAtEveryCall(t *testing.T) {
 			t.Errorf("%s was %s, and is %s", name, id, after[name])
 		}
 	}
-	l.neverTwoAway()
-	tell(t, r)
+	l.expectOneDownAtATime()
+	printCrashSummary(t, r)
 }
 
 // waitForPDB waits until the PodDisruptionBudget selects the serving Pods. That is the last write of a bootstrap, and
 // must not be counted as part of a rollout.
-func (l *lab) isGuarded(cluster *v1beta2.GarageCluster) {
+func (l *fixture) waitForPDB(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		var budget policyv1.PodDisruptionBudget
@@ -81,7 +81,7 @@ func (l *lab) isGuarded(cluster *v1beta2.GarageCluster) {
 }
 
 // expectRolloutCalls checks that crash injection covered the essential calls.
-func sawAll(t *testing.T, r *crashinject.Reaper) {
+func expectRolloutCalls(t *testing.T, r *crashinject.Reaper) {
 	t.Helper()
 	applied := false
 	for ordinal := range 3 {
@@ -101,18 +101,18 @@ func sawAll(t *testing.T, r *crashinject.Reaper) {
 	}
 }
 
-func all(r *crashinject.Reaper) bool {
+func allCrashesFired(r *crashinject.Reaper) bool {
 	_, due, fired := r.Count()
 	return fired == due
 }
 
 // occursInAnyStep reports whether a call is independent of the Pod being replaced.
-func whenever(verb, object string) bool {
+func occursInAnyStep(verb, object string) bool {
 	return object == crashinject.Events || object == connecting || verb == http.MethodPut && strings.HasPrefix(object, "garagenodes/")
 }
 
 // currentStep extracts the node being replaced, or the drain phase, from a status write.
-func underWay(object string, body []byte) (string, bool) {
+func currentStep(object string, body []byte) (string, bool) {
 	var cluster v1beta2.GarageCluster
 	if !strings.HasPrefix(object, "garageclusters/") || json.Unmarshal(body, &cluster) != nil {
 		return "", false
@@ -124,7 +124,7 @@ func underWay(object string, body []byte) (string, bool) {
 }
 
 // stableName strips the unique suffix from the name of a disk-scan Pod.
-func named(object string) string {
+func stableName(object string) string {
 	if of, _, looks := strings.Cut(object, "-listing-"); looks {
 		return of + "-listing"
 	}
@@ -133,11 +133,11 @@ func named(object string) string {
 
 // newInjector crashes the controller before and after each mutating call, and drops the reply to each call. When
 // sampling, it applies one of those three faults per mutating call and drops one in 32 reads.
-func newReaper() *crashinject.Reaper {
-	return crashinject.New(crashinject.Options{Anytime: whenever, Part: underWay, Named: named, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
+func newInjector() *crashinject.Reaper {
+	return crashinject.New(crashinject.Options{Anytime: occursInAnyStep, Part: currentStep, Named: stableName, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
 		due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
 		switch {
-		case !effect(c):
+		case !isMutating(c):
 			if crashinject.Every() || c.Number()%32 == 0 {
 				return due[2:]
 			}
@@ -150,12 +150,12 @@ func newReaper() *crashinject.Reaper {
 }
 
 // isMutating reports whether a call changes state. Some Garage queries use POST.
-func effect(c crashinject.Call) bool {
+func isMutating(c crashinject.Call) bool {
 	endpoint, _, _ := strings.Cut(c.Object, " ")
 	return c.Effect() && !slices.Contains([]string{"ListWorkers", "GetWorkerVariable", "PreviewClusterLayoutChanges"}, endpoint)
 }
 
-func tell(t *testing.T, r *crashinject.Reaper) {
+func printCrashSummary(t *testing.T, r *crashinject.Reaper) {
 	t.Helper()
 	for _, left := range r.Left() {
 		fmt.Printf("crash point not reached: %s\n", left)
@@ -170,21 +170,21 @@ func tell(t *testing.T, r *crashinject.Reaper) {
 }
 
 // runWithCrashes starts controllers, crashing each at the next untested call, until one satisfies the condition.
-func (l *lab) through(r *crashinject.Reaper, o controllerOptions, until func(gomega.Gomega)) {
+func (l *fixture) runWithCrashes(r *crashinject.Reaper, o controllerOptions, until func(gomega.Gomega)) {
 	l.Helper()
-	r.Through(l.victim(o), l.getsThere(until))
+	r.Through(l.victim(o), l.untilDoneOrCrashed(until))
 }
 
 // victim returns a function that starts a controller under crash injection.
-func (l *lab) victim(o controllerOptions) func(*crashinject.Victim) (stop func()) {
+func (l *fixture) victim(o controllerOptions) func(*crashinject.Victim) (stop func()) {
 	return func(v *crashinject.Victim) func() {
-		o.transport, o.admin = v.Through, v.Asking(&http.Transport{DisableKeepAlives: true}, l.asked)
+		o.transport, o.admin = v.Through, v.Asking(&http.Transport{DisableKeepAlives: true}, l.describeRequest)
 		return l.startController(o)
 	}
 }
 
 // untilDoneOrCrashed returns a function that waits for the condition or for the controller to crash.
-func (l *lab) getsThere(until func(gomega.Gomega)) func(dead <-chan struct{}) {
+func (l *fixture) untilDoneOrCrashed(until func(gomega.Gomega)) func(dead <-chan struct{}) {
 	return func(dead <-chan struct{}) {
 		l.Eventually(func(g gomega.Gomega) {
 			select {
@@ -200,7 +200,7 @@ func (l *lab) getsThere(until func(gomega.Gomega)) func(dead <-chan struct{}) {
 const connecting = "ConnectClusterNodes"
 
 // describeRequest returns an Admin API request's endpoint and target node.
-func (l *lab) asked(request *http.Request) string {
+func (l *fixture) describeRequest(request *http.Request) string {
 	if strings.HasSuffix(request.URL.Path, connecting) {
 		return connecting
 	}
@@ -214,7 +214,7 @@ func (l *lab) asked(request *http.Request) string {
 }
 
 // converged asserts that the GarageCluster is ready and rolled out at its current generation.
-func (l *lab) rests(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
+func (l *fixture) converged(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
 		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageRolloutReady} {

@@ -21,12 +21,12 @@ import (
 )
 
 // One manifest yields three node IDs, a single layout version, and an S3 Service with every Pod.
-func TestOneManifestBecomesAStore(t *testing.T) {
+func TestClusterBootstraps(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
 	begun := time.Now()
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	t.Logf("ready in %s", time.Since(begun).Round(100*time.Millisecond))
 	if version := cluster.Status.LayoutVersion; version == nil || *version != 1 {
 		t.Errorf("layout version = %v, want all roles assigned in version 1", version)
@@ -58,7 +58,7 @@ func TestManyNodesJoin(t *testing.T) {
 		cluster.Spec.Replication.Factor, cluster.Spec.Storage.Replicas = 1, new(int32(1))
 		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "1m"} // Garage fetches a block after twice this timeout
 	})
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	bucket, err := realgarage.NewBucket(t.Context(), l.server(0), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	objects := map[string][]byte{}
@@ -68,7 +68,7 @@ func TestManyNodesJoin(t *testing.T) {
 		l.Expect(bucket.Put(t.Context(), l.server(0), name, objects[name])).To(gomega.Succeed())
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(7)) })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	if version := *cluster.Status.LayoutVersion; version > 4 || *cluster.Status.ReadyReplicas != 7 {
 		t.Errorf("version %d with %d nodes, want no more than 4 with 7", version, *cluster.Status.ReadyReplicas)
 	}
@@ -88,7 +88,7 @@ func TestManyNodesJoin(t *testing.T) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady).Message).To(gomega.ContainSubstring("may have blocks to move until"))
 	}).Should(gomega.Succeed())
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	readable()
 }
 
@@ -97,7 +97,7 @@ func TestANodeThatNeverStarts(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	l.kubelet.NoRoom(render.PodName(render.NodeName(cluster.Name, 3)))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
 	l.Eventually(func(g gomega.Gomega) {
@@ -105,19 +105,19 @@ func TestANodeThatNeverStarts(t *testing.T) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready.Reason).To(gomega.Equal(v1beta2.ReasonNotAllReplicasReady))
-		g.Expect(l.rolled(cluster)).To(gomega.HavePrefix("True Converged"))
+		g.Expect(l.rolloutCondition(cluster)).To(gomega.HavePrefix("True Converged"))
 	}).Should(gomega.Succeed())
 	old := l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.rolled(cluster)).To(gomega.HavePrefix("True Converged"))
+		g.Expect(l.rolloutCondition(cluster)).To(gomega.HavePrefix("True Converged"))
 		for name, uid := range l.uids() {
 			g.Expect(uid).NotTo(gomega.Equal(old[name]), name)
 		}
 	}).Should(gomega.Succeed())
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(3)) })
 	l.Eventually(l.nodes).Should(gomega.HaveLen(3))
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	if version := *cluster.Status.LayoutVersion; version != 1 {
 		t.Errorf("layout version = %d, want 1", version)
 	}

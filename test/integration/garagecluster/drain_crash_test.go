@@ -42,65 +42,65 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, stop := startDrains(t)
-	foreign := l.disturb()
+	foreign := l.createForeignObjects()
 	stop()
-	r, o := newReaper(), controllerOptions{clock: l.clock}
+	r, o := newInjector(), controllerOptions{clock: l.clock}
 	source := render.NodeName(clusterName, 3)
 	version := l.settledAt(4)
 
-	l.mark(source, "true")
-	crashinject.New(crashinject.Options{Part: underWay, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
+	l.setDrainAnnotation(source, "true")
+	crashinject.New(crashinject.Options{Part: currentStep, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
 		if strings.HasPrefix(c.Object, "UpdateClusterLayout ") {
 			return []crashinject.Ending{crashinject.After}
 		}
 		return nil
-	}}).One(l.victim(o), l.getsThere(func(g gomega.Gomega) { g.Expect(false).To(gomega.BeTrue(), "nothing is staged") }))
+	}}).One(l.victim(o), l.untilDoneOrCrashed(func(g gomega.Gomega) { g.Expect(false).To(gomega.BeTrue(), "nothing is staged") }))
 	r.Begin(withdrawing)
-	l.mark(source, "")
-	l.through(r, o, l.drainedNothing)
-	l.hasVersion(version, 4)
+	l.setDrainAnnotation(source, "")
+	l.runWithCrashes(r, o, l.drainIdle)
+	l.expectLayoutVersion(version, 4)
 
 	r.Begin(draining)
-	l.mark(source, "true")
-	l.through(r, o, func(g gomega.Gomega) { g.Expect(l.seen(g).Status.StorageDrain.SettledAt).NotTo(gomega.BeNil()) })
+	l.setDrainAnnotation(source, "true")
+	l.runWithCrashes(r, o, func(g gomega.Gomega) { g.Expect(l.getCluster(g).Status.StorageDrain.SettledAt).NotTo(gomega.BeNil()) })
 	r.Begin(restoring)
-	l.mark(source, "")
-	l.through(r, o, l.drainedNothing)
-	l.hasVersion(version+2, 4)
-	l.keeps(0, 1, 2, 3)
+	l.setDrainAnnotation(source, "")
+	l.runWithCrashes(r, o, l.drainIdle)
+	l.expectLayoutVersion(version+2, 4)
+	l.expectReadable(0, 1, 2, 3)
 
 	for round := 0; ; round++ {
 		version = l.settledAt(4)
 		r.Begin(draining)
 		l.scale(l.cluster, 3)
-		l.through(r, o, func(g gomega.Gomega) {
-			l.drainedNothing(g)
+		l.runWithCrashes(r, o, func(g gomega.Gomega) {
+			l.drainIdle(g)
 			g.Expect(l.nodes()).To(gomega.HaveLen(3))
-			g.Expect(l.claims()).To(gomega.HaveLen(6 + 1)) // includes the foreign PVC
+			g.Expect(l.pvcs()).To(gomega.HaveLen(6 + 1)) // includes the foreign PVC
 		})
-		l.hasVersion(version+1, 3)
-		l.keeps(0, 1, 2)
-		if !crashinject.Every() || all(r) || round == 3 {
+		l.expectLayoutVersion(version+1, 3)
+		l.expectReadable(0, 1, 2)
+		if !crashinject.Every() || allCrashesFired(r) || round == 3 {
 			break
 		}
 		stop := l.startController(o)
 		l.scale(l.cluster, 4)
-		l.Eventually(l.drainedNothing).Should(gomega.Succeed())
+		l.Eventually(l.drainIdle).Should(gomega.Succeed())
 		l.settledAt(4)
 		stop()
 	}
-	l.untouched(foreign)
+	l.expectUntouched(foreign)
 	for _, event := range l.kubelet.History() {
 		if event.Kind == kubelet.Stopping && event.Pod != render.PodName(source) {
 			t.Errorf("Pod %s was stopped", event.Pod)
 		}
 	}
-	sawDrain(t, r, source)
-	tell(t, r)
+	expectDrainCalls(t, r, source)
+	printCrashSummary(t, r)
 }
 
 // expectDrainCalls checks that crash injection covered the essential calls.
-func sawDrain(t *testing.T, r *crashinject.Reaper, source string) {
+func expectDrainCalls(t *testing.T, r *crashinject.Reaper, source string) {
 	t.Helper()
 	for step, calls := range map[string][]crashinject.Call{
 		"RemovingRole":         {{Verb: http.MethodPost, Object: "ApplyClusterLayout of " + render.NodeName(clusterName, 0)}},
@@ -121,14 +121,14 @@ func sawDrain(t *testing.T, r *crashinject.Reaper, source string) {
 	}
 }
 
-func (l *drainLab) seen(g gomega.Gomega) *v1beta2.GarageCluster {
+func (l *drainFixture) getCluster(g gomega.Gomega) *v1beta2.GarageCluster {
 	g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(l.cluster), l.cluster)).To(gomega.Succeed())
 	return l.cluster
 }
 
 // drainIdle asserts that the cluster has converged with no drain and no disk-scan Pod.
-func (l *drainLab) drainedNothing(g gomega.Gomega) {
-	l.rests(l.cluster)(g)
+func (l *drainFixture) drainIdle(g gomega.Gomega) {
+	l.converged(l.cluster)(g)
 	found := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
 	g.Expect(found).NotTo(gomega.BeNil())
 	g.Expect(found.Reason).To(gomega.Equal(v1beta2.ReasonIdle), found.Message)
@@ -142,7 +142,7 @@ func (l *drainLab) drainedNothing(g gomega.Gomega) {
 }
 
 // settledAt waits for a settled layout with the given number of nodes and returns its version.
-func (l *lab) settledAt(nodes int) (version uint64) {
+func (l *fixture) settledAt(nodes int) (version uint64) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		for ordinal := range nodes {
@@ -161,7 +161,7 @@ func (l *lab) settledAt(nodes int) (version uint64) {
 	return version
 }
 
-func (l *lab) hasVersion(wanted uint64, nodes int) {
+func (l *fixture) expectLayoutVersion(wanted uint64, nodes int) {
 	l.Helper()
 	if version := l.settledAt(nodes); version != wanted {
 		l.Errorf("the layout is version %d, want %d", version, wanted)
@@ -170,14 +170,14 @@ func (l *lab) hasVersion(wanted uint64, nodes int) {
 
 // createForeignObjects creates objects that have the cluster's label but another owner. It keeps updating one of them
 // to trigger reconciles.
-func (l *drainLab) disturb() []client.Object {
+func (l *drainFixture) createForeignObjects() []client.Object {
 	l.Helper()
 	about := metav1.ObjectMeta{Namespace: l.namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName}}
-	config, claim := &corev1.ConfigMap{ObjectMeta: about}, &corev1.PersistentVolumeClaim{ObjectMeta: about, Spec: corev1.PersistentVolumeClaimSpec{
+	config, pvc := &corev1.ConfigMap{ObjectMeta: about}, &corev1.PersistentVolumeClaim{ObjectMeta: about, Spec: corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
 	}}
-	for _, object := range []client.Object{config, claim} {
+	for _, object := range []client.Object{config, pvc} {
 		l.Expect(l.client.Create(l.Context(), object)).To(gomega.Succeed())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -192,11 +192,11 @@ func (l *drainLab) disturb() []client.Object {
 			}
 		}
 	}()
-	return []client.Object{config, claim}
+	return []client.Object{config, pvc}
 }
 
 // expectUntouched checks that the objects exist and that the controller never wrote them.
-func (l *drainLab) untouched(objects []client.Object) {
+func (l *drainFixture) expectUntouched(objects []client.Object) {
 	l.Helper()
 	for _, was := range objects {
 		is := was.DeepCopyObject().(client.Object)

@@ -27,8 +27,8 @@ import (
 )
 
 // A drainFixture is a four-node cluster with objects and shortened drain delays.
-type drainLab struct {
-	*lab
+type drainFixture struct {
+	*fixture
 	cluster *v1beta2.GarageCluster
 	clock   fastclock.Clock
 	bucket  realgarage.Bucket
@@ -36,11 +36,11 @@ type drainLab struct {
 }
 
 // startDrains returns a drainFixture whose controller runs until stop is called.
-func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainLab, stop func()) {
+func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainFixture, stop func()) {
 	t.Helper()
-	l = &drainLab{lab: startServers(t, kubelet.ShortDelayGarageFromEnv(t)), clock: fastclock.Clock{}}
+	l = &drainFixture{fixture: startServers(t, kubelet.ShortDelayGarageFromEnv(t)), clock: fastclock.Clock{}}
 	stop = l.startController(controllerOptions{clock: l.clock})
-	l.cluster, l.objects, l.bucket = l.filled(append(changes, func(cluster *v1beta2.GarageCluster) {
+	l.cluster, l.objects, l.bucket = l.clusterWithObjects(append(changes, func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"} // Garage checks a written block after twice this timeout
 		cluster.Spec.Blocks = v1beta2.BlocksSpec{Size: new(resource.MustParse("64Ki"))}
 	})...)
@@ -48,13 +48,13 @@ func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drai
 }
 
 // clusterWithObjects creates a four-node cluster with whenScaled: Delete and writes objects to it.
-func (l *lab) filled(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
+func (l *fixture) clusterWithObjects(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
 	l.Helper()
 	cluster := l.cluster(append(changes, l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(int32(4))
 		cluster.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenScaled: v1beta2.RetentionDelete}
 	})...)
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	bucket, err := realgarage.NewBucket(l.Context(), l.server(0), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	objects := map[string][]byte{}
@@ -63,21 +63,21 @@ func (l *lab) filled(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCl
 		objects[name] = []byte(strings.Repeat(name+" has blocks of its own ", 1+i*500))
 		l.Eventually(func() error { return bucket.Put(l.Context(), l.server(i%4), name, objects[name]) }).Should(gomega.Succeed())
 	}
-	l.inTrees(l.server(0), l.server(1), l.server(2), l.server(3))
+	l.waitForMerkleTrees(l.server(0), l.server(1), l.server(2), l.server(3))
 	return cluster, objects, bucket
 }
 
 // waitForMerkleTrees waits until the servers' table queues are empty. The layout sync would miss a queued row and leave
 // it on the draining node.
-func (l *lab) inTrees(servers ...*realgarage.Server) {
+func (l *fixture) waitForMerkleTrees(servers ...*realgarage.Server) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		for _, server := range servers {
 			api, err := adminapi.New(server.Admin, realgarage.Token, nil)
 			g.Expect(err).NotTo(gomega.HaveOccurred())
-			said, err := api.GetNodeStatistics(l.Context())
+			reported, err := api.GetNodeStatistics(l.Context())
 			g.Expect(err).NotTo(gomega.HaveOccurred())
-			tables, known := said.Value.Tables.Get()
+			tables, known := reported.Value.Tables.Get()
 			g.Expect(known).To(gomega.BeTrue())
 			for name, table := range tables {
 				g.Expect(table.Queued()).To(gomega.BeZero(), name)
@@ -87,10 +87,10 @@ func (l *lab) inTrees(servers ...*realgarage.Server) {
 }
 
 // drainTimeout allows for one failed row offload, which Garage retries after ten minutes.
-const leftBehind = 15 * time.Minute
+const drainTimeout = 15 * time.Minute
 
 // expectReadable checks that every object is readable through each of the given nodes.
-func (l *drainLab) keeps(ordinals ...int) {
+func (l *drainFixture) expectReadable(ordinals ...int) {
 	l.Helper()
 	for name, content := range l.objects {
 		for _, i := range ordinals {
@@ -101,7 +101,7 @@ func (l *drainLab) keeps(ordinals ...int) {
 	}
 }
 
-func (l *lab) scale(cluster *v1beta2.GarageCluster, replicas int32) {
+func (l *fixture) scale(cluster *v1beta2.GarageCluster, replicas int32) {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	scaled := cluster.DeepCopy()
@@ -109,14 +109,14 @@ func (l *lab) scale(cluster *v1beta2.GarageCluster, replicas int32) {
 	l.Expect(l.client.Patch(l.Context(), scaled, client.MergeFrom(cluster))).To(gomega.Succeed())
 }
 
-func (l *lab) says(cluster *v1beta2.GarageCluster, kind, reason string) {
+func (l *fixture) waitForReason(cluster *v1beta2.GarageCluster, kind, reason string) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		g.Expect(found).NotTo(gomega.BeNil())
 		g.Expect(found.Reason).To(gomega.Equal(reason), found.Message)
-	}, leftBehind).Should(gomega.Succeed())
+	}, drainTimeout).Should(gomega.Succeed())
 }
 
 // A scale-down drains the node without losing objects, and is blocked below the replication factor. Scaling up again
@@ -126,59 +126,59 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l, _ := startDrains(t)
 	cluster := l.cluster
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.PVCRetentionPolicy = nil })
-	claims, identities := l.claims(), l.identities()
+	pvcs, identities := l.pvcs(), l.identities()
 	l.usePolicy("garage-storage-0")
 	l.scale(cluster, 2)
-	l.says(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
+	l.waitForReason(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
 	l.scale(cluster, 3)
-	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
-	l.order(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "garage-storage-3 is draining, and a manual repair would interfere; retry after the drain completes")
-	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
+	l.requestOperation(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "garage-storage-3 is draining, and a manual repair would interfere; retry after the drain completes")
+	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
 	if _, exists := l.nodes()["garage-storage-3"]; exists {
 		t.Error("garage-storage-3 is still there")
 	}
-	l.isReady(cluster)
-	l.keeps(0, 1, 2)
+	l.waitReady(cluster)
+	l.expectReadable(0, 1, 2)
 
 	l.scale(cluster, 4)
-	l.isReady(cluster)
-	l.hasClaims(claims)
+	l.waitReady(cluster)
+	l.expectSamePVCs(pvcs)
 	if diff := cmp.Diff(identities, l.identities()); diff != "" {
 		t.Errorf("identities (-before +after):\n%s", diff)
 	}
 	if node := l.nodes()["garage-storage-3"]; !*node.Status.InLayout {
 		t.Errorf("garage-storage-3 has no role: %+v", node.Status)
 	}
-	l.keeps(0, 1, 2, 3)
+	l.expectReadable(0, 1, 2, 3)
 }
 
 // Deleting a cluster during a drain retains every PVC, despite whenScaled: Delete. A recreated, smaller cluster warns
 // about the unused PVCs.
-func TestStoreIsDeletedInADrain(t *testing.T) {
+func TestDeletionDuringDrainRetainsPVCs(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
-	claims := l.claims()
+	pvcs := l.pvcs()
 	l.scale(l.cluster, 3)
 	l.Eventually(func() bool { return *l.nodes()["garage-storage-3"].Status.InLayout }).Should(gomega.BeFalse())
 	l.Expect(l.client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
-	l.isGone("token")
-	l.hasClaims(claims)
+	l.waitDeleted("token")
+	l.expectSamePVCs(pvcs)
 
 	l.cluster = l.cluster.DeepCopy()
 	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.namespace, Name: clusterName}
 	l.cluster.Spec.Storage.Replicas = new(int32(3))
 	l.Expect(l.client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
-		ready := meta.FindStatusCondition(l.seen(g).Status.Conditions, v1beta2.ConditionReady)
+		ready := meta.FindStatusCondition(l.getCluster(g).Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
 		g.Expect(ready.Message).To(gomega.ContainSubstring("may hold the only replica of some data: data-garage-storage-3-0, metadata-garage-storage-3-0"))
 	}).Should(gomega.Succeed())
-	l.hasClaims(claims)
+	l.expectSamePVCs(pvcs)
 }
 
-func (l *lab) hasClaims(before map[string]corev1.PersistentVolumeClaim) {
+func (l *fixture) expectSamePVCs(before map[string]corev1.PersistentVolumeClaim) {
 	l.Helper()
-	after := l.claims()
+	after := l.pvcs()
 	for name, was := range before {
 		if is := after[name]; is.UID != was.UID || is.DeletionTimestamp != nil {
 			l.Errorf("PVC %s was deleted or replaced", name)
@@ -187,44 +187,44 @@ func (l *lab) hasClaims(before map[string]corev1.PersistentVolumeClaim) {
 }
 
 // Cancelling after the removal restores the role and leaves no proof.
-func TestDrainIsCalledOff(t *testing.T) {
+func TestCancelledDrainRestoresRole(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t)
 	cluster := l.cluster
-	l.mark("garage-storage-1", "true")
-	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
+	l.setDrainAnnotation("garage-storage-1", "true")
+	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
 	l.Eventually(func() bool { return *l.nodes()["garage-storage-1"].Status.InLayout }).Should(gomega.BeFalse())
-	l.mark("garage-storage-1", "")
-	l.says(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
-	l.isReady(cluster)
+	l.setDrainAnnotation("garage-storage-1", "")
+	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	l.waitReady(cluster)
 	node := l.nodes()["garage-storage-1"]
 	if !*node.Status.InLayout || node.Status.DrainProof.NodeID != "" || meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionDrainPrepared) != nil {
 		t.Errorf("garage-storage-1 was not restored: %+v", node.Status)
 	}
-	l.keeps(1)
+	l.expectReadable(1)
 }
 
 // A manually removed role is restored after the other nodes have copied their blocks, with no loss even at replication
 // factor 1.
-func TestRoleIsTakenByHand(t *testing.T) {
+func TestManuallyRemovedRoleIsRestored(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
 	version := l.settledAt(4)
-	l.takeRole(1)
+	l.removeRoleOf(1)
 	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.seen(g).Status.StorageDrain.GarageNodeName).To(gomega.Equal("garage-storage-1"))
+		g.Expect(l.getCluster(g).Status.StorageDrain.GarageNodeName).To(gomega.Equal("garage-storage-1"))
 		g.Expect(l.cluster.Status.StorageDrain.Cancelled).To(gomega.HaveValue(gomega.BeTrue()))
 	}).Should(gomega.Succeed())
-	l.Eventually(l.drainedNothing, leftBehind).Should(gomega.Succeed())
-	l.hasVersion(version+2, 4)
+	l.Eventually(l.drainIdle, drainTimeout).Should(gomega.Succeed())
+	l.expectLayoutVersion(version+2, 4)
 	for _, i := range []int{0, 2, 3} {
-		l.repaired(i)
+		l.expectRepaired(i)
 	}
-	l.keeps(0, 1, 2, 3)
+	l.expectReadable(0, 1, 2, 3)
 }
 
 // removeRoleOf removes a node's role directly through the Admin API.
-func (l *drainLab) takeRole(ordinal int) {
+func (l *drainFixture) removeRoleOf(ordinal int) {
 	l.Helper()
 	api, err := adminapi.New(l.server(0).Admin, realgarage.Token, nil)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -235,7 +235,7 @@ func (l *drainLab) takeRole(ordinal int) {
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 }
 
-func (l *drainLab) repaired(ordinal int) {
+func (l *drainFixture) expectRepaired(ordinal int) {
 	l.Helper()
 	api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -247,7 +247,7 @@ func (l *drainLab) repaired(ordinal int) {
 	}
 }
 
-func (l *lab) mark(name, value string) {
+func (l *fixture) setDrainAnnotation(name, value string) {
 	l.Helper()
 	node := l.nodes()[name]
 	marked := node.DeepCopy()

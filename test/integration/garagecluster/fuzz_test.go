@@ -27,12 +27,12 @@ const seed = 20261221
 func TestRandomSpecs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	l.startController(controllerOptions{})
 	accepted := specfuzz.Create(t, l.client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.namespace,
-		specDice{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
+		specGenerator{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	good := l.cluster()
-	l.Eventually(func() string { return l.runs(good) }).Should(gomega.BeEmpty(), "an invalid cluster blocks the valid one")
+	l.Eventually(func() string { return l.missingStatefulSet(good) }).Should(gomega.BeEmpty(), "an invalid cluster blocks the valid one")
 	held, refused := 0, 0
 	for name, sent := range accepted {
 		var why string
@@ -46,7 +46,7 @@ func TestRandomSpecs(t *testing.T) {
 				why = ready.Message
 				return
 			}
-			g.Expect(l.runs(&cluster)).To(gomega.BeEmpty(), ready.Message)
+			g.Expect(l.missingStatefulSet(&cluster)).To(gomega.BeEmpty(), ready.Message)
 		}).Should(gomega.Succeed(), specfuzz.Text(sent))
 		switch {
 		case why == "": // reconciled
@@ -62,7 +62,7 @@ func TestRandomSpecs(t *testing.T) {
 }
 
 // missingStatefulSet returns the name of a StatefulSet that the cluster lacks, or "".
-func (l *lab) runs(cluster *v1beta2.GarageCluster) (missing string) {
+func (l *fixture) missingStatefulSet(cluster *v1beta2.GarageCluster) (missing string) {
 	for ordinal := range int(*cluster.Spec.Storage.Replicas) {
 		name := render.NodeName(cluster.Name, ordinal)
 		err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &appsv1.StatefulSet{})
@@ -76,7 +76,7 @@ func (l *lab) runs(cluster *v1beta2.GarageCluster) (missing string) {
 	return ""
 }
 
-type specDice struct{ specfuzz.Dice }
+type specGenerator struct{ specfuzz.Dice }
 
 // A field lists candidate values for a spec field. Some are valid. Others are rejected by the schema, by the
 // controller, or by the API server in a rendered object.
@@ -86,15 +86,15 @@ type field struct {
 }
 
 // some sets each field with probability 1/n.
-func (d specDice) some(into map[string]any, n int, fields ...field) map[string]any {
+func (d specGenerator) some(into map[string]any, n int, fields ...field) map[string]any {
 	for _, f := range fields {
 		d.Maybe(into, n, f.name, func() any { return d.One(f.values...) })
 	}
 	return into
 }
 
-func (d specDice) spec() any {
-	spec := d.some(map[string]any{"storage": d.storage()}, 24, storeFields...)
+func (d specGenerator) spec() any {
+	spec := d.some(map[string]any{"storage": d.storage()}, 24, clusterFields...)
 	for _, listener := range []string{"s3Api", "k2vApi", "webApi"} {
 		d.Maybe(spec, 16, listener, func() any { return d.some(map[string]any{}, 3, listenerFields...) })
 	}
@@ -106,7 +106,7 @@ func (d specDice) spec() any {
 	return spec
 }
 
-func (d specDice) storage() any {
+func (d specGenerator) storage() any {
 	storage := map[string]any{"replicas": d.One(int64(1), int64(2), int64(3)), "metadata": d.volume(), "data": d.volume()}
 	d.Maybe(storage, 5, "data", func() any {
 		return map[string]any{"paths": []any{
@@ -120,7 +120,7 @@ func (d specDice) storage() any {
 	return d.some(storage, 20, storageFields...)
 }
 
-func (d specDice) volume() any {
+func (d specGenerator) volume() any {
 	volume := map[string]any{"size": d.One("1Gi", "1Gi", "1Gi", "1Gi", "1Gi", "10G", "5.5Ti")}
 	d.Maybe(volume, 60, "size", d.Quantity)
 	d.Maybe(volume, 40, "labels", func() any { return d.Labels(v1beta2.LabelNode) })
@@ -128,7 +128,7 @@ func (d specDice) volume() any {
 }
 
 var (
-	storeFields = []field{
+	clusterFields = []field{
 		{"zone", []any{"a", "a", "rack 1", "", "-"}},
 		{"defaultNodeTags", []any{[]any{"ssd"}, []any{"tier:x"}, []any{"a", "a"}, []any{""}, []any{"\u00df"}}},
 		{"image", []any{"dxflrs/garage:v2.4.1", "dxflrs/garage", "a b", "x@sha256:0a"}},

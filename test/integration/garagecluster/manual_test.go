@@ -25,14 +25,14 @@ import (
 const rpcSecret = "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed"
 
 // startExternal starts a Garage server outside Kubernetes, with no peers.
-func (l *lab) elsewhere() *realgarage.Server {
+func (l *fixture) startExternal() *realgarage.Server {
 	l.Helper()
 	programs, err := realgarage.Programs()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	return l.runElsewhere(programs[len(programs)-1], map[string]any{"rpc_secret": rpcSecret, "bootstrap_peers": []string{}})
+	return l.startExternalWith(programs[len(programs)-1], map[string]any{"rpc_secret": rpcSecret, "bootstrap_peers": []string{}})
 }
 
-func (l *lab) runElsewhere(program realgarage.Program, settings map[string]any) *realgarage.Server {
+func (l *fixture) startExternalWith(program realgarage.Program, settings map[string]any) *realgarage.Server {
 	l.Helper()
 	servers, err := realgarage.New(program, l.TempDir(), realgarage.Options{Nodes: 1, Settings: func(int) map[string]any { return settings }})
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -52,7 +52,7 @@ func runsAt(outside *realgarage.Server, id string) func(*v1beta1.GarageNodeSpec)
 }
 
 // userNode creates a user-managed GarageNode.
-func (l *lab) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
+func (l *fixture) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
 	l.Helper()
 	capacity := resource.MustParse("1Gi")
 	node := &v1beta1.GarageNode{
@@ -64,7 +64,7 @@ func (l *lab) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
 }
 
 // userPVC creates a user-managed PVC and returns a volume that references it.
-func (l *lab) userClaim(name string) v1beta1.NodeVolume {
+func (l *fixture) userPVC(name string) v1beta1.NodeVolume {
 	l.Helper()
 	l.Expect(l.client.Create(l.Context(), &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
@@ -79,19 +79,19 @@ func (l *lab) userClaim(name string) v1beta1.NodeVolume {
 // The cluster has an operator-created node, a user-managed node with its own PVCs, and an external node. Switching to
 // the Manual policy restarts nothing, recreating the cluster keeps the node IDs, and the user's PVCs are never
 // modified.
-func TestNodesOfUsers(t *testing.T) {
+func TestUserManagedNodes(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "known"},
 		StringData: map[string]string{"admin-token": realgarage.Token, "rpc-secret": rpcSecret},
 	})).To(gomega.Succeed())
-	outside := l.elsewhere()
+	outside := l.startExternal()
 	id, err := outside.ID()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	mine := l.userClaim("mine-data")
+	mine := l.userPVC("mine-data")
 	l.userNode("mine", func(spec *v1beta1.GarageNodeSpec) {
-		spec.Storage = &v1beta1.NodeStorage{Metadata: l.userClaim("mine-metadata"), Data: &mine}
+		spec.Storage = &v1beta1.NodeStorage{Metadata: l.userPVC("mine-metadata"), Data: &mine}
 	})
 	l.userNode("elsewhere", runsAt(outside, strings.ToUpper(id)))
 	policy := v1beta2.LayoutPolicyAuto
@@ -101,7 +101,7 @@ func TestNodesOfUsers(t *testing.T) {
 		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCSecretRef: &v1beta2.SecretKeyRef{Name: "known"}}
 	}
 	cluster := l.cluster(spec)
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	l.usePolicy("elsewhere")
 	roles := l.roles("mine-0")
 	if len(roles) != 3 || *cluster.Status.LayoutVersion != 1 {
@@ -118,16 +118,16 @@ func TestNodesOfUsers(t *testing.T) {
 	l.Expect(l.client.Patch(t.Context(), left, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func() []metav1.OwnerReference { return l.nodes()["garage-storage-0"].OwnerReferences }).Should(gomega.BeEmpty())
 	l.Expect(l.nodes()["garage-storage-0"].Labels).NotTo(gomega.HaveKey(render.LabelInstance)) // Argo CD would prune a node with this label
-	l.isReady(left)
+	l.waitReady(left)
 	if diff := cmp.Diff(pods, l.podUIDs()); diff != "" {
 		t.Errorf("switching to Manual restarted a Pod:\n%s", diff)
 	}
 
 	l.Expect(l.client.Delete(t.Context(), left)).To(gomega.Succeed())
-	l.isGone("known", "elsewhere", "mine", "garage-storage-0")
+	l.waitDeleted("known", "elsewhere", "mine", "garage-storage-0")
 	policy = v1beta2.LayoutPolicyManual
 	again := l.cluster(spec)
-	l.isReady(again)
+	l.waitReady(again)
 	if diff := cmp.Diff(before, l.identities()); diff != "" {
 		t.Errorf("identities (-before +after):\n%s", diff)
 	}
@@ -138,19 +138,19 @@ func TestNodesOfUsers(t *testing.T) {
 		l.Expect(role.Tags).To(gomega.ContainElement(v1beta2.TagClusterUID + string(again.UID)))
 	}
 	l.Expect(l.client.Delete(t.Context(), again)).To(gomega.Succeed())
-	l.isGone("known", "elsewhere", "mine", "garage-storage-0")
-	l.endOfUsers(outside)
+	l.waitDeleted("known", "elsewhere", "mine", "garage-storage-0")
+	l.deleteUserNodes(outside)
 }
 
 // A cluster on user-managed PVCs is deleted with its GarageNodes and recreated from the same manifests. Only the layout
 // on the disks still shows which cluster they belong to.
-func TestAStoreOnDisksOfUsersIsMadeAnew(t *testing.T) {
+func TestClusterOnUserPVCsCanBeRecreated(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	names := []string{"a", "b", "c"}
 	disks := map[string]v1beta1.NodeVolume{}
 	for _, name := range names {
-		disks[name+"-metadata"], disks[name+"-data"] = l.userClaim(name+"-metadata"), l.userClaim(name+"-data")
+		disks[name+"-metadata"], disks[name+"-data"] = l.userPVC(name+"-metadata"), l.userPVC(name+"-data")
 	}
 	var before map[string]string
 	for _, time := range []string{"first", "second"} {
@@ -163,7 +163,7 @@ func TestAStoreOnDisksOfUsersIsMadeAnew(t *testing.T) {
 		cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
 			cluster.Spec.LayoutPolicy, cluster.Spec.Storage.Replicas = v1beta2.LayoutPolicyManual, nil
 		})
-		l.isReady(cluster)
+		l.waitReady(cluster)
 		if before == nil {
 			before = l.identities()
 		}
@@ -171,32 +171,32 @@ func TestAStoreOnDisksOfUsersIsMadeAnew(t *testing.T) {
 			t.Errorf("node IDs changed on the %s creation:\n%s", time, diff)
 		}
 		l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
-		l.isGone(names...)
+		l.waitDeleted(names...)
 		for _, name := range names {
 			l.Expect(l.deleteNode(name)).To(gomega.Succeed())
 		}
-		l.isGone()
+		l.waitDeleted()
 	}
 }
 
 // deleteUserNodes deletes the remaining GarageNodes and checks that the PVCs and the external server survive.
-func (l *lab) endOfUsers(outside *realgarage.Server) {
+func (l *fixture) deleteUserNodes(outside *realgarage.Server) {
 	l.Helper()
 	for _, name := range []string{"elsewhere", "mine", "garage-storage-0"} {
 		l.Expect(l.deleteNode(name)).To(gomega.Succeed())
 	}
-	l.isGone("known")
-	for name, claim := range l.claims() {
-		if strings.HasPrefix(name, "mine-") && (len(claim.Labels) > 0 || len(claim.Annotations) > 0) {
-			l.Errorf("the user's PVC %s was modified: %v %v", name, claim.Labels, claim.Annotations)
+	l.waitDeleted("known")
+	for name, pvc := range l.pvcs() {
+		if strings.HasPrefix(name, "mine-") && (len(pvc.Labels) > 0 || len(pvc.Annotations) > 0) {
+			l.Errorf("the user's PVC %s was modified: %v %v", name, pvc.Labels, pvc.Annotations)
 		}
 	}
-	if !outside.Running() || len(l.claims()) != 4 {
-		l.Errorf("the external server stopped or a PVC is missing: %d PVCs", len(l.claims()))
+	if !outside.Running() || len(l.pvcs()) != 4 {
+		l.Errorf("the external server stopped or a PVC is missing: %d PVCs", len(l.pvcs()))
 	}
 }
 
-func (l *lab) podUIDs() map[string]string {
+func (l *fixture) podUIDs() map[string]string {
 	l.Helper()
 	var list corev1.PodList
 	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
@@ -208,7 +208,7 @@ func (l *lab) podUIDs() map[string]string {
 }
 
 // roles returns the layout roles that a Pod reports. The cluster must use the tests' admin token.
-func (l *lab) roles(pod string) []adminapi.NodeRole {
+func (l *fixture) roles(pod string) []adminapi.NodeRole {
 	l.Helper()
 	api, err := adminapi.New("http://"+l.kubelet.Addr(pod)+":3903", realgarage.Token, nil)
 	l.Expect(err).NotTo(gomega.HaveOccurred())

@@ -23,7 +23,7 @@ import (
 )
 
 // A snapshot is the state of the cluster at one moment, observed independently of the controller.
-type glance struct {
+type snapshot struct {
 	at time.Time
 	// sets is the number of StatefulSets.
 	sets int
@@ -32,31 +32,31 @@ type glance struct {
 	// meshed reports whether every member responds and is connected to all the others.
 	meshed bool
 	// problems has one entry per unhealthy member.
-	not []string
+	problems []string
 }
 
 // healthy reports whether every member is fully connected, has a settled layout, and reports a healthy cluster.
-func (g glance) whole() bool { return len(g.not) == 0 }
+func (g snapshot) healthy() bool { return len(g.problems) == 0 }
 
-const glances = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
 // An observer takes snapshots in the background.
 type observer struct {
 	mu   sync.Mutex
-	seen []glance
+	seen []snapshot
 	end  func()
 }
 
 // observe polls the given Pods until the observer's end is called.
-func (l *lab) observe(names ...string) *observer {
+func (l *fixture) observe(names ...string) *observer {
 	ctx, cancel := context.WithCancel(l.Context())
 	o := &observer{}
 	var looking sync.WaitGroup
 	looking.Go(func() {
-		tick := time.NewTicker(glances)
+		tick := time.NewTicker(pollInterval)
 		defer tick.Stop()
 		for ctx.Err() == nil {
-			now := l.glance(ctx, names)
+			now := l.snapshot(ctx, names)
 			o.mu.Lock()
 			o.seen = append(o.seen, now)
 			o.mu.Unlock()
@@ -74,22 +74,22 @@ func (l *lab) observe(names ...string) *observer {
 }
 
 // waitHealthy waits until all Pods are healthy and in the S3 Service, stops the observer, and returns its snapshots.
-func (l *lab) untilWhole(o *observer) []glance {
+func (l *fixture) waitHealthy(o *observer) []snapshot {
 	l.Helper()
 	defer o.end()
-	var seen []glance
+	var seen []snapshot
 	l.Eventually(func() bool {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		seen = o.seen
 		last := len(seen) - 1
-		return last >= 0 && seen[last].whole() && len(seen[last].serving) == len(seen[last].answering)
+		return last >= 0 && seen[last].healthy() && len(seen[last].serving) == len(seen[last].answering)
 	}).Should(gomega.BeTrue())
 	return seen
 }
 
 // snapshot observes once. Anything unreadable counts as absent.
-func (l *lab) glance(ctx context.Context, names []string) glance {
+func (l *fixture) snapshot(ctx context.Context, names []string) snapshot {
 	var (
 		there   corev1.PodList
 		sets    appsv1.StatefulSetList
@@ -97,10 +97,10 @@ func (l *lab) glance(ctx context.Context, names []string) glance {
 		members = make([]member, len(names))
 	)
 	for i, name := range names {
-		asking.Go(func() { members[i] = ask(ctx, l.kubelet.Addr(name), len(names)) })
+		asking.Go(func() { members[i] = queryMember(ctx, l.kubelet.Addr(name), len(names)) })
 	}
 	asking.Wait()
-	now := glance{at: time.Now(), meshed: true}
+	now := snapshot{at: time.Now(), meshed: true}
 	_ = l.client.List(ctx, &sets, client.InNamespace(l.namespace))
 	_ = l.client.List(ctx, &there, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})
 	now.sets = len(sets.Items)
@@ -109,13 +109,13 @@ func (l *lab) glance(ctx context.Context, names []string) glance {
 			now.serving = append(now.serving, there.Items[i].Name)
 		}
 	}
-	for i, said := range members {
-		if said.answers {
+	for i, reported := range members {
+		if reported.answers {
 			now.answering = append(now.answering, names[i])
 		}
-		now.meshed = now.meshed && said.sees
-		if said.not != "" {
-			now.not = append(now.not, names[i]+" "+said.not)
+		now.meshed = now.meshed && reported.sees
+		if reported.problem != "" {
+			now.problems = append(now.problems, names[i]+" "+reported.problem)
 		}
 	}
 	return now
@@ -125,39 +125,39 @@ func (l *lab) glance(ctx context.Context, names []string) glance {
 type member struct {
 	answers, sees bool
 	// problem is empty if the member is healthy.
-	not string
+	problem string
 }
 
-func ask(ctx context.Context, address string, nodes int) member {
+func queryMember(ctx context.Context, address string, nodes int) member {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	api, err := adminapi.New("http://"+address+":3903", realgarage.Token, nil)
 	if err != nil {
-		return member{not: "has no address yet"}
+		return member{problem: "has no address yet"}
 	}
 	if _, err := api.GetNodeInfo(ctx); err != nil {
-		return member{not: "does not answer: " + err.Error()}
+		return member{problem: "does not answer: " + err.Error()}
 	}
 	status, err := api.GetClusterStatus(ctx)
 	up := slices.DeleteFunc(status.Nodes, func(n adminapi.NodeStatus) bool { return !n.Up })
 	if err != nil || len(up) != nodes {
-		return member{answers: true, not: fmt.Sprintf("sees %d of %d, %v", len(up), nodes, err)}
+		return member{answers: true, problem: fmt.Sprintf("sees %d of %d, %v", len(up), nodes, err)}
 	}
 	health, err := api.GetClusterHealth(ctx)
 	if err != nil || health.Status != adminapi.Healthy || health.StorageNodesUp != uint64(nodes) || health.PartitionsAllOK != health.Partitions {
-		return member{answers: true, sees: true, not: fmt.Sprintf("reports %+v, %v", health, err)}
+		return member{answers: true, sees: true, problem: fmt.Sprintf("reports %+v, %v", health, err)}
 	}
 	history, err := api.GetClusterLayoutHistory(ctx)
 	if err != nil || history.CurrentVersion == 0 || !history.Settled() {
-		return member{answers: true, sees: true, not: fmt.Sprintf("has an unsettled layout: %+v, %v", history, err)}
+		return member{answers: true, sees: true, problem: fmt.Sprintf("has an unsettled layout: %+v, %v", history, err)}
 	}
 	return member{answers: true, sees: true}
 }
 
 // first returns the time of the first matching snapshot after the given time, or zero.
-func first(seen []glance, after time.Time, holds func(glance) bool) time.Time {
+func first(seen []snapshot, after time.Time, matches func(snapshot) bool) time.Time {
 	for _, now := range seen {
-		if now.at.After(after) && holds(now) {
+		if now.at.After(after) && matches(now) {
 			return now.at
 		}
 	}
@@ -166,11 +166,11 @@ func first(seen []glance, after time.Time, holds func(glance) bool) time.Time {
 
 // since returns the start of the final unbroken run of matching snapshots between begin and end. It returns zero if the
 // last one does not match.
-func since(seen []glance, begin, end time.Time, holds func(glance) bool) (began time.Time) {
+func since(seen []snapshot, begin, end time.Time, matches func(snapshot) bool) (began time.Time) {
 	for _, now := range seen {
 		switch {
 		case now.at.Before(begin) || now.at.After(end):
-		case !holds(now):
+		case !matches(now):
 			began = time.Time{}
 		case began.IsZero():
 			began = now.at

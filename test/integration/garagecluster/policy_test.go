@@ -21,7 +21,7 @@ import (
 // The policy decides a DELETE from the GarageNode alone, and allows it while the namespace is terminating.
 func TestDeletePolicy(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	id, other := strings.Repeat("0a", 32), strings.Repeat("0b", 32)
 	proof := func(id string) v1beta1.DrainProof {
 		return v1beta1.DrainProof{TransactionID: "t", NodeID: id, LayoutVersion: 2, RoleHash: "h", CompletedAt: new(metav1.Now())}
@@ -83,7 +83,7 @@ func TestDeletePolicy(t *testing.T) {
 // The policy restricts which fields may change during a scale-down or a drain.
 func TestUpdatePolicy(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas, cluster.Spec.Zone = new(int32(5)), "a"
 	})
@@ -123,7 +123,7 @@ func TestUpdatePolicy(t *testing.T) {
 	unzoned := func(spec *v1beta2.GarageClusterSpec) { spec.Zone = "" }
 	fsync := func(spec *v1beta2.GarageClusterSpec) { spec.Storage.DataFsync = new(true) }
 	settled()
-	l.inForce("garagecluster-update", func() error { return edit(4, zone) })
+	l.installPolicy("garagecluster-update", func() error { return edit(4, zone) })
 	for _, c := range []struct {
 		is       func()
 		name     string

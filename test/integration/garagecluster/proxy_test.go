@@ -24,19 +24,19 @@ type proxy struct {
 
 	mu sync.Mutex
 	// member is the address of the target. One of its reads is corrupted per observation, in rotation.
-	member  string
-	looks   int
-	flaw    *flaw
-	over    chan struct{} // closed when the flaw is replaced
-	spoiled int
-	written []string
+	member       string
+	observations int
+	flaw         *flaw
+	over         chan struct{} // closed when the flaw is replaced
+	corrupted    int
+	written      []string
 }
 
 // A flaw is one way of corrupting responses.
 type flaw struct {
 	name string
 	// wantError is a pattern for the error that the status must report.
-	says string
+	wantError string
 	// answer produces the corrupted response. It may forward the request to server.
 	answer func(request *http.Request, server func(*http.Request) (*http.Response, error), over <-chan struct{}) (*http.Response, error)
 	// writes applies the flaw to layout writes instead of the target's reads.
@@ -46,27 +46,27 @@ type flaw struct {
 // reads are the endpoints that every observation queries.
 var reads = []string{"GetNodeInfo", "GetClusterStatus", "GetClusterHealth", "GetClusterLayout", "GetClusterLayoutHistory"}
 
-func (p *proxy) before(member string) {
+func (p *proxy) setTarget(member string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.member = member
 }
 
 // setFlaw replaces the flaw. Nil disables corruption.
-func (p *proxy) have(f *flaw) {
+func (p *proxy) setFlaw(f *flaw) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.over != nil {
 		close(p.over)
 	}
-	p.flaw, p.over, p.spoiled = f, make(chan struct{}), 0
+	p.flaw, p.over, p.corrupted = f, make(chan struct{}), 0
 }
 
 // count returns the number of responses corrupted by the current flaw.
 func (p *proxy) count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.spoiled
+	return p.corrupted
 }
 
 // wrote returns the layout writes that reached a server.
@@ -80,7 +80,7 @@ func (p *proxy) wrote() []string {
 func (p *proxy) RoundTrip(request *http.Request) (*http.Response, error) {
 	p.mu.Lock()
 	f, over := p.flaw, p.over
-	spoils := p.spoils(request)
+	spoils := p.shouldCorrupt(request)
 	p.mu.Unlock()
 	if spoils {
 		return f.answer(request, p.server, over)
@@ -89,15 +89,15 @@ func (p *proxy) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // shouldCorrupt reports whether to corrupt the response to a request, and counts it.
-func (p *proxy) spoils(request *http.Request) bool {
-	endpoint, asked := path.Base(request.URL.Path), request.URL.Hostname() == p.member
-	if asked && endpoint == reads[0] {
-		p.looks++
+func (p *proxy) shouldCorrupt(request *http.Request) bool {
+	endpoint, queried := path.Base(request.URL.Path), request.URL.Hostname() == p.member
+	if queried && endpoint == reads[0] {
+		p.observations++
 	}
-	if p.flaw == nil || p.flaw.writes && !layoutCall(request) || !p.flaw.writes && (!asked || endpoint != reads[p.looks%len(reads)]) {
+	if p.flaw == nil || p.flaw.writes && !layoutCall(request) || !p.flaw.writes && (!queried || endpoint != reads[p.observations%len(reads)]) {
 		return false
 	}
-	p.spoiled++
+	p.corrupted++
 	return true
 }
 
@@ -122,38 +122,38 @@ func (p *proxy) server(request *http.Request) (*http.Response, error) {
 // write.
 func flaws(seed uint64) []*flaw {
 	random := rand.New(rand.NewPCG(seed, seed)) // used by one request at a time
-	html := instead(http.StatusInternalServerError, "<html><body>It is not you, it is us.</body></html>")
-	failed := instead(http.StatusOK, fmt.Sprintf(`{"success":{},"error":{"%064d":"InternalError (500): Internal error: Timeout"}}`, 0))
-	cut := remade(func(body []byte) io.Reader {
+	html := cannedResponse(http.StatusInternalServerError, "<html><body>It is not you, it is us.</body></html>")
+	failed := cannedResponse(http.StatusOK, fmt.Sprintf(`{"success":{},"error":{"%064d":"InternalError (500): Internal error: Timeout"}}`, 0))
+	cut := rewriteBody(func(body []byte) io.Reader {
 		return io.MultiReader(bytes.NewReader(body[:len(body)/2]), iotest.ErrReader(io.ErrUnexpectedEOF))
 	})
-	truncated := remade(func(body []byte) io.Reader { return bytes.NewReader(body[:random.IntN(len(body))]) })
+	truncated := rewriteBody(func(body []byte) io.Reader { return bytes.NewReader(body[:random.IntN(len(body))]) })
 	return []*flaw{
-		{name: "a web page", says: "status 500", answer: html},
-		{name: "a node's error, with status 200", says: "(not understood|unavailable)", answer: failed},
-		{name: "a body that is cut", says: "unavailable: unexpected EOF", answer: cut},
-		{name: "JSON that ends early", says: "not understood: the reply is not JSON", answer: truncated},
-		{name: "a token that is not the member's", says: string(adminapi.AccessDenied), answer: wrongToken},
-		{name: "no answer in time", says: "context deadline exceeded", answer: late},
-		{name: "a web page for a write", says: "status 500", answer: html, writes: true},
-		{name: "a node's error, with status 200, for a write", says: "not understood", answer: failed, writes: true},
-		{name: "a token that is not the member's, for a write", says: string(adminapi.AccessDenied), answer: wrongToken, writes: true},
-		{name: "a body that is cut, of a write", says: "unexpected EOF", answer: cut, writes: true},
-		{name: "JSON that ends early, of a write", says: "not understood: the reply is not JSON", answer: truncated, writes: true},
+		{name: "a web page", wantError: "status 500", answer: html},
+		{name: "a node's error, with status 200", wantError: "(not understood|unavailable)", answer: failed},
+		{name: "a body that is cut", wantError: "unavailable: unexpected EOF", answer: cut},
+		{name: "JSON that ends early", wantError: "not understood: the reply is not JSON", answer: truncated},
+		{name: "a token that is not the member's", wantError: string(adminapi.AccessDenied), answer: wrongToken},
+		{name: "no answer in time", wantError: "context deadline exceeded", answer: late},
+		{name: "a web page for a write", wantError: "status 500", answer: html, writes: true},
+		{name: "a node's error, with status 200, for a write", wantError: "not understood", answer: failed, writes: true},
+		{name: "a token that is not the member's, for a write", wantError: string(adminapi.AccessDenied), answer: wrongToken, writes: true},
+		{name: "a body that is cut, of a write", wantError: "unexpected EOF", answer: cut, writes: true},
+		{name: "JSON that ends early, of a write", wantError: "not understood: the reply is not JSON", answer: truncated, writes: true},
 	}
 }
 
 type answering = func(*http.Request, func(*http.Request) (*http.Response, error), <-chan struct{}) (*http.Response, error)
 
 // cannedResponse responds without contacting the server.
-func instead(status int, body string) answering {
+func cannedResponse(status int, body string) answering {
 	return func(request *http.Request, _ func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
 		return &http.Response{StatusCode: status, Request: request, Body: io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body))}, nil
 	}
 }
 
 // rewriteBody transforms the server's response body.
-func remade(change func([]byte) io.Reader) answering {
+func rewriteBody(change func([]byte) io.Reader) answering {
 	return func(request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
 		response, err := server(request)
 		if err != nil {

@@ -28,35 +28,35 @@ import (
 )
 
 // usePolicy installs the DELETE policy for the test's namespace and waits until it rejects deleting node.
-func (l *lab) usePolicy(node string) {
+func (l *fixture) usePolicy(node string) {
 	l.Helper()
-	l.inForce("garagenode-delete", func() error { return l.deleteNode(node, client.DryRunAll) })
+	l.installPolicy("garagenode-delete", func() error { return l.deleteNode(node, client.DryRunAll) })
 }
 
 // installPolicy installs a policy for the test's namespace and waits until it rejects the probe.
-func (l *lab) inForce(name string, something func() error) {
+func (l *fixture) installPolicy(name string, probe func() error) {
 	l.Helper()
 	env.Policy(l.TB, l.client, l.namespace, "garage.rajsingh.info_"+name+".yaml")
-	l.Eventually(something).Should(gomega.Satisfy(apierrors.IsForbidden))
+	l.Eventually(probe).Should(gomega.Satisfy(apierrors.IsForbidden))
 }
 
-func (l *lab) deleteNode(name string, options ...client.DeleteOption) error {
+func (l *fixture) deleteNode(name string, options ...client.DeleteOption) error {
 	return l.client.Delete(l.Context(), &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name}}, options...)
 }
 
-func (l *lab) claims() map[string]corev1.PersistentVolumeClaim {
+func (l *fixture) pvcs() map[string]corev1.PersistentVolumeClaim {
 	l.Helper()
 	var list corev1.PersistentVolumeClaimList
 	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
 	found := map[string]corev1.PersistentVolumeClaim{}
-	for _, claim := range list.Items {
-		found[claim.Name] = claim
+	for _, pvc := range list.Items {
+		found[pvc.Name] = pvc
 	}
 	return found
 }
 
 // remainingObjects lists the namespace's objects of the kinds that the operator manages, except PVCs.
-func (l *lab) left() []string {
+func (l *fixture) remainingObjects() []string {
 	l.Helper()
 	var found []string
 	for _, list := range []client.ObjectList{
@@ -74,9 +74,9 @@ func (l *lab) left() []string {
 }
 
 // waitDeleted waits until only PVCs and the named objects remain.
-func (l *lab) isGone(others ...string) {
+func (l *fixture) waitDeleted(others ...string) {
 	l.Helper()
-	l.Eventually(func() []string { return l.left() }).Should(gomega.ConsistOf(others))
+	l.Eventually(func() []string { return l.remainingObjects() }).Should(gomega.ConsistOf(others))
 }
 
 // Deleting an undrained member is blocked with or without the admission policy. It keeps running, keeps its role, and
@@ -85,7 +85,7 @@ func TestDeletedMember(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	l.Expect(l.deleteNode("garage-storage-1")).To(gomega.Succeed())
 	l.usePolicy("garage-storage-0")
 	if err := l.deleteNode("garage-storage-0"); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(),
@@ -99,7 +99,7 @@ func TestDeletedMember(t *testing.T) {
 		g.Expect(held.Message).To(gomega.HaveSuffix("kubectl annotate garagenode garage-storage-1 -n " + l.namespace + " garage.rajsingh.info/drain=true"))
 	}).Should(gomega.Succeed())
 	// Its StatefulSet is recreated if deleted, because a stopped node cannot be drained.
-	before, set := l.claims(), &appsv1.StatefulSet{}
+	before, set := l.pvcs(), &appsv1.StatefulSet{}
 	key := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1"}
 	l.Expect(l.client.Get(t.Context(), key, set)).To(gomega.Succeed())
 	was := set.UID
@@ -139,14 +139,14 @@ func TestDeletedMember(t *testing.T) {
 		t.Error("garage-storage-1 was deleted")
 	}
 	for name, was := range before {
-		if is := l.claims()[name]; is.UID != was.UID {
+		if is := l.pvcs()[name]; is.UID != was.UID {
 			t.Errorf("PVC %s was deleted or replaced", name)
 		}
 	}
 }
 
 // removeRole removes a role directly, as a user would with the Garage CLI.
-func (l *lab) removeRole(id adminapi.NodeID) {
+func (l *fixture) removeRole(id adminapi.NodeID) {
 	l.Helper()
 	api := l.admin("garage-storage-0-0")
 	l.Eventually(func() error {
@@ -161,12 +161,12 @@ func (l *lab) removeRole(id adminapi.NodeID) {
 
 // Deleting a cluster removes everything except its PVCs, even with the DELETE policy installed. A new cluster with the
 // same name adopts them, with the same node IDs, layout and objects.
-func TestStoreComesBack(t *testing.T) {
+func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	known := l.withToken()
 	cluster := l.cluster(known)
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	l.usePolicy("garage-storage-0")
 	identities := l.identities()
 	object := []byte(strings.Repeat("a block of its own ", 1000))
@@ -174,14 +174,14 @@ func TestStoreComesBack(t *testing.T) {
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.Eventually(func() error { return bucket.Put(t.Context(), l.server(0), "object", object) }).Should(gomega.Succeed())
 	l.Expect(l.client.Delete(t.Context(), cluster)).To(gomega.Succeed())
-	l.isGone("token")
-	kept := l.claims()
+	l.waitDeleted("token")
+	kept := l.pvcs()
 	if len(kept) != 6 {
 		t.Errorf("%d PVCs remain, want 6", len(kept))
 	}
-	for name, claim := range kept {
-		if slices.Contains(claim.Finalizers, v1beta2.FinalizerClaim) {
-			t.Errorf("PVC %s cannot be deleted: %v", name, claim.Finalizers)
+	for name, pvc := range kept {
+		if slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
+			t.Errorf("PVC %s cannot be deleted: %v", name, pvc.Finalizers)
 		}
 	}
 
@@ -199,10 +199,10 @@ func TestStoreComesBack(t *testing.T) {
 	}).Should(gomega.Succeed())
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
 	l.Expect(l.client.Delete(t.Context(), other)).To(gomega.Succeed())
-	l.isGone("token")
+	l.waitDeleted("token")
 
 	again := l.cluster(known)
-	l.isReady(again)
+	l.waitReady(again)
 	for i := range 3 {
 		if got, err := bucket.Get(t.Context(), l.server(i), "object"); err != nil || string(got) != string(object) {
 			t.Errorf("node %d does not have the object: %v", i, err)
@@ -214,9 +214,9 @@ func TestStoreComesBack(t *testing.T) {
 	if version := *again.Status.LayoutVersion; version != 2 {
 		t.Errorf("layout version = %d, want 2: only the ownership tags should change", version)
 	}
-	for name, claim := range l.claims() {
-		if kept[name].UID != claim.UID || claim.Annotations[v1beta2.AnnotationClusterUID] != string(again.UID) {
-			t.Errorf("PVC %s was replaced or not adopted: %v", name, claim.Annotations)
+	for name, pvc := range l.pvcs() {
+		if kept[name].UID != pvc.UID || pvc.Annotations[v1beta2.AnnotationClusterUID] != string(again.UID) {
+			t.Errorf("PVC %s was replaced or not adopted: %v", name, pvc.Annotations)
 		}
 	}
 
@@ -225,17 +225,17 @@ func TestStoreComesBack(t *testing.T) {
 	dropping.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: v1beta2.RetentionDelete}
 	l.Expect(l.client.Patch(t.Context(), dropping, client.MergeFrom(again))).To(gomega.Succeed())
 	l.Expect(l.client.Delete(t.Context(), dropping)).To(gomega.Succeed())
-	l.isGone("token")
-	l.Eventually(func() []string { return slices.Collect(maps.Keys(l.claims())) }).Should(gomega.BeEmpty())
+	l.waitDeleted("token")
+	l.Eventually(func() []string { return slices.Collect(maps.Keys(l.pvcs())) }).Should(gomega.BeEmpty())
 }
 
 // server returns a node's endpoints.
-func (l *lab) server(ordinal int) *realgarage.Server {
+func (l *fixture) server(ordinal int) *realgarage.Server {
 	address := "http://" + l.kubelet.Addr(fmt.Sprintf("garage-storage-%d-0", ordinal))
 	return &realgarage.Server{Admin: address + ":3903", S3: address + ":3900"}
 }
 
-func (l *lab) identities() map[string]string {
+func (l *fixture) identities() map[string]string {
 	l.Helper()
 	found := map[string]string{}
 	for name, node := range l.nodes() {

@@ -40,24 +40,24 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	for name, bug := range map[string]struct {
-		run   func(*lab, *v1beta2.GarageCluster, fault)
+		run   func(*fixture, *v1beta2.GarageCluster, fault)
 		fault fault
 	}{
 		"no bug, late delete":                  {lateDelete, fault{}},
-		"no bug, frozen node":                  {silentNode, fault{}},
+		"no bug, frozen node":                  {frozenNode, fault{}},
 		"no preconditions":                     {lateDelete, fault{api: seeded.Unfenced[*v1beta2.GarageCluster]}},
-		"unreachable member counts as healthy": {silentNode, fault{replies: seeded.SilentIsWell().Over}},
-		"one member's state is used for all":   {silentNode, fault{replies: seeded.OneForAll().Over}},
+		"unreachable member counts as healthy": {frozenNode, fault{replies: seeded.SilentIsWell().Over}},
+		"one member's state is used for all":   {frozenNode, fault{replies: seeded.OneForAll().Over}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
 			stop := l.startController(controllerOptions{})
 			cluster := l.cluster()
-			l.isReady(cluster)
+			l.waitReady(cluster)
 			stop()
 			bug.run(l, cluster, bug.fault)
-			found := l.awayTogether()
+			found := l.overlappingOutages()
 			seeded.Tell(t, name, bug.fault.api != nil || bug.fault.replies != nil, found)
 		})
 	}
@@ -65,15 +65,15 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 
 // lateDelete crashes a controller with its first Pod deletion in flight. The request arrives while the next controller
 // is replacing a second Pod.
-func lateDelete(l *lab, cluster *v1beta2.GarageCluster, with fault) {
+func lateDelete(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
-	r := crashinject.New(crashinject.Options{Part: underWay, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
+	r := crashinject.New(crashinject.Options{Part: currentStep, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
 		if node != "" && c.Verb == http.MethodDelete && c.Object == "pods/"+render.PodName(node) {
 			return []crashinject.Ending{crashinject.Sending}
 		}
 		return nil
 	}})
-	l.endOne(r, cluster, with)
+	l.crashDuringRollout(r, cluster, with)
 	first := render.PodName(r.Part())
 	l.startController(controllerOptions{api: with.api})
 	l.Eventually(func() bool {
@@ -81,45 +81,45 @@ func lateDelete(l *lab, cluster *v1beta2.GarageCluster, with fault) {
 	}).Should(gomega.BeTrue(), "a Pod other than %s should be stopped", first)
 	close(r.LetGo)
 	if code := <-r.Arrived; code != http.StatusConflict {
-		l.Eventually(l.awayTogether).ShouldNot(gomega.BeEmpty())
+		l.Eventually(l.overlappingOutages).ShouldNot(gomega.BeEmpty())
 	}
 }
 
 // frozenNode crashes a controller after it journals a rollout step, and freezes another node. A peer still reports a
 // healthy cluster, so trusting that peer alone would let the step proceed.
-func silentNode(l *lab, cluster *v1beta2.GarageCluster, with fault) {
+func frozenNode(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
-	r := crashinject.New(crashinject.Options{Part: underWay, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
+	r := crashinject.New(crashinject.Options{Part: currentStep, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
 		if node != "" && c.Verb == http.MethodPut && strings.HasPrefix(c.Object, "garageclusters/") {
 			return []crashinject.Ending{crashinject.After}
 		}
 		return nil
 	}})
-	l.endOne(r, cluster, with)
+	l.crashDuringRollout(r, cluster, with)
 	others := slices.DeleteFunc([]string{render.NodeName(clusterName, 2), render.NodeName(clusterName, 1), render.NodeName(clusterName, 0)},
 		func(name string) bool { return name == r.Part() })
 	silent, neighbour := others[0], others[1]
 	defer l.kubelet.Halt(render.PodName(silent))()
 	l.startController(controllerOptions{admin: with.over(&http.Transport{DisableKeepAlives: true})})
 	l.Eventually(func() bool {
-		return len(l.awayTogether()) > 0 || strings.Contains(l.rolled(cluster), silent+" did not report its status")
+		return len(l.overlappingOutages()) > 0 || strings.Contains(l.rolloutCondition(cluster), silent+" did not report its status")
 	}).Should(gomega.BeTrue(), "the step should proceed or be blocked by %s", silent)
-	if len(l.awayTogether()) > 0 {
+	if len(l.overlappingOutages()) > 0 {
 		return
 	}
-	said, err := l.admin(render.PodName(neighbour)).GetClusterHealth(l.Context())
+	reported, err := l.admin(render.PodName(neighbour)).GetClusterHealth(l.Context())
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	l.Logf("%s reports %s, with %d of %d storage nodes", neighbour, said.Status, said.StorageNodesUp, said.StorageNodes)
-	l.Expect(said.Status).To(gomega.Equal(adminapi.Healthy))
-	l.Expect(said.StorageNodesUp).To(gomega.Equal(uint64(3)))
+	l.Logf("%s reports %s, with %d of %d storage nodes", neighbour, reported.Status, reported.StorageNodesUp, reported.StorageNodes)
+	l.Expect(reported.Status).To(gomega.Equal(adminapi.Healthy))
+	l.Expect(reported.StorageNodesUp).To(gomega.Equal(uint64(3)))
 }
 
 // crashDuringRollout starts a rollout and waits for the controller to crash.
-func (l *lab) endOne(r *crashinject.Reaper, cluster *v1beta2.GarageCluster, with fault) {
+func (l *fixture) crashDuringRollout(r *crashinject.Reaper, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
 	v := r.Victim()
 	stop := l.startController(controllerOptions{
-		api: with.api, transport: v.Through, admin: v.Asking(with.over(&http.Transport{DisableKeepAlives: true}), l.asked),
+		api: with.api, transport: v.Through, admin: v.Asking(with.over(&http.Transport{DisableKeepAlives: true}), l.describeRequest),
 	})
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
 	l.Eventually(v.Dead).Should(gomega.BeClosed())

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-func (l *lab) suspend(name string, suspended bool) {
+func (l *fixture) suspend(name string, suspended bool) {
 	l.Helper()
 	node := l.nodes()[name]
 	edited := node.DeepCopy()
@@ -37,12 +37,12 @@ func TestSuspended(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	const one = "garage-storage-1"
 	before := l.uids()
 	l.suspend(one, true)
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
-	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.Equal(
+	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.Equal(
 		"False Waiting: Waiting to replace 1 of 3 nodes, " + one + " first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
 	for name, uid := range l.uids() {
 		if (uid == before[name]) != (name == one) {
@@ -54,13 +54,13 @@ func TestSuspended(t *testing.T) {
 	}
 	l.suspend(one, false)
 	l.Eventually(func() types.UID { return l.uids()[one] }).ShouldNot(gomega.Equal(before[one]))
-	l.isReady(cluster)
+	l.waitReady(cluster)
 
 	before = l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) {
 		spec.Maintenance.Suspended, spec.Logging.Level = new(true), "debug"
 	})
-	says := func(kind string) string {
+	reports := func(kind string) string {
 		l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		if found == nil {
@@ -68,35 +68,35 @@ func TestSuspended(t *testing.T) {
 		}
 		return fmt.Sprintf("%s %s", found.Status, found.Reason)
 	}
-	l.Eventually(func() string { return says(v1beta2.ConditionSuspended) }).Should(gomega.Equal("True " + v1beta2.ReasonMaintenanceSuspended))
-	observer := l.observe(trio...)
+	l.Eventually(func() string { return reports(v1beta2.ConditionSuspended) }).Should(gomega.Equal("True " + v1beta2.ReasonMaintenanceSuspended))
+	observer := l.observe(threePods...)
 	l.Consistently(func(g gomega.Gomega) {
 		g.Expect(maps.Equal(l.uids(), before)).To(gomega.BeTrue())
-		g.Expect(says(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
+		g.Expect(reports(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
 	}, 15*time.Second, time.Second).Should(gomega.Succeed())
 	observer.end()
 	// A dead connection to the last restarted node would show by now, even without traffic. Skip the last snapshot,
 	// which was interrupted.
 	looks := observer.seen[:len(observer.seen)-1]
-	if at := slices.IndexFunc(looks, func(now glance) bool { return !now.whole() }); at >= 0 {
-		t.Errorf("cluster became unhealthy after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli), looks[at].not)
+	if at := slices.IndexFunc(looks, func(now snapshot) bool { return !now.healthy() }); at >= 0 {
+		t.Errorf("cluster became unhealthy after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli), looks[at].problems)
 	}
 	// A lost Pod is still reported during suspension.
 	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(one)}})).To(gomega.Succeed())
-	l.Eventually(func() string { return says(v1beta2.ConditionReady) }).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
+	l.Eventually(func() string { return reports(v1beta2.ConditionReady) }).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
 	l.Eventually(func(g gomega.Gomega) { // and its replacement rejoins the S3 Service
 		var pods corev1.PodList
 		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))
-		g.Expect(says(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
+		g.Expect(reports(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
 	}).Should(gomega.Succeed())
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Maintenance = v1beta2.Maintenance{} })
 	l.Eventually(func(g gomega.Gomega) {
 		for name, uid := range l.uids() {
 			g.Expect(uid).NotTo(gomega.Equal(before[name]))
 		}
-		g.Expect(says(v1beta2.ConditionSuspended)).To(gomega.Equal("none"))
+		g.Expect(reports(v1beta2.ConditionSuspended)).To(gomega.Equal("none"))
 	}).Should(gomega.Succeed())
-	l.isReady(cluster)
-	l.neverTwoAway()
+	l.waitReady(cluster)
+	l.expectOneDownAtATime()
 }

@@ -19,7 +19,7 @@ import (
 
 // A Checker verifies the controllers' actions against the true state of the simulation.
 type Checker struct {
-	world *World
+	env   *Environment
 	found []error
 	// at is the newest layout that any member has had.
 	at adminapi.Layout
@@ -27,9 +27,9 @@ type Checker struct {
 	Replaced int
 }
 
-func newChecker(w *World) *Checker {
-	c := &Checker{world: w}
-	w.API.OnWrite(c.wrote)
+func newChecker(w *Environment) *Checker {
+	c := &Checker{env: w}
+	w.API.OnWrite(c.onWrite)
 	return c
 }
 
@@ -41,15 +41,15 @@ func (c *Checker) report(format string, args ...any) {
 func (c *Checker) Err() error { return errors.Join(c.found...) }
 
 // onWrite checks that a controller deletes a Pod only while every other member is ready.
-func (c *Checker) wrote(write apimodel.Write) {
+func (c *Checker) onWrite(write apimodel.Write) {
 	pod, is := write.Before.(*corev1.Pod)
 	if !is || write.Verb != "delete" || !strings.HasPrefix(write.By, instances) || pod.DeletionTimestamp != nil {
 		return
 	}
 	c.Replaced++
-	for i := range Most {
-		other, exists := peek(c.world, &corev1.Pod{}, render.PodName(node(i)))
-		if member := c.has(c.world.Garage.ID(i)); !member || exists && other.Name == pod.Name {
+	for i := range MaxNodes {
+		other, exists := peek(c.env, &corev1.Pod{}, render.PodName(node(i)))
+		if member := c.hasRole(c.env.Garage.ID(i)); !member || exists && other.Name == pod.Name {
 			continue
 		}
 		if !exists || other.DeletionTimestamp != nil || !ready(other) {
@@ -58,7 +58,7 @@ func (c *Checker) wrote(write apimodel.Write) {
 	}
 }
 
-func (c *Checker) has(id string) bool {
+func (c *Checker) hasRole(id string) bool {
 	return slices.ContainsFunc(c.at.Roles, func(role adminapi.NodeRole) bool { return string(role.ID) == id })
 }
 
@@ -68,21 +68,21 @@ func (c *Checker) after(call *fault.Call) {
 	if call.Kind != "ApplyClusterLayout" {
 		return
 	}
-	for i := range Most {
-		if c.world.runs[i] == nil {
+	for i := range MaxNodes {
+		if c.env.runs[i] == nil {
 			continue
 		}
-		api := must(adminapi.New(c.world.Garage.Admin(i), garagefake.Token, c.world.Garage))
+		api := must(adminapi.New(c.env.Garage.Admin(i), garagefake.Token, c.env.Garage))
 		next, err := api.GetClusterLayout(context.Background())
 		if err != nil || next.Version <= c.at.Version {
 			continue
 		}
-		c.judge(next)
+		c.checkLayout(next)
 		c.at = next
 	}
 }
 
-func (c *Checker) judge(next adminapi.Layout) {
+func (c *Checker) checkLayout(next adminapi.Layout) {
 	added, changed := c.compare(next)
 	switch {
 	case next.Version != c.at.Version+1:
@@ -112,8 +112,8 @@ func (c *Checker) compare(next adminapi.Layout) (added, changed int) {
 
 // recorded reports whether a GarageNode has this node ID in its status.
 func (c *Checker) recorded(id adminapi.NodeID) bool {
-	for i := range Most {
-		if known, exists := peek(c.world, &v1beta1.GarageNode{}, node(i)); exists && known.Status.NodeID == string(id) {
+	for i := range MaxNodes {
+		if known, exists := peek(c.env, &v1beta1.GarageNode{}, node(i)); exists && known.Status.NodeID == string(id) {
 			return true
 		}
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // newCluster returns a three-node GarageCluster that uses the fake's admin token.
-func store() *v1beta2.GarageCluster {
-	cluster := &v1beta2.GarageCluster{ObjectMeta: about(Name)}
+func newCluster() *v1beta2.GarageCluster {
+	cluster := &v1beta2.GarageCluster{ObjectMeta: objectMeta(Name)}
 	cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: tokenName}}
 	cluster.Spec.Storage = v1beta2.StorageSpec{
 		Replicas: new(int32(3)), Metadata: &v1beta2.VolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: new(resource.MustParse("1Gi"))}},
@@ -35,7 +35,7 @@ var Edits = []Edit{
 		}
 	}},
 	{"add a node", func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Storage.Replicas = new(min(*cluster.Spec.Storage.Replicas+1, Most))
+		cluster.Spec.Storage.Replicas = new(min(*cluster.Spec.Storage.Replicas+1, MaxNodes))
 	}},
 	{"expand the PVCs", func(cluster *v1beta2.GarageCluster) {
 		size := cluster.Spec.Storage.Data.Size.DeepCopy()
@@ -49,7 +49,7 @@ var Edits = []Edit{
 }
 
 // Edit applies an edit to the GarageCluster.
-func (w *World) Edit(edit Edit) {
+func (w *Environment) Edit(edit Edit) {
 	cluster := w.Cluster().DeepCopy()
 	edit.do(cluster)
 	must(w.API.Update(user, cluster))

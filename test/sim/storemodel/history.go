@@ -31,7 +31,7 @@ type Wrap func(client.Client, client.Reader) (client.Client, client.Reader)
 
 // A History is one simulation run: an environment and the controller instances that act on it.
 type History struct {
-	*World
+	*Environment
 	fault.Controllers
 	Checker *Checker
 
@@ -40,11 +40,11 @@ type History struct {
 
 // NewHistory returns an empty history. It must run inside a testing/synctest bubble.
 func NewHistory(wrap Wrap) (*History, error) {
-	w, err := NewWorld()
+	w, err := NewEnvironment()
 	if err != nil {
 		return nil, err
 	}
-	h := &History{World: w, Checker: newChecker(w), wrap: wrap}
+	h := &History{Environment: w, Checker: newChecker(w), wrap: wrap}
 	h.Controllers = fault.Controllers{Scheduler: &fault.Scheduler{}, After: h.Checker.after}
 	return h, nil
 }
@@ -78,11 +78,11 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	}).ByName()
 	for {
 		result, err := reconciler.Reconcile(ctx, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name}})
-		rest := fault.Call{Verb: "sleep", Class: fault.Idle, After: result.RequeueAfter}
+		sleep := fault.Call{Verb: "sleep", Class: fault.Idle, After: result.RequeueAfter}
 		if err != nil { // retry, as controller-runtime does
-			rest.Name, rest.After = err.Error(), time.Second
+			sleep.Name, sleep.After = err.Error(), time.Second
 		}
-		_ = instance.Do(rest, func() (func(), error) { return nil, nil })
+		_ = instance.Do(sleep, func() (func(), error) { return nil, nil })
 	}
 }
 
@@ -93,7 +93,7 @@ type transport struct {
 }
 
 // mutatingCalls lists the endpoints that change state. The method is no guide, since some queries use POST.
-var changing = []string{
+var mutatingCalls = []string{
 	"UpdateClusterLayout", "ApplyClusterLayout", "RevertClusterLayout", "ConnectClusterNodes", "LaunchRepairOperation", "SetWorkerVariable",
 }
 
@@ -109,13 +109,13 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	sent := request.Clone(context.WithoutCancel(request.Context()))
 	var answer []byte
 	call := fault.Call{Verb: "query", Kind: path.Base(request.URL.Path), Name: request.URL.Host, Class: fault.Service}
-	if slices.Contains(changing, call.Kind) {
+	if slices.Contains(mutatingCalls, call.Kind) {
 		call.Verb = "mutate"
 	}
 	err := t.instance.Do(call, func() (func(), error) {
 		sent.Body = io.NopCloser(bytes.NewReader(body))
-		said, err := ask(t.garage, sent)
-		return func() { answer = said }, err
+		raw, err := bufferedRoundTrip(t.garage, sent)
+		return func() { answer = raw }, err
 	})
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // bufferedRoundTrip reads and closes the response, because a crashed caller would leak the body.
-func ask(garage http.RoundTripper, request *http.Request) ([]byte, error) {
+func bufferedRoundTrip(garage http.RoundTripper, request *http.Request) ([]byte, error) {
 	response, err := garage.RoundTrip(request)
 	if err != nil {
 		return nil, err

@@ -27,25 +27,25 @@ func TestUnfenced(t *testing.T) {
 }
 
 func lateDelete(ctx context.Context, wrap Wrap) {
-	h := &teller{History: must(NewHistory(wrap)), seen: map[string]int{}}
+	h := &runner{History: must(NewHistory(wrap)), seen: map[string]int{}}
 	defer h.Stop()
 	deposed := h.Start(ctx)
-	if !h.rests(60) {
-		h.ends(restless)
+	if !h.converges(60) {
+		h.abort(stuck)
 	}
 	h.Edit(Edits[0])
 	if !h.until(deposed, func(call *fault.Call) bool { return call.Verb == "delete" && call.Kind == "Pod" }) {
-		h.ends("no Pod is replaced")
+		h.abort("no Pod is replaced")
 	}
 	h.resume(deposed, fault.Fate{Kind: fault.CrashSending})
 	leader := h.Start(ctx)
 	for range 100 {
-		if h.pass(leader); h.Checker.Replaced == 2 {
+		if h.finishReconcile(leader); h.Checker.Replaced == 2 {
 			h.Arrive(0)
 			h.check()
 			return
 		}
 		h.move(5)
 	}
-	h.ends("no second Pod is replaced")
+	h.abort("no second Pod is replaced")
 }

@@ -24,14 +24,14 @@ import (
 )
 
 // fullRun is the default number of histories in the full tier. Runs are deterministic.
-const enough = 12
+const fullRun = 12
 
 // TestMain sets the defaults.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	for name, value := range map[string]string{"rapid.checks": fmt.Sprint(tier.Scale(2, enough)), "rapid.seed": "1"} {
+	for name, value := range map[string]string{"rapid.checks": fmt.Sprint(tier.Scale(2, fullRun)), "rapid.seed": "1"} {
 		if !given[name] {
 			if err := flag.Set(name, value); err != nil {
 				panic(err)
@@ -43,23 +43,23 @@ func TestMain(m *testing.M) {
 
 // Under any controller fault, the layout has a single writer and at most one Pod is down. Once faults stop, the cluster
 // converges to its spec and stops writing.
-func TestStores(t *testing.T) {
+func TestClusterConvergesUnderFaults(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		seen["histories"]++
-		if found := fault.InBubble(t, func(ctx context.Context) { tell(ctx, rt, seen, nil) }); found != nil {
+		if found := fault.InBubble(t, func(ctx context.Context) { runHistory(ctx, rt, seen, nil) }); found != nil {
 			rt.Fatalf("%s: %v\n%s", found.Kind, found.Err, strings.Join(found.Trace, "\n"))
 		}
 	})
 	for _, what := range slices.Sorted(maps.Keys(seen)) {
 		t.Logf("%5d  %s", seen[what], what)
 	}
-	if seen["histories"] < enough {
+	if seen["histories"] < fullRun {
 		return // too few histories to check coverage
 	}
 	for _, what := range []string{"Pods replaced", "layout versions", "second leaders", "duels", "late calls", "stale caches", "crashes", "lost replies"} {
-		if seen[what] < enough/4 {
+		if seen[what] < fullRun/4 {
 			t.Errorf("%s: %d in %d histories", what, seen[what], seen["histories"])
 		}
 	}
@@ -70,13 +70,13 @@ func TestStores(t *testing.T) {
 
 // Kinds of violation.
 const (
-	unsafe   = "an invariant is broken"
-	restless = "the cluster does not converge"
-	busy     = "the controller writes in steady state"
+	unsafe = "an invariant is broken"
+	stuck  = "the cluster does not converge"
+	busy   = "the controller writes in steady state"
 )
 
 // A runner generates one history and records its trace.
-type teller struct {
+type runner struct {
 	*rapid.T
 	*History
 	seen  map[string]int
@@ -85,49 +85,49 @@ type teller struct {
 	shared bool
 }
 
-func tell(ctx context.Context, rt *rapid.T, seen map[string]int, wrap Wrap) {
+func runHistory(ctx context.Context, rt *rapid.T, seen map[string]int, wrap Wrap) {
 	history, err := NewHistory(wrap)
 	if err != nil {
 		rt.Fatal(err)
 	}
 	defer history.Stop()
-	h := &teller{T: rt, History: history, seen: seen}
+	h := &runner{T: rt, History: history, seen: seen}
 	h.Start(ctx)
-	if rapid.Bool().Draw(rt, "made before") && !h.rests(40) {
-		h.ends(restless)
+	if rapid.Bool().Draw(rt, "made before") && !h.converges(40) {
+		h.abort(stuck)
 	}
 	for range rapid.IntRange(10, 60).Draw(rt, "rounds") {
 		h.round(ctx)
 		h.check()
 	}
-	h.calm(ctx)
-	if rests := h.rests(150) || h.dropped() && h.rests(150); !rests {
-		h.ends(restless)
+	h.stopFaults(ctx)
+	if converged := h.converges(150) || h.revertOrphanedStaging() && h.converges(150); !converged {
+		h.abort(stuck)
 	}
-	if revision := h.API.Revision(); !h.rests(4) || h.API.Revision() != revision {
-		h.ends(busy)
+	if revision := h.API.Revision(); !h.converges(4) || h.API.Revision() != revision {
+		h.abort(busy)
 	}
 	seen["Pods replaced"] += h.Checker.Replaced
 	seen["layout versions"] += int(h.Checker.at.Version)
 }
 
-func (h *teller) say(format string, args ...any) {
+func (h *runner) tracef(format string, args ...any) {
 	h.trace = append(h.trace, fmt.Sprintf(format, args...))
 }
 
-func (h *teller) ends(kind string) {
-	h.say("%+v", h.Cluster().Status)
+func (h *runner) abort(kind string) {
+	h.tracef("%+v", h.Cluster().Status)
 	panic(&fault.Finding{Kind: kind, Err: errors.New(h.Cluster().Status.LayoutDiagnosis), Trace: h.trace})
 }
 
-func (h *teller) check() {
+func (h *runner) check() {
 	if err := errors.Join(h.Checker.Err(), h.Scheduler.Err()); err != nil {
 		panic(&fault.Finding{Kind: unsafe, Err: err, Trace: h.trace})
 	}
 }
 
 // round runs one randomly chosen event.
-func (h *teller) round(ctx context.Context) {
+func (h *runner) round(ctx context.Context) {
 	kinds := []func(){
 		h.run, h.run, h.run, h.progress, h.progress, h.progress, h.arrive, h.lag, func() { h.duel(ctx) },
 		h.edit, func() { h.second(ctx) },
@@ -138,28 +138,28 @@ func (h *teller) round(ctx context.Context) {
 	}
 }
 
-func (h *teller) instance() *fault.Instance {
+func (h *runner) instance() *fault.Instance {
 	alive := h.Alive()
 	return alive[rapid.IntRange(0, 1).Draw(h.T, "instance")%len(alive)]
 }
 
 // resume runs an instance's next call and traces it if it writes or fails.
-func (h *teller) resume(instance *fault.Instance, fate fault.Fate) *fault.Call {
+func (h *runner) resume(instance *fault.Instance, fate fault.Fate) *fault.Call {
 	call := h.Resume(instance, fate)
 	if call != nil && (call.Class == fault.Write || call.Verb == "mutate" || fate.Kind != fault.GoOn || call.Class == fault.Idle && call.Name != "") {
-		h.say("%s: %s", call, fate.Kind)
+		h.tracef("%s: %s", call, fate.Kind)
 	}
 	return call
 }
 
 // run lets an instance make some calls, then stalls it or gives its next call a random fate.
-func (h *teller) run() {
+func (h *runner) run() {
 	instance := h.instance()
 	for range rapid.IntRange(0, 200).Draw(h.T, "calls") {
 		h.resume(instance, fault.Fate{Kind: fault.GoOn})
 	}
 	if rapid.IntRange(0, 3).Draw(h.T, "at an effect") > 0 {
-		h.until(instance, effect)
+		h.until(instance, isMutating)
 	}
 	if next := h.Scheduler.Next(instance); next != nil && rapid.IntRange(0, 3).Draw(h.T, "stalls") < 3 {
 		h.resume(instance, h.fate(next))
@@ -167,7 +167,7 @@ func (h *teller) run() {
 }
 
 // until runs an instance and the environment until the next call matches, and reports whether that happened.
-func (h *teller) until(instance *fault.Instance, about func(*fault.Call) bool) bool {
+func (h *runner) until(instance *fault.Instance, about func(*fault.Call) bool) bool {
 	for range 600 {
 		if next := h.Scheduler.Next(instance); next != nil && about(next) {
 			return true
@@ -180,7 +180,7 @@ func (h *teller) until(instance *fault.Instance, about func(*fault.Call) bool) b
 }
 
 // duel stalls an instance just before a Pod deletion or layout write, while a second leader handles another edit.
-func (h *teller) duel(ctx context.Context) {
+func (h *runner) duel(ctx context.Context) {
 	stalled := h.instance()
 	h.edit()
 	if !h.until(stalled, func(c *fault.Call) bool {
@@ -188,7 +188,7 @@ func (h *teller) duel(ctx context.Context) {
 	}) {
 		return
 	}
-	h.say("%s stalls at %s", stalled.Name, h.Scheduler.Next(stalled))
+	h.tracef("%s stalls at %s", stalled.Name, h.Scheduler.Next(stalled))
 	h.seen["duels"]++
 	if len(h.Alive()) < 2 {
 		h.second(ctx)
@@ -199,25 +199,25 @@ func (h *teller) duel(ctx context.Context) {
 	}
 	h.edit()
 	for range rapid.IntRange(1, 25).Draw(h.T, "passes of the other") {
-		h.pass(leader)
+		h.finishReconcile(leader)
 		h.move(rapid.IntRange(0, 3).Draw(h.T, "transitions"))
 	}
 	h.resume(stalled, fault.Fate{Kind: fault.GoOn})
 }
 
-func (h *teller) edit() {
+func (h *runner) edit() {
 	edit := rapid.SampledFrom(Edits).Draw(h.T, "edit")
 	h.Edit(edit)
-	h.say("edit: %s", edit.Name)
+	h.tracef("edit: %s", edit.Name)
 }
 
-func effect(call *fault.Call) bool { return call.Class == fault.Write || call.Verb == "mutate" }
+func isMutating(call *fault.Call) bool { return call.Class == fault.Write || call.Verb == "mutate" }
 
 // fate picks a random outcome for a call.
-func (h *teller) fate(call *fault.Call) fault.Fate {
+func (h *runner) fate(call *fault.Call) fault.Fate {
 	kinds := []fault.Kind{fault.GoOn, fault.CrashBefore, fault.CrashAfter}
 	switch {
-	case effect(call):
+	case isMutating(call):
 		kinds = append(kinds, fault.CrashSending, fault.LoseReply, fault.Delay, fault.Refuse)
 	case call.Class == fault.Idle:
 		kinds = kinds[:1]
@@ -241,16 +241,16 @@ func (h *teller) fate(call *fault.Call) fault.Fate {
 }
 
 // progress runs a few reconciles of one instance, interleaved with transitions.
-func (h *teller) progress() {
+func (h *runner) progress() {
 	instance := h.instance()
 	for range rapid.IntRange(1, 8).Draw(h.T, "passes") {
-		h.pass(instance)
+		h.finishReconcile(instance)
 		h.move(rapid.IntRange(0, 12).Draw(h.T, "transitions"))
 	}
 }
 
 // finishReconcile runs an instance, without faults, to the end of its current reconcile.
-func (h *teller) pass(instance *fault.Instance) {
+func (h *runner) finishReconcile(instance *fault.Instance) {
 	for range 1000 {
 		if call := h.resume(instance, fault.Fate{Kind: fault.GoOn}); call != nil && call.Class == fault.Idle {
 			return
@@ -259,69 +259,69 @@ func (h *teller) pass(instance *fault.Instance) {
 }
 
 // move runs up to the given number of transitions.
-func (h *teller) move(steps int) {
+func (h *runner) move(steps int) {
 	for i := range steps {
 		transitions := h.Transitions()
 		if len(transitions) == 0 {
 			return
 		}
 		next := transitions[i*7%len(transitions)]
-		h.say("%s", next.Name)
+		h.tracef("%s", next.Name)
 		next.Do()
 	}
 }
 
-func (h *teller) arrive() {
+func (h *runner) arrive() {
 	if sent := h.Scheduler.Late(); sent > 0 {
 		h.arrives(rapid.IntRange(0, 3).Draw(h.T, "late call") % sent)
 	}
 }
 
-func (h *teller) arrives(number int) {
+func (h *runner) arrives(number int) {
 	call := h.Arrive(number)
-	h.say("arrives: %s", call)
+	h.tracef("arrives: %s", call)
 	h.seen["late calls"]++
 	h.shared = true
 }
 
 // revertOrphanedStaging plays a user who reverts staged changes as the status advises. It reports whether there were
 // any.
-func (h *teller) dropped() bool {
+func (h *runner) revertOrphanedStaging() bool {
 	if !h.shared || !strings.HasPrefix(h.Cluster().Status.LayoutDiagnosis, "The layout has staged changes that the operator did not make") {
 		return false
 	}
 	h.Edit(Edit{"revert staged changes", func(cluster *v1beta2.GarageCluster) {
 		metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, v1beta2.AnnotationRevertLayout, "true")
 	}})
-	h.say("the user reverts the staged changes")
+	h.tracef("the user reverts the staged changes")
 	h.seen["manual reverts"]++
 	return true
 }
 
-func (h *teller) lag() {
+func (h *runner) lag() {
 	lag := rapid.SampledFrom([]fault.Lag{{}, {Writes: 2}, {Writes: 10}, {Writes: 40}, {Frozen: true}}).Draw(h.T, "lag")
 	if lag != (fault.Lag{}) {
 		h.seen["stale caches"]++
 	}
 	h.instance().SetLag(lag)
-	h.say("a cache lags: %+v", lag)
+	h.tracef("a cache lags: %+v", lag)
 }
 
 // second starts a second leader or, if there are already two, kills one.
-func (h *teller) second(ctx context.Context) {
+func (h *runner) second(ctx context.Context) {
 	if alive := h.Alive(); len(alive) > 1 {
 		h.Scheduler.Kill(alive[rapid.IntRange(0, 1).Draw(h.T, "ends")])
-		h.say("one of two leaders crashes")
+		h.tracef("one of two leaders crashes")
 		return
 	}
 	h.Start(ctx)
-	h.say("a second leader")
+	h.tracef("a second leader")
 	h.seen["second leaders"]++
 	h.shared = true
 }
 
 // stopFaults delivers all delayed requests and replaces the instances with a single new one.
-func (h *teller) calm(ctx context.Context) {
+func (h *runner) stopFaults(ctx context.Context) {
 	for _, instance := range h.Alive() {
 		h.Scheduler.Kill(instance)
 	}
@@ -329,15 +329,15 @@ func (h *teller) calm(ctx context.Context) {
 		h.arrives(0)
 	}
 	h.Start(ctx)
-	h.say("fault injection stops")
+	h.tracef("fault injection stops")
 }
 
 // converges reports whether the cluster reaches steady state within the given number of reconciles.
-func (h *teller) rests(passes int) bool {
+func (h *runner) converges(passes int) bool {
 	instance := h.Alive()[0]
 	for range passes {
 		before := h.API.Revision()
-		h.pass(instance)
+		h.finishReconcile(instance)
 		h.move(20)
 		h.check()
 		if h.API.Revision() == before && len(h.Transitions()) == 0 && steadystate.HoldsGarage(h.Cluster()) {

@@ -71,7 +71,7 @@ func (p view) String() string {
 
 // headline returns the message without the details of the current wait.
 func (p view) headline() string {
-	before, wait, _ := strings.Cut(p.message, "waiting for ")
+	before, wait, _ := strings.Cut(strings.Replace(p.message, "Waiting for ", "waiting for ", 1), "waiting for ")
 	gate, _, _ := strings.Cut(wait, ":")
 	return before + gate
 }

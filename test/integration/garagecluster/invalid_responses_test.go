@@ -24,30 +24,30 @@ import (
 // The image, zone and replica count change while a proxy corrupts Admin API responses: first one read of one member per
 // observation, then the layout writes. Meanwhile no Pod may stop, no layout may be applied, and the status must name
 // the error. The change completes once the responses are valid.
-func TestAnswersThatAreNotUnderstood(t *testing.T) {
+func TestInvalidResponsesBlockChanges(t *testing.T) {
 	t.Parallel()
 	const another = "docker.io/" + image
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
-	between := &proxy{servers: http.Transport{DisableKeepAlives: true}}
-	l.startController(controllerOptions{admin: between})
+	adminProxy := &proxy{servers: http.Transport{DisableKeepAlives: true}}
+	l.startController(controllerOptions{admin: adminProxy})
 	cluster := l.cluster()
-	l.isReady(cluster)
-	between.before(l.kubelet.Addr("garage-storage-1-0"))
-	pods, made := l.podUIDs(), len(between.wrote())
+	l.waitReady(cluster)
+	adminProxy.setTarget(l.kubelet.Addr("garage-storage-1-0"))
+	pods, made := l.podUIDs(), len(adminProxy.wrote())
 
 	for i, flaw := range flaws(1) {
-		between.have(flaw)
+		adminProxy.setFlaw(flaw)
 		if i == 0 {
 			l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) {
 				spec.Image, spec.Zone, spec.Storage.Replicas = another, "elsewhere", new(int32(4))
 			})
 		}
-		l.isHeldBy(cluster, between, flaw)
+		l.waitBlockedBy(cluster, adminProxy, flaw)
 		if diff := cmp.Diff(pods, l.podUIDs()); diff != "" {
 			t.Errorf("%s: Pods (-before +after):\n%s", flaw.name, diff)
 		}
 		// A change that was staged before its response was corrupted must be neither applied nor reverted.
-		if wrote := between.wrote()[made:]; slices.ContainsFunc(wrote, func(call string) bool { return call != "UpdateClusterLayout" }) || len(wrote) > 1 {
+		if wrote := adminProxy.wrote()[made:]; slices.ContainsFunc(wrote, func(call string) bool { return call != "UpdateClusterLayout" }) || len(wrote) > 1 {
 			t.Errorf("%s: the layout was written with %v", flaw.name, wrote)
 		}
 	}
@@ -57,17 +57,17 @@ func TestAnswersThatAreNotUnderstood(t *testing.T) {
 		}
 	}
 
-	between.have(nil)
+	adminProxy.setFlaw(nil)
 	l.wake()
-	l.isReady(cluster)
-	l.neverTwoAway()
-	if count := l.run(another, "elsewhere"); count != 4 || *cluster.Status.LayoutVersion != 3 {
+	l.waitReady(cluster)
+	l.expectOneDownAtATime()
+	if count := l.expectImageAndZone(another, "elsewhere"); count != 4 || *cluster.Status.LayoutVersion != 3 {
 		t.Errorf("%d nodes, and version %d of the layout", count, *cluster.Status.LayoutVersion)
 	}
 }
 
 // expectImageAndZone checks every node's image and zone, and returns the number of nodes.
-func (l *lab) run(image, zone string) int {
+func (l *fixture) expectImageAndZone(image, zone string) int {
 	l.Helper()
 	nodes := l.nodes()
 	for name, node := range nodes {
@@ -82,26 +82,26 @@ func (l *lab) run(image, zone string) int {
 
 // waitBlockedBy waits until the flaw has hit every read endpoint and the status reports it. One hit is enough for
 // timeouts and writes.
-func (l *lab) isHeldBy(cluster *v1beta2.GarageCluster, between *proxy, by *flaw) {
+func (l *fixture) waitBlockedBy(cluster *v1beta2.GarageCluster, adminProxy *proxy, by *flaw) {
 	l.Helper()
 	begun, looks := time.Now(), len(reads)
-	if by.writes || by.says == "context deadline exceeded" {
+	if by.writes || by.wantError == "context deadline exceeded" {
 		looks = 1
 	}
-	says := gomega.MatchRegexp("call [A-Za-z]+ on Garage at http://[0-9.]+:3903: .*" + by.says)
+	reports := gomega.MatchRegexp("call [A-Za-z]+ on Garage at http://[0-9.]+:3903: .*" + by.wantError)
 	l.Eventually(func(g gomega.Gomega) {
 		l.wake()
-		g.Expect(between.count()).To(gomega.BeNumerically(">=", looks))
+		g.Expect(adminProxy.count()).To(gomega.BeNumerically(">=", looks))
 		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready.Status).To(gomega.Equal(metav1.ConditionFalse))
-		g.Expect(cluster.Status.LayoutDiagnosis + "; " + ready.Message).To(says)
+		g.Expect(cluster.Status.LayoutDiagnosis + "; " + ready.Message).To(reports)
 	}).Should(gomega.Succeed(), by.name)
-	l.Logf("%s: %d answers in %s", by.name, between.count(), time.Since(begun).Round(100*time.Millisecond))
+	l.Logf("%s: %d answers in %s", by.name, adminProxy.count(), time.Since(begun).Round(100*time.Millisecond))
 }
 
 // wake triggers a reconcile by updating an object with the cluster's label.
-func (l *lab) wake() {
+func (l *fixture) wake() {
 	l.Helper()
 	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "wakes"}}
 	_, err := controllerutil.CreateOrUpdate(l.Context(), l.client, config, func() error {

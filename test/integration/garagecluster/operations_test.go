@@ -13,12 +13,12 @@ import (
 )
 
 // An operation requested by annotation runs once, and its result appears in the status.
-func TestOrders(t *testing.T) {
+func TestAnnotationOperations(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
-	l.isReady(cluster)
-	l.order(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "")
+	l.waitReady(cluster)
+	l.requestOperation(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "")
 	worker, _ := adminapi.RepairBlocks.Worker()
 	for _, pod := range []string{"garage-storage-0-0", "garage-storage-1-0", "garage-storage-2-0"} {
 		api := l.admin(pod)
@@ -34,10 +34,10 @@ func TestOrders(t *testing.T) {
 			g.Expect(n).To(gomega.Equal(1), pod)
 		}).Should(gomega.Succeed())
 	}
-	l.order(cluster, v1beta2.AnnotationTriggerSnapshot, "true", "")
-	l.order(cluster, v1beta2.AnnotationScrubCommand, "stop", "the value must be one of start, pause, resume, cancel")
-	l.order(cluster, v1beta2.AnnotationSkipDeadNodes, "true", "the layout is not waiting for any dead node")
-	l.order(cluster, v1beta2.AnnotationForceLayoutApply, "true", "a layout already exists; force-layout-apply only affects the initial layout")
+	l.requestOperation(cluster, v1beta2.AnnotationTriggerSnapshot, "true", "")
+	l.requestOperation(cluster, v1beta2.AnnotationScrubCommand, "stop", "the value must be one of start, pause, resume, cancel")
+	l.requestOperation(cluster, v1beta2.AnnotationSkipDeadNodes, "true", "the layout is not waiting for any dead node")
+	l.requestOperation(cluster, v1beta2.AnnotationForceLayoutApply, "true", "a layout already exists; force-layout-apply only affects the initial layout")
 
 	// revert-layout discards foreign staged changes without creating a version.
 	api := l.admin("garage-storage-2-0")
@@ -50,18 +50,18 @@ func TestOrders(t *testing.T) {
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		g.Expect(layout.Staged).To(gomega.HaveLen(1))
 	}).Should(gomega.Succeed())
-	l.order(cluster, v1beta2.AnnotationRevertLayout, "true", "")
+	l.requestOperation(cluster, v1beta2.AnnotationRevertLayout, "true", "")
 	l.Eventually(func(g gomega.Gomega) {
 		layout, err := api.GetClusterLayout(t.Context())
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		g.Expect(layout.Staged).To(gomega.BeEmpty())
 		g.Expect(layout.Version).To(gomega.Equal(uint64(1)))
 	}).Should(gomega.Succeed())
-	l.isReady(cluster)
+	l.waitReady(cluster)
 }
 
 // requestOperation sets an annotation and waits for the operation to end with the given error, or "" for success.
-func (l *lab) order(cluster *v1beta2.GarageCluster, annotation, value, fails string) {
+func (l *fixture) requestOperation(cluster *v1beta2.GarageCluster, annotation, value, fails string) {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	ordered := cluster.DeepCopy()

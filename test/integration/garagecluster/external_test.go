@@ -19,7 +19,7 @@ import (
 )
 
 // With AssumeConsistent, an external node is drained through the other members and can then be deleted.
-func TestANodeElsewhereIsDrained(t *testing.T) {
+func TestExternalNodeIsDrained(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.LayoutManagement.Drain = &v1beta2.DrainSpec{UnverifiedPeersPolicy: v1beta2.UnverifiedPeersAssumeConsistent}
@@ -28,18 +28,18 @@ func TestANodeElsewhereIsDrained(t *testing.T) {
 	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.RPCSecretName(clusterName)}, &secret)).To(gomega.Succeed())
 	program, err := realgarage.ShortDelay()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	outside := l.runElsewhere(program, map[string]any{
+	outside := l.startExternalWith(program, map[string]any{
 		"rpc_secret": string(secret.Data[render.KeyRPCSecret]), "bootstrap_peers": []string{}, "rpc_timeout_msec": 10_000,
 	})
 	id, err := outside.ID()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.userNode("elsewhere", runsAt(outside, id))
 	l.Eventually(func() bool { return ptr.Deref(l.nodes()["elsewhere"].Status.InLayout, false) }).Should(gomega.BeTrue())
-	l.isReady(l.cluster)
-	l.inTrees(outside)
+	l.waitReady(l.cluster)
+	l.waitForMerkleTrees(outside)
 
-	l.mark("elsewhere", "true")
-	l.says(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonCompleted)
+	l.setDrainAnnotation("elsewhere", "true")
+	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonCompleted)
 	if got := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady).Message; !strings.HasPrefix(got, "elsewhere is external, so its disks are not scanned") {
 		t.Errorf("unexpected condition message: %s", got)
 	}
@@ -47,7 +47,7 @@ func TestANodeElsewhereIsDrained(t *testing.T) {
 	l.Eventually(func() bool { _, exists := l.nodes()["elsewhere"]; return exists }, time.Minute).Should(gomega.BeFalse())
 	l.Expect(outside.Stop()).To(gomega.Succeed())
 	l.Expect(outside.Wipe()).To(gomega.Succeed())
-	l.says(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
-	l.isReady(l.cluster)
-	l.keeps(0, 1, 2, 3)
+	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	l.waitReady(l.cluster)
+	l.expectReadable(0, 1, 2, 3)
 }

@@ -47,7 +47,7 @@ const (
 )
 
 // A fixture is a test's own namespace, with its clients and simulated kubelet.
-type lab struct {
+type fixture struct {
 	testing.TB
 	*gomega.WithT
 	env       *env.Env
@@ -60,7 +60,7 @@ type lab struct {
 }
 
 // start returns a fixture with real servers and a controller that watches only its namespace.
-func start(tb testing.TB) *lab {
+func start(tb testing.TB) *fixture {
 	tb.Helper()
 	l := startServers(tb, kubelet.ShortDelayGarageFromEnv(tb))
 	l.startController(controllerOptions{})
@@ -68,22 +68,22 @@ func start(tb testing.TB) *lab {
 }
 
 // startServers returns a fixture without a controller.
-func startServers(tb testing.TB, servers map[string]string) *lab {
+func startServers(tb testing.TB, servers map[string]string) *fixture {
 	tb.Helper()
-	l := newLab(tb)
-	l.kubelet = kubelet.Start(tb, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: servers, Job: look})
+	l := newFixture(tb)
+	l.kubelet = kubelet.Start(tb, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: servers, Job: scanDisks})
 	l.Cleanup(func() {
 		if l.Failed() {
-			l.tell()
+			l.logStatuses()
 		}
 	})
 	return l
 }
 
 // newFixture returns a fixture with no kubelet and no controller.
-func newLab(tb testing.TB) *lab {
+func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
-	l := &lab{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
+	l := &fixture{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
 	l.client, l.namespace = l.env.Client, l.env.Namespace(tb)
 	// The controller gets exactly the RBAC permissions of the chart's ServiceAccount.
 	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
@@ -93,7 +93,7 @@ func newLab(tb testing.TB) *lab {
 }
 
 // scanDisks stands in for the disk-scan Pod's command.
-func look(args []string, folder func(string) (string, error)) (message string, code int32) {
+func scanDisks(args []string, folder func(string) (string, error)) (message string, code int32) {
 	var directories []string
 	for _, path := range args[1:] {
 		directory, err := folder(path)
@@ -120,7 +120,7 @@ type controllerOptions struct {
 }
 
 // startController runs the controller until stop is called, or the test ends.
-func (l *lab) startController(o controllerOptions) (stop func()) {
+func (l *fixture) startController(o controllerOptions) (stop func()) {
 	l.Helper()
 	config := rest.CopyConfig(l.user)
 	if o.transport != nil {
@@ -144,13 +144,13 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 const clusterName = "garage"
 
 // clusterOf creates a GarageCluster with the given image.
-func (l *lab) clusterOf(image string) *v1beta2.GarageCluster {
+func (l *fixture) clusterOf(image string) *v1beta2.GarageCluster {
 	l.Helper()
 	return l.cluster(func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = image })
 }
 
 // cluster creates a minimal three-node GarageCluster with the given changes.
-func (l *lab) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.GarageCluster {
+func (l *fixture) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.GarageCluster {
 	l.Helper()
 	size := resource.MustParse("1Gi")
 	cluster := &v1beta2.GarageCluster{
@@ -169,7 +169,7 @@ func (l *lab) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.GarageCl
 }
 
 // withToken creates a Secret with the tests' admin token and returns a change that makes a cluster use it.
-func (l *lab) withToken() func(*v1beta2.GarageCluster) {
+func (l *fixture) withToken() func(*v1beta2.GarageCluster) {
 	l.Helper()
 	l.Expect(l.client.Create(l.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "token"}, StringData: map[string]string{"admin-token": realgarage.Token},
@@ -180,7 +180,7 @@ func (l *lab) withToken() func(*v1beta2.GarageCluster) {
 }
 
 // waitReady waits until the GarageCluster is Ready at its current generation.
-func (l *lab) isReady(cluster *v1beta2.GarageCluster) {
+func (l *fixture) waitReady(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
@@ -192,7 +192,7 @@ func (l *lab) isReady(cluster *v1beta2.GarageCluster) {
 }
 
 // nodes returns the GarageNodes by name.
-func (l *lab) nodes() map[string]v1beta1.GarageNode {
+func (l *fixture) nodes() map[string]v1beta1.GarageNode {
 	l.Helper()
 	var list v1beta1.GarageNodeList
 	l.Expect(l.client.List(l.Context(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
@@ -204,7 +204,7 @@ func (l *lab) nodes() map[string]v1beta1.GarageNode {
 }
 
 // admin returns an Admin API client for a Pod, bypassing the controller.
-func (l *lab) admin(pod string) *adminapi.Client {
+func (l *fixture) admin(pod string) *adminapi.Client {
 	l.Helper()
 	var secret corev1.Secret
 	l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: credentials.AdminName(clusterName)}, &secret)).To(gomega.Succeed())
@@ -213,7 +213,7 @@ func (l *lab) admin(pod string) *adminapi.Client {
 	return api
 }
 
-func (l *lab) tell() {
+func (l *fixture) logStatuses() {
 	var clusters v1beta2.GarageClusterList
 	var nodes v1beta1.GarageNodeList
 	for _, list := range []client.ObjectList{&clusters, &nodes} {

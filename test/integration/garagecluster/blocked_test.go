@@ -26,11 +26,11 @@ import (
 
 // With an empty metadata volume, Garage silently generates a new node ID. That process must get no role and no
 // requests, and the recorded ID must not change.
-func TestADiskThatComesBackEmpty(t *testing.T) {
+func TestEmptyMetadataVolumeBlocksNode(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	before := l.nodes()["garage-storage-1"]
 	l.kubelet.EmptyClaim("metadata-garage-storage-1-0")
 	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "garage-storage-1-0"}})).To(gomega.Succeed())
@@ -54,11 +54,11 @@ func TestADiskThatComesBackEmpty(t *testing.T) {
 }
 
 // Foreign staged changes are reported, never applied or reverted, and block the operator's own layout change.
-func TestSomebodyElseStages(t *testing.T) {
+func TestForeignStagingBlocksLayoutChange(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	api := l.admin("garage-storage-2-0")
 	theirs := adminapi.Assign(adminapi.NodeID("ee00000000000000000000000000000000000000000000000000000000000000"),
 		adminapi.Role{Zone: "theirs", Capacity: adminapi.Bytes(1 << 30)})
@@ -93,13 +93,13 @@ func TestSomebodyElseStages(t *testing.T) {
 }
 
 // In steady state the only writes are updates of disk usage.
-func TestAtRest(t *testing.T) {
+func TestSteadyStateWritesNothing(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Workers = v1beta2.WorkersSpec{ResyncWorkerCount: 3, ResyncTranquility: new(int32(0)), ScrubTranquility: new(int32(9))}
 	})
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	for i := range 3 {
 		api := l.admin(fmt.Sprintf("garage-storage-%d-0", i))
 		for variable, want := range map[string]string{"resync-worker-count": "3", "resync-tranquility": "0", "scrub-tranquility": "9"} {
@@ -153,7 +153,7 @@ func TestAtRest(t *testing.T) {
 }
 
 // writes counts the controller's writes since the last call, excluding events.
-func (l *lab) writes() int {
+func (l *fixture) writes() int {
 	n := 0
 	for request, times := range l.requests.Take() {
 		if request.Writes() && request.Resource != "events" {
@@ -166,11 +166,11 @@ func (l *lab) writes() int {
 
 // A foreign PVC blocks a new node, but the existing nodes are still reconciled: a deleted ConfigMap is recreated and a
 // replaced Pod rejoins the S3 Service.
-func TestAnObjectInTheWayOfANewNode(t *testing.T) {
+func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	theirs := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "data-garage-storage-3-0"}, Spec: corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},

@@ -29,7 +29,7 @@ func TestDisksGrow(t *testing.T) {
 	cluster := l.cluster(func(c *v1beta2.GarageCluster) {
 		c.Spec.Storage.Metadata.StorageClassName, c.Spec.Storage.Data.StorageClassName = &l.namespace, &l.namespace
 	})
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	grown := cluster.DeepCopy()
 	edit := `{"spec":{"storage":{"metadata":{"size":"2Gi"},"data":{"size":"2.8Gi"}}}}` // a fractional number of bytes
 	l.Expect(l.client.Patch(t.Context(), grown, client.RawPatch(types.MergePatchType, []byte(edit)))).To(gomega.Succeed())
@@ -51,11 +51,11 @@ func TestDisksGrow(t *testing.T) {
 	l.Expect(l.client.Patch(t.Context(), awake, client.MergeFrom(grown))).To(gomega.Succeed())
 	l.Eventually(func() string { return l.sizes("metadata") + l.sizes("data") + l.capacities() }).
 		Should(gomega.Equal("2Gi/2Gi 2Gi/2Gi 2Gi/2Gi 3006477108/3006477108 4Gi/4Gi 3006477108/3006477108 version 2: 3006477108 3006477108 3006477108"))
-	l.isReady(grown)
+	l.waitReady(grown)
 }
 
 // editNode changes a GarageNode, as a user would.
-func (l *lab) editNode(name string, change func(*v1beta1.GarageNode)) {
+func (l *fixture) editNode(name string, change func(*v1beta1.GarageNode)) {
 	l.Helper()
 	node := l.nodes()[name]
 	edited := node.DeepCopy()
@@ -64,19 +64,19 @@ func (l *lab) editNode(name string, change func(*v1beta1.GarageNode)) {
 }
 
 // sizes formats the requested and actual size of each node's PVC for a volume.
-func (l *lab) sizes(volume string) string {
+func (l *fixture) sizes(volume string) string {
 	l.Helper()
 	text := ""
 	for _, node := range []string{"0", "1", "2"} {
-		var claim corev1.PersistentVolumeClaim
-		l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: volume + "-garage-storage-" + node + "-0"}, &claim)).To(gomega.Succeed())
-		text += claim.Spec.Resources.Requests.Storage().String() + "/" + claim.Status.Capacity.Storage().String() + " "
+		var pvc corev1.PersistentVolumeClaim
+		l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: volume + "-garage-storage-" + node + "-0"}, &pvc)).To(gomega.Succeed())
+		text += pvc.Spec.Resources.Requests.Storage().String() + "/" + pvc.Status.Capacity.Storage().String() + " "
 	}
 	return text
 }
 
 // capacities formats the layout version and the capacity of each role.
-func (l *lab) capacities() string {
+func (l *fixture) capacities() string {
 	l.Helper()
 	layout, err := l.admin("garage-storage-0-0").GetClusterLayout(l.Context())
 	l.Expect(err).NotTo(gomega.HaveOccurred())

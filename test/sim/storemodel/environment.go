@@ -28,16 +28,16 @@ const (
 	// Name is the GarageCluster's name.
 	Name = "garage"
 	// MaxNodes is the largest cluster size.
-	Most = 5
+	MaxNodes = 5
 
-	user      = "user"
-	world     = "kubernetes"
-	className = "disks"
-	tokenName = "token"
+	user       = "user"
+	kubernetes = "kubernetes"
+	className  = "disks"
+	tokenName  = "token"
 )
 
 // Environment is the simulated Kubernetes and Garage state that the controller acts on.
-type World struct {
+type Environment struct {
 	// API is the API server.
 	API *apimodel.Server
 	// Garage is the fake Garage cluster.
@@ -45,11 +45,11 @@ type World struct {
 
 	scheme *runtime.Scheme
 	// runs holds each node's Pod while its process is running.
-	runs [Most]client.Object
+	runs [MaxNodes]client.Object
 }
 
 // NewEnvironment returns an environment with a three-node GarageCluster that has not been reconciled yet.
-func NewWorld() (*World, error) {
+func NewEnvironment() (*Environment, error) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme)); err != nil {
 		return nil, err
@@ -58,18 +58,18 @@ func NewWorld() (*World, error) {
 	if err != nil {
 		return nil, err
 	}
-	garage, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: Most, Clock: clock.RealClock{}})
+	garage, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: MaxNodes, Clock: clock.RealClock{}})
 	if err != nil {
 		return nil, err
 	}
-	w := &World{API: api, Garage: garage, scheme: scheme}
-	for i := range Most {
+	w := &Environment{API: api, Garage: garage, scheme: scheme}
+	for i := range MaxNodes {
 		garage.Stop(i)
 	}
 	for _, object := range []client.Object{
 		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: className}, AllowVolumeExpansion: new(true)},
-		&corev1.Secret{ObjectMeta: about(tokenName), Data: map[string][]byte{render.KeyAdminToken: []byte(garagefake.Token)}},
-		store(),
+		&corev1.Secret{ObjectMeta: objectMeta(tokenName), Data: map[string][]byte{render.KeyAdminToken: []byte(garagefake.Token)}},
+		newCluster(),
 	} {
 		if _, err := api.Create(user, user, object); err != nil {
 			return nil, err
@@ -78,12 +78,14 @@ func NewWorld() (*World, error) {
 	return w, nil
 }
 
-func about(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: Namespace, Name: name} }
+func objectMeta(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: Namespace, Name: name}
+}
 
 func node(number int) string { return render.NodeName(Name, number) }
 
 // peek returns the stored object of the given type and name. Callers must not modify it.
-func peek[T client.Object](w *World, like T, name string) (T, bool) {
+func peek[T client.Object](w *Environment, like T, name string) (T, bool) {
 	like.SetNamespace(Namespace)
 	like.SetName(name)
 	found, is := w.API.Peek(must(w.API.KeyOf(like))).(T)
@@ -98,7 +100,7 @@ func must[T any](value T, err error) T {
 }
 
 // Cluster returns the stored GarageCluster. Callers must not modify it.
-func (w *World) Cluster() *v1beta2.GarageCluster {
+func (w *Environment) Cluster() *v1beta2.GarageCluster {
 	found, _ := peek(w, &v1beta2.GarageCluster{}, Name)
 	return found
 }
@@ -112,10 +114,10 @@ type Transition struct {
 }
 
 // Transitions returns the currently possible transitions in a deterministic order.
-func (w *World) Transitions() []Transition {
+func (w *Environment) Transitions() []Transition {
 	var found []Transition
-	for i := range Most {
-		for _, next := range []func(int) *Transition{w.claims, w.pod} {
+	for i := range MaxNodes {
+		for _, next := range []func(int) *Transition{w.nextPVCStep, w.nextPodStep} {
 			if transition := next(i); transition != nil {
 				transition.Name = node(i) + ": " + transition.Name
 				found = append(found, *transition)
@@ -126,7 +128,7 @@ func (w *World) Transitions() []Transition {
 }
 
 // nextPVCStep binds or expands one of the node's PVCs.
-func (w *World) claims(number int) *Transition {
+func (w *Environment) nextPVCStep(number int) *Transition {
 	for _, volume := range []string{"metadata", "data"} {
 		claim, exists := peek(w, &corev1.PersistentVolumeClaim{}, render.ClaimName(volume, node(number)))
 		if !exists || claim.Status.Capacity.Storage().Cmp(*claim.Spec.Resources.Requests.Storage()) == 0 {
@@ -135,28 +137,28 @@ func (w *World) claims(number int) *Transition {
 		return &Transition{claim.Name + " reaches its requested size", func() {
 			next := claim.DeepCopy()
 			next.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: maps.Clone(claim.Spec.Resources.Requests)}
-			must(w.API.UpdateStatus(world, next))
+			must(w.API.UpdateStatus(kubernetes, next))
 		}}
 	}
 	return nil
 }
 
 // nextPodStep advances the lifecycle of the node's Pod.
-func (w *World) pod(number int) *Transition {
+func (w *Environment) nextPodStep(number int) *Transition {
 	pod, exists := peek(w, &corev1.Pod{}, render.PodName(node(number)))
 	set, wanted := peek(w, &appsv1.StatefulSet{}, node(number))
 	switch {
 	case !exists && wanted:
-		return &Transition{"the Pod is created", func() { w.makePod(set) }}
+		return &Transition{"the Pod is created", func() { w.createPod(set) }}
 	case !exists:
 		return nil
 	case pod.DeletionTimestamp != nil:
 		return &Transition{"the Pod terminates", func() {
 			w.Garage.Stop(number)
 			w.runs[number] = nil
-			w.API.Remove(world, must(w.API.KeyOf(pod)))
+			w.API.Remove(kubernetes, must(w.API.KeyOf(pod)))
 		}}
-	case w.runs[number] == nil && w.claims(number) == nil && w.configured(pod):
+	case w.runs[number] == nil && w.nextPVCStep(number) == nil && w.configured(pod):
 		return &Transition{"the process starts", func() {
 			w.Garage.Start(number)
 			w.runs[number] = pod
@@ -169,7 +171,7 @@ func (w *World) pod(number int) *Transition {
 }
 
 // configured reports whether the ConfigMaps that the Pod mounts exist.
-func (w *World) configured(pod *corev1.Pod) bool {
+func (w *Environment) configured(pod *corev1.Pod) bool {
 	for _, volume := range pod.Spec.Volumes {
 		if volume.ConfigMap != nil {
 			if _, exists := peek(w, &corev1.ConfigMap{}, volume.ConfigMap.Name); !exists {
@@ -185,7 +187,7 @@ func ready(pod *corev1.Pod) bool {
 }
 
 // report updates the Pod's status as a kubelet would.
-func (w *World) report(pod *corev1.Pod, ip string, ready corev1.ConditionStatus) {
+func (w *Environment) report(pod *corev1.Pod, ip string, ready corev1.ConditionStatus) {
 	next := pod.DeepCopy()
 	next.Status = corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: ip, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
@@ -193,24 +195,24 @@ func (w *World) report(pod *corev1.Pod, ip string, ready corev1.ConditionStatus)
 			Name: render.ContainerGarage, Ready: ready == corev1.ConditionTrue, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 		}},
 	}
-	must(w.API.UpdateStatus(world, next))
+	must(w.API.UpdateStatus(kubernetes, next))
 }
 
 // createPod creates the PVCs and the Pod as the StatefulSet controller would.
-func (w *World) makePod(set *appsv1.StatefulSet) {
+func (w *Environment) createPod(set *appsv1.StatefulSet) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		name := render.ClaimName(template.Name, set.Name)
 		if _, exists := peek(w, &corev1.PersistentVolumeClaim{}, name); exists {
 			continue
 		}
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: about(name), Spec: *template.Spec.DeepCopy()}
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: objectMeta(name), Spec: *template.Spec.DeepCopy()}
 		claim.Labels, claim.Annotations = maps.Clone(template.Labels), maps.Clone(template.Annotations)
 		maps.Copy(claim.Labels, set.Spec.Selector.MatchLabels)
 		claim.Spec.StorageClassName = new(className)
-		must(w.API.Create(world, world, claim))
+		must(w.API.Create(kubernetes, kubernetes, claim))
 	}
-	pod := &corev1.Pod{ObjectMeta: about(render.PodName(set.Name)), Spec: *set.Spec.Template.Spec.DeepCopy()}
+	pod := &corev1.Pod{ObjectMeta: objectMeta(render.PodName(set.Name)), Spec: *set.Spec.Template.Spec.DeepCopy()}
 	pod.Labels, pod.Annotations = maps.Clone(set.Spec.Template.Labels), maps.Clone(set.Spec.Template.Annotations)
 	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
-	must(w.API.Create(world, world, pod))
+	must(w.API.Create(kubernetes, kubernetes, pod))
 }

@@ -24,57 +24,57 @@ import (
 
 // Lifecycle operations under crash injection.
 const (
-	making   = "bootstrap"
+	creating = "bootstrap"
 	deleting = "deletion"
 )
 
 // Two clusters are created and deleted under crash injection. The first retains its PVCs, and the second adopts and
 // then deletes them. Crashes must leave no extra node IDs, layout versions or objects.
-func TestStoreKilledAtEveryCall(t *testing.T) {
+func TestLifecycleKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
-	known, r := l.withToken(), newReaper()
+	known, r := l.withToken(), newInjector()
 	for round := 0; ; round++ {
-		r.Begin(making)
+		r.Begin(creating)
 		first := l.cluster(known)
-		l.through(r, controllerOptions{}, l.serves(first))
-		l.isOneStore(1, 2*round+1)
-		identities, kept := l.identities(), l.claimUIDs()
+		l.runWithCrashes(r, controllerOptions{}, l.serves(first))
+		l.expectCleanBootstrap(1, 2*round+1)
+		identities, kept := l.identities(), l.pvcUIDs()
 		r.Begin(deleting)
 		l.Expect(l.client.Delete(t.Context(), first)).To(gomega.Succeed())
-		l.through(r, controllerOptions{}, func(g gomega.Gomega) { g.Expect(l.left()).To(gomega.ConsistOf("token")) })
-		l.areFree(kept)
+		l.runWithCrashes(r, controllerOptions{}, func(g gomega.Gomega) { g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token")) })
+		l.expectPVCsReleased(kept)
 
-		r.Begin(making)
+		r.Begin(creating)
 		second := l.cluster(known, func(cluster *v1beta2.GarageCluster) {
 			cluster.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: v1beta2.RetentionDelete}
 		})
-		l.through(r, controllerOptions{}, l.serves(second))
-		l.isOneStore(2, 2*round+2) // in which the roles have changed hands
-		if diff := cmp.Diff(identities, l.identities()) + cmp.Diff(kept, l.claimUIDs()); diff != "" {
+		l.runWithCrashes(r, controllerOptions{}, l.serves(second))
+		l.expectCleanBootstrap(2, 2*round+2) // in which the roles have changed hands
+		if diff := cmp.Diff(identities, l.identities()) + cmp.Diff(kept, l.pvcUIDs()); diff != "" {
 			t.Errorf("retained PVCs or node IDs were not reused (-before +after):\n%s", diff)
 		}
 		r.Begin(deleting)
 		l.Expect(l.client.Delete(t.Context(), second)).To(gomega.Succeed())
-		l.through(r, controllerOptions{}, func(g gomega.Gomega) {
-			g.Expect(l.left()).To(gomega.ConsistOf("token"))
-			g.Expect(l.claims()).To(gomega.BeEmpty())
+		l.runWithCrashes(r, controllerOptions{}, func(g gomega.Gomega) {
+			g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token"))
+			g.Expect(l.pvcs()).To(gomega.BeEmpty())
 		})
-		if !crashinject.Every() || all(r) || round == 3 {
+		if !crashinject.Every() || allCrashesFired(r) || round == 3 {
 			break
 		}
 	}
-	sawStore(t, r)
-	tell(t, r)
+	expectLifecycleCalls(t, r)
+	printCrashSummary(t, r)
 }
 
 // expectLifecycleCalls checks that crash injection covered the essential calls.
-func sawStore(t *testing.T, r *crashinject.Reaper) {
+func expectLifecycleCalls(t *testing.T, r *crashinject.Reaper) {
 	t.Helper()
 	node := render.NodeName(clusterName, 0)
 	for step, calls := range map[string][]crashinject.Call{
-		making: {
+		creating: {
 			{Verb: http.MethodPost, Object: "secrets"}, {Verb: http.MethodPost, Object: "garagenodes"}, {Verb: http.MethodPost, Object: "statefulsets"},
 			{Verb: http.MethodPut, Object: "garagenodes/" + node + "/status"}, {Verb: http.MethodPatch, Object: "persistentvolumeclaims/data-" + render.PodName(node)},
 			{Verb: http.MethodPost, Object: "UpdateClusterLayout of " + node}, {Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node},
@@ -95,9 +95,9 @@ func sawStore(t *testing.T, r *crashinject.Reaper) {
 }
 
 // serves asserts that the cluster has converged with every Pod in the S3 Service.
-func (l *lab) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
+func (l *fixture) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
-		l.rests(cluster)(g)
+		l.converged(cluster)(g)
 		var serving corev1.PodList
 		g.Expect(l.client.List(l.Context(), &serving, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(serving.Items).To(gomega.HaveLen(3))
@@ -106,9 +106,9 @@ func (l *lab) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 
 // expectCleanBootstrap checks the layout version, that the three members know no other node, that each Pod started once
 // per cluster creation, and that no extra objects exist.
-func (l *lab) isOneStore(version uint64, stores int) {
+func (l *fixture) expectCleanBootstrap(version uint64, creations int) {
 	l.Helper()
-	l.hasVersion(version, 3)
+	l.expectLayoutVersion(version, 3)
 	for ordinal := range 3 {
 		api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
 		l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -130,19 +130,19 @@ func (l *lab) isOneStore(version uint64, stores int) {
 		}
 	}
 	for pod, times := range started {
-		if times != stores {
+		if times != creations {
 			l.Errorf("Pod %s was started %d times", pod, times)
 		}
 	}
 	// The GarageCluster, three each of GarageNodes, StatefulSets and Pods, two Services, a PodDisruptionBudget, a
 	// ConfigMap, and the Secrets for the token, its snapshot and RPC.
-	if left := l.left(); len(left) != 1+3*3+2+1+1+3 {
+	if left := l.remainingObjects(); len(left) != 1+3*3+2+1+1+3 {
 		l.Errorf("unexpected set of objects: %v", left)
 	}
 }
 
 // recorded returns the node IDs in the GarageNodes' statuses.
-func (l *lab) recorded() (ids []string) {
+func (l *fixture) recorded() (ids []string) {
 	l.Helper()
 	for _, id := range l.identities() {
 		ids = append(ids, id)
@@ -150,24 +150,24 @@ func (l *lab) recorded() (ids []string) {
 	return ids
 }
 
-func (l *lab) claimUIDs() map[string]types.UID {
+func (l *fixture) pvcUIDs() map[string]types.UID {
 	l.Helper()
 	found := map[string]types.UID{}
-	for name, claim := range l.claims() {
-		found[name] = claim.UID
+	for name, pvc := range l.pvcs() {
+		found[name] = pvc.UID
 	}
 	return found
 }
 
 // expectPVCsReleased checks that the PVCs still exist without the operator's finalizer.
-func (l *lab) areFree(kept map[string]types.UID) {
+func (l *fixture) expectPVCsReleased(kept map[string]types.UID) {
 	l.Helper()
-	if diff := cmp.Diff(kept, l.claimUIDs()); diff != "" || len(kept) != 6 {
+	if diff := cmp.Diff(kept, l.pvcUIDs()); diff != "" || len(kept) != 6 {
 		l.Errorf("retained PVCs changed (-before +after):\n%s", diff)
 	}
-	for name, claim := range l.claims() {
-		if claim.DeletionTimestamp != nil || slices.Contains(claim.Finalizers, v1beta2.FinalizerClaim) {
-			l.Errorf("PVC %s was not released: %v", name, claim.Finalizers)
+	for name, pvc := range l.pvcs() {
+		if pvc.DeletionTimestamp != nil || slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
+			l.Errorf("PVC %s was not released: %v", name, pvc.Finalizers)
 		}
 	}
 }

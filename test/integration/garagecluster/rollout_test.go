@@ -26,7 +26,7 @@ import (
 )
 
 // edit changes the GarageCluster's spec.
-func (l *lab) edit(cluster *v1beta2.GarageCluster, change func(*v1beta2.GarageClusterSpec)) {
+func (l *fixture) edit(cluster *v1beta2.GarageCluster, change func(*v1beta2.GarageClusterSpec)) {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	edited := cluster.DeepCopy()
@@ -36,7 +36,7 @@ func (l *lab) edit(cluster *v1beta2.GarageCluster, change func(*v1beta2.GarageCl
 }
 
 // rolloutCondition formats the StorageRolloutReady condition.
-func (l *lab) rolled(cluster *v1beta2.GarageCluster) string {
+func (l *fixture) rolloutCondition(cluster *v1beta2.GarageCluster) string {
 	l.Helper()
 	l.Expect(l.client.Get(l.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 	found := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageRolloutReady)
@@ -47,7 +47,7 @@ func (l *lab) rolled(cluster *v1beta2.GarageCluster) string {
 }
 
 // uids returns the Pod UIDs by node name.
-func (l *lab) uids() map[string]types.UID {
+func (l *fixture) uids() map[string]types.UID {
 	l.Helper()
 	found := map[string]types.UID{}
 	for name := range l.nodes() {
@@ -66,10 +66,10 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.clusterOf("dxflrs/garage:v2.3.0")
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	before := l.nodes()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.4.1" })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	for name, node := range l.nodes() {
 		if node.Status.NodeID != before[name].Status.NodeID || node.Status.ObservedPodUID == before[name].Status.ObservedPodUID {
 			t.Errorf("%s: it is %s in Pod %s, and was %s in Pod %s", name, node.Status.NodeID, node.Status.ObservedPodUID,
@@ -91,19 +91,19 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 		}
 		spec.Admin.MetricsTokenSecretRef = &v1beta2.SecretKeyRef{Name: "metrics"}
 	})
-	l.isReady(cluster)
-	l.neverTwoAway()
+	l.waitReady(cluster)
+	l.expectOneDownAtATime()
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(cluster.Status.CredentialSnapshots).To(gomega.HaveLen(1))
 		g.Expect(cluster.Status.CredentialSnapshots).NotTo(gomega.Equal(tokens))
 		g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: tokens[0]}, &corev1.Secret{})).To(gomega.MatchError(apierrors.IsNotFound, "is gone"))
 	}).Should(gomega.Succeed())
-	var claims corev1.PersistentVolumeClaimList
-	l.Expect(l.client.List(t.Context(), &claims, client.InNamespace(l.namespace))).To(gomega.Succeed())
-	for _, claim := range claims.Items {
-		if slices.Contains(claim.Finalizers, v1beta2.FinalizerStorageRollout) {
-			t.Errorf("PVC %s still has the rollout finalizer", claim.Name)
+	var pvcs corev1.PersistentVolumeClaimList
+	l.Expect(l.client.List(t.Context(), &pvcs, client.InNamespace(l.namespace))).To(gomega.Succeed())
+	for _, pvc := range pvcs.Items {
+		if slices.Contains(pvc.Finalizers, v1beta2.FinalizerStorageRollout) {
+			t.Errorf("PVC %s still has the rollout finalizer", pvc.Name)
 		}
 	}
 	var configs corev1.ConfigMapList
@@ -119,11 +119,11 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 // A missing image stops the rollout at the first node. After the fix, that node must catch up before it counts as
 // ready, so no node lists the objects deleted meanwhile. No other node restarts before that check, since a restart
 // would sync the tables anyway.
-func TestAnImageThatIsNowhere(t *testing.T) {
+func TestMissingImageStopsRollout(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken())
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	bucket, err := realgarage.NewBucket(t.Context(), l.server(0), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	for i := range 20 {
@@ -132,7 +132,7 @@ func TestAnImageThatIsNowhere(t *testing.T) {
 		}).Should(gomega.Succeed())
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.99.0" })
-	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
+	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.ContainSubstring(
 		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from " + image + " to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff"))
 	l.Consistently(func(g gomega.Gomega) {
 		for _, name := range []string{"garage-storage-1-0", "garage-storage-2-0"} {
@@ -145,15 +145,15 @@ func TestAnImageThatIsNowhere(t *testing.T) {
 		l.Eventually(func() error { return bucket.Delete(t.Context(), l.server(1+i%2), fmt.Sprintf("object-%d", i)) }).Should(gomega.Succeed())
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	for i := range 3 {
 		if listed, err := bucket.List(t.Context(), l.server(i)); err != nil || !slices.Equal(listed, []string{"object-19"}) {
 			t.Errorf("node %d lists %v, %v", i, listed, err)
 		}
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
-	l.isReady(cluster)
-	l.neverTwoAway()
+	l.waitReady(cluster)
+	l.expectOneDownAtATime()
 }
 
 // An image without a version tag rolls out if it is newer. An older one stops at the first node, and restoring the
@@ -167,7 +167,7 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	l.startController(controllerOptions{})
 	const older, newer = "dxflrs/garage@sha256:" + "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "dxflrs/garage:edge"
 	cluster := l.clusterOf(older)
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	before := l.uids()
 	replaced := func() (names []string) {
 		for name, uid := range l.uids() {
@@ -179,33 +179,33 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
 	l.Eventually(replaced).Should(gomega.HaveLen(3))
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	before = l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = older })
-	l.Eventually(func() string { return l.rolled(cluster) }).Should(gomega.ContainSubstring(
+	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.ContainSubstring(
 		"waits for this node: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
 	l.Consistently(replaced, 15*time.Second, time.Second).Should(gomega.Equal([]string{"garage-storage-0"}))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
-	l.isReady(cluster)
+	l.waitReady(cluster)
 	l.Eventually(func(g gomega.Gomega) {
 		for name, node := range l.nodes() {
 			g.Expect(node.Status.Version).To(gomega.ContainSubstring("2.4.1"), name)
 		}
 	}).Should(gomega.Succeed())
 	l.Expect(replaced()).To(gomega.Equal([]string{"garage-storage-0"}))
-	l.neverTwoAway()
+	l.expectOneDownAtATime()
 }
 
 // expectOneDownAtATime checks that no Pod was stopped before the previous one was ready again.
-func (l *lab) neverTwoAway() {
+func (l *fixture) expectOneDownAtATime() {
 	l.Helper()
-	for _, violation := range l.awayTogether() {
+	for _, violation := range l.overlappingOutages() {
 		l.Error(violation)
 	}
 }
 
 // overlappingOutages lists the Pods that were stopped while another was down or frozen.
-func (l *lab) awayTogether() (violations []string) {
+func (l *fixture) overlappingOutages() (violations []string) {
 	away := map[string]bool{}
 	for _, event := range l.kubelet.History() {
 		if event.Kind == kubelet.Ready || event.Kind == kubelet.Resumed {
