@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Client speaks to a running ledger.
+// Client calls the HTTP API of a running ledger.
 type Client struct {
 	// BaseURL is the endpoint without a path, such as http://127.0.0.1:8090.
 	BaseURL string
-	// HTTP may have no time-out of its own shorter than the ledger's bound for finishing; nil is http.DefaultClient.
+	// HTTP defaults to http.DefaultClient. Its timeout must allow for Finish, which can take three times --bound.
 	HTTP *http.Client
 }
 
-// Ready returns nil when every stream and counter had its first acknowledgement, else an error that says what
-// is waited for.
+// Ready returns nil once every stream and counter has had a write acknowledged. Otherwise the error names what is
+// missing.
 func (c Client) Ready(ctx context.Context) error {
 	return c.call(ctx, http.MethodGet, "/ready", nil)
 }
@@ -35,13 +35,12 @@ func (c Client) End(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, "/mark/end", nil)
 }
 
-// enough bounds how long a change is kept open for want of writes.
-const enough = time.Minute
+const minimumWritesTimeout = time.Minute
 
-// EndWithEnough ends the open change when enough was acknowledged in it to say anything, or nothing more comes of it: one that is over
-// within seconds would say nothing of how clients fared.
+// EndWithEnough ends the open change once it has Report.Minimum acknowledged writes, or after one minute. A very short
+// change would otherwise have too few samples.
 func (c Client) EndWithEnough(ctx context.Context) error {
-	for begun := time.Now(); time.Since(begun) < enough; {
+	for begun := time.Now(); time.Since(begun) < minimumWritesTimeout; {
 		report, err := c.Report(ctx)
 		if err != nil {
 			return err
@@ -58,15 +57,15 @@ func (c Client) EndWithEnough(ctx context.Context) error {
 	return c.End(ctx)
 }
 
-// Report returns what is known now.
+// Report returns the current report.
 func (c Client) Report(ctx context.Context) (Report, error) {
 	var report Report
 	err := c.call(ctx, http.MethodGet, "/report", &report)
 	return report, err
 }
 
-// Finish stops the publishers, drains the consumers, re-reads, compares, and returns the last report. An open
-// change ends with it. Asked again it returns the same report.
+// Finish stops the writers, ends any open change, verifies all data and returns the final report. Later calls return
+// the same report.
 func (c Client) Finish(ctx context.Context) (Report, error) {
 	var report Report
 	err := c.call(ctx, http.MethodPost, "/finish", &report)
@@ -76,7 +75,7 @@ func (c Client) Finish(ctx context.Context) (Report, error) {
 func (c Client) call(ctx context.Context, method, path string, into any) error {
 	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(c.BaseURL, "/")+path, nil)
 	if err != nil {
-		return fmt.Errorf("ask the ledger: %w", err)
+		return fmt.Errorf("call the ledger: %w", err)
 	}
 	client := c.HTTP
 	if client == nil {
@@ -84,7 +83,7 @@ func (c Client) call(ctx context.Context, method, path string, into any) error {
 	}
 	response, err := client.Do(request)
 	if err != nil {
-		return fmt.Errorf("ask the ledger: %w", err)
+		return fmt.Errorf("call the ledger: %w", err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
@@ -95,7 +94,7 @@ func (c Client) call(ctx context.Context, method, path string, into any) error {
 		return nil
 	}
 	if err := json.NewDecoder(response.Body).Decode(into); err != nil {
-		return fmt.Errorf("ledger: %s %s: read the answer: %w", method, path, err)
+		return fmt.Errorf("ledger: %s %s: decode the response: %w", method, path, err)
 	}
 	return nil
 }

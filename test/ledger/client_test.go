@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A change that is over at once is kept open until enough was acknowledged in it.
+// A short change stays open until it has the minimum number of acknowledgements.
 func TestEndWithEnough(t *testing.T) {
 	var asked []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -22,6 +22,6 @@ func TestEndWithEnough(t *testing.T) {
 		t.Fatal(err)
 	}
 	if want := []string{"/report", "/report", "/mark/end"}; !slices.Equal(asked, want) {
-		t.Errorf("it asked for %v, want %v", asked, want)
+		t.Errorf("got requests %v, want %v", asked, want)
 	}
 }

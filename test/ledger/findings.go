@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// Kind is what is wrong with something that was acknowledged. Packages natsload and s3load define what each
-// means to their service, and each looks for its own.
+// Kind classifies a fault. Packages natsload and s3load define what each kind means for their service.
 type Kind string
 
-// The kinds.
+// The kinds of fault.
 const (
 	Lost        Kind = "lost"
 	Stale       Kind = "stale"
@@ -26,27 +25,27 @@ const (
 	Foreign     Kind = "foreign"
 )
 
-// byWeight is the order in which kinds are told.
-var byWeight = []Kind{Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, OutOfOrder, Unseen, Foreign}
+// bySeverity is the order of kinds in a report.
+var bySeverity = []Kind{Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, OutOfOrder, Unseen, Foreign}
 
 // Finding is one fault.
 type Finding struct {
 	Kind Kind `json:"kind"`
-	// Stream is where it was found: a stream or a bucket.
+	// Stream is the name of the affected stream or bucket.
 	Stream string `json:"stream"`
-	// Sequence is the one in the stream, or the number of the write among those of its key.
+	// Sequence is the stream sequence of a message, or the write number of a key.
 	Sequence uint64 `json:"sequence,omitempty"`
 	// ID is the message's id, the counter and its writer, or the object's key.
 	ID string `json:"id"`
-	// Count is 1 for a message or an object; for a counter, how many increments.
+	// Count is the number of affected increments for a counter, and 1 otherwise.
 	Count  uint64 `json:"count"`
 	Detail string `json:"detail"`
-	// At is when it was first seen and Endpoint who answered then; empty where nobody was asked in particular.
+	// At and Endpoint identify the first response that showed the fault. Only the S3 workload sets them.
 	At       time.Time `json:"at,omitzero"`
 	Endpoint string    `json:"endpoint,omitempty"`
 }
 
-// Findings are faults, each once: what several views show of one thing is one finding. The zero value is empty.
+// Findings is a deduplicated set of faults. The zero value is empty.
 type Findings struct {
 	index map[identity]int
 	list  []Finding
@@ -58,11 +57,10 @@ type identity struct {
 	sequence   uint64
 }
 
-// longestDetail bounds what views add to the detail of one finding, in bytes.
-const longestDetail = 1024
+// maxDetail limits the merged detail of one finding, in bytes.
+const maxDetail = 1024
 
-// Add takes a finding in. Where another of the same kind, stream, sequence and id is there, only what its detail
-// says in addition is kept.
+// Add records a finding. If one with the same kind, stream, sequence and ID exists, Add only appends the new detail.
 func (f *Findings) Add(finding Finding) {
 	is := identity{finding.Kind, finding.Stream, finding.ID, finding.Sequence}
 	at, known := f.index[is]
@@ -75,12 +73,12 @@ func (f *Findings) Add(finding Finding) {
 		return
 	}
 	detail := &f.list[at].Detail
-	if !strings.Contains(*detail, finding.Detail) && len(*detail)+len(finding.Detail) < longestDetail {
+	if !strings.Contains(*detail, finding.Detail) && len(*detail)+len(finding.Detail) < maxDetail {
 		*detail += "; " + finding.Detail
 	}
 }
 
-// Sorted are the findings by stream, sequence and id.
+// Sorted returns the findings ordered by stream, sequence and ID.
 func (f *Findings) Sorted() []Finding {
 	list := slices.Clone(f.list)
 	slices.SortStableFunc(list, func(a, b Finding) int {

@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// GapSummary is what counts of many gaps.
+// GapSummary has the maximum and the 99th percentile of the gaps between acknowledgements.
 type GapSummary struct {
 	LongestMillis int64 `json:"longestMillis"`
 	P99Millis     int64 `json:"p99Millis"`
 }
 
-// LatencySummary is what counts of many latencies.
+// LatencySummary has the median and the 99th percentile of write latency.
 type LatencySummary struct {
 	P50Millis float64 `json:"p50Millis"`
 	P99Millis float64 `json:"p99Millis"`
 }
 
-// Gaps lists the gaps that overlap the time from..to; acks are the times of acknowledgement of one line of
-// writes, rising. A gap that reaches out of from..to is listed whole; with no later acknowledgement the last
-// gap ends at to, with no earlier one the first gap begins at from.
+// Gaps returns the full length of each gap that overlaps the interval from..to. acks has one writer's acknowledgement
+// times in ascending order. If no acknowledgement precedes or follows the interval, its boundary is used instead.
 func Gaps(acks []time.Duration, from, to time.Duration) []time.Duration {
 	first := sort.Search(len(acks), func(i int) bool { return acks[i] > from })
 	last := from

@@ -1,13 +1,12 @@
-# The ledger beside an S3 service such as Garage: kubectl apply -n <namespace> -f ledger-s3.yaml
+# Runs the ledger against an S3 service such as Garage: kubectl apply -n <namespace> -f ledger-s3.yaml
 #
-# Edit S3_URL, a Service, S3_MEMBERS, a headless one that leads to every member's S3 port, and --bucket. The bucket must
-# exist, and the Secret ledger must have access-key-id and secret-access-key of a key that may read and write it; and
-# ca.crt, where the service has a certificate of an authority of yours:
+# Set S3_URL to the Service, S3_MEMBERS to a headless Service with all members, and --bucket to an existing bucket.
+# Create this Secret with a key that can read and write the bucket. Add ca.crt if the service uses a private CA.
 #
 #   kubectl create secret generic ledger -n <namespace> --from-file=access-key-id --from-file=secret-access-key
 #
-# The pod keeps what it knows in memory: a restarted one refuses to go on under the same --name. Let it run on a node
-# that is not part of what is tried.
+# The Pod keeps its records in memory and refuses to reuse --name after a restart. Run it on a Kubernetes node that
+# the test does not disrupt.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -93,7 +92,7 @@ metadata:
   labels:
     app.kubernetes.io/name: ledger
 spec:
-  # A ledger that still waits for its cluster must be reachable too: it says what it waits for.
+  # GET /ready explains why the ledger is not ready, so it must be reachable before then.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: ledger

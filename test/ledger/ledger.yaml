@@ -1,12 +1,12 @@
-# The ledger beside a NATS cluster: kubectl apply -n <namespace> -f ledger.yaml
+# Runs the ledger against a NATS cluster: kubectl apply -n <namespace> -f ledger.yaml
 #
-# Edit NATS_URL. Where the servers want credentials, or have a certificate of an authority of yours, make the Secret
-# ledger first, with either or both:
+# Set NATS_URL below. If the servers need credentials or use a private CA, first create this Secret with either file:
 #
 #   kubectl create secret generic ledger -n <namespace> --from-file=user.creds=shop.creds --from-file=ca.crt
 #
-# The account needs JetStream. The pod keeps what it knows in memory: a restarted one refuses to go on under the same
-# --name. Let it run on a node that is not part of what is tried.
+# The account needs JetStream.
+# The Pod keeps its records in memory and refuses to reuse --name after a restart. Run it on a Kubernetes node that
+# the test does not disrupt.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -91,7 +91,7 @@ metadata:
   labels:
     app.kubernetes.io/name: ledger
 spec:
-  # A ledger that still waits for its cluster must be reachable too: it says what it waits for.
+  # GET /ready explains why the ledger is not ready, so it must be reachable before then.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: ledger

@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// Report is what the ledger knows. What was lost is known at the end; before the finish it has counts only.
+// Report is the result of a run. Its fault counts are complete only when Finished is true.
 type Report struct {
 	Name    string    `json:"name"`
 	Started time.Time `json:"started"`
-	// Finished says that everything was re-read and compared.
+	// Finished is true after the final verification.
 	Finished bool `json:"finished"`
-	// OK is the verdict of Judge; Reasons say why it is not.
+	// OK is true if Judge found no reason to fail the run. Otherwise Reasons lists them.
 	OK      bool     `json:"ok"`
 	Reasons []string `json:"reasons,omitempty"`
-	// Unit is what is acknowledged: "messages", or "writes".
+	// Unit names the acknowledged items: "messages" or "writes".
 	Unit string `json:"unit"`
-	// Minimum is the number of them that each change must have had acknowledged.
+	// Minimum is the number of acknowledgements required during each change.
 	Minimum int `json:"minimum"`
 
 	Acknowledged uint64 `json:"acknowledged"`
-	// Faults counts by kind; it has every kind that is looked for.
+	// Faults has a count for every kind that the workload checks, including zeros.
 	Faults map[Kind]uint64 `json:"faults"`
-	// Findings are the faults one by one, at most MaxFindings.
+	// Findings lists individual faults, up to MaxFindings.
 	Findings []Finding `json:"findings,omitempty"`
-	// Harmless counts what was found and is no fault.
+	// Harmless counts observations that are not faults, such as redeliveries.
 	Harmless []Count `json:"harmless,omitempty"`
-	// Problems are what kept the ledger from knowing something, such as a stream that could not be re-read.
+	// Problems lists errors that prevented verification, such as an unreadable stream.
 	Problems []string `json:"problems,omitempty"`
 
-	// Whole is the time from the first acknowledgement to the last write; Changes are in the order of their begin.
+	// Whole covers the entire run, from the first acknowledgement. Changes lists the marked intervals in order.
 	Whole   Change   `json:"whole"`
 	Changes []Change `json:"changes,omitempty"`
 }
@@ -37,21 +37,21 @@ type Report struct {
 // MaxFindings bounds Report.Findings; Report.Faults counts all.
 const MaxFindings = 100
 
-// Count is a number and what it is the number of.
+// Count is a named counter.
 type Count struct {
 	Name   string `json:"name"`
 	Number uint64 `json:"number"`
 }
 
-// Change is the time between a mark and its end.
+// Change has the statistics of an interval between Client.Mark and Client.End.
 type Change struct {
 	Name  string    `json:"name"`
 	Begin time.Time `json:"begin"`
-	// Open says that the change has not ended; its numbers count up to now.
+	// Open is true while the change is in progress.
 	Open         bool    `json:"open,omitempty"`
 	Seconds      float64 `json:"seconds"`
 	Acknowledged uint64  `json:"acknowledged"`
-	// Counts are what else the workload counts, such as increments of counters, or deletions among the writes.
+	// Counts has workload-specific counters, such as increments or deletions.
 	Counts []Count `json:"counts,omitempty"`
 	// Retries counts attempts at a write that were not acknowledged; Errors counts every other request that failed,
 	// and every write that was given up.
@@ -59,12 +59,12 @@ type Change struct {
 	Errors  uint64 `json:"errors"`
 	// Latency is the time from the first attempt at a write to its acknowledgement.
 	Latency LatencySummary `json:"latency"`
-	// Gaps is over all streams, Streams has each alone.
+	// Gaps summarises all streams, and Streams has the statistics of each.
 	Gaps    GapSummary     `json:"gaps"`
 	Streams []ChangeStream `json:"streams"`
 }
 
-// Count is the number of that name, zero when there is none.
+// Count returns the named counter, or zero if it does not exist.
 func (c Change) Count(name string) uint64 {
 	for _, count := range c.Counts {
 		if count.Name == name {
@@ -74,16 +74,16 @@ func (c Change) Count(name string) uint64 {
 	return 0
 }
 
-// ChangeStream is one line of writes that follow each other, during a change: a stream, or the keys of one writer.
+// ChangeStream has the statistics of one NATS stream or S3 writer during a change.
 type ChangeStream struct {
 	Stream       string `json:"stream"`
 	Acknowledged uint64 `json:"acknowledged"`
-	// Delivered counts what was read back meanwhile.
+	// Delivered counts the messages or objects read back during the change.
 	Delivered uint64     `json:"delivered"`
 	Gaps      GapSummary `json:"gaps"`
 }
 
-// Judge returns why a report is not good, nothing when it is. Every reason is listed, not only the first.
+// Judge returns every reason why the report is a failure, or nil if it passes.
 func Judge(r Report) []string {
 	var reasons []string
 	if !r.Finished {
@@ -92,14 +92,14 @@ func Judge(r Report) []string {
 	if r.Acknowledged == 0 {
 		reasons = append(reasons, "nothing was acknowledged")
 	}
-	for _, kind := range byWeight {
+	for _, kind := range bySeverity {
 		if n := r.Faults[kind]; n > 0 {
 			reasons = append(reasons, fmt.Sprintf("%d %s", n, kind))
 		}
 	}
 	for _, change := range r.Changes {
 		if change.Acknowledged < uint64(max(r.Minimum, 0)) {
-			reasons = append(reasons, fmt.Sprintf("change %s: %d %s acknowledged, at least %d are needed to say anything", change.Name, change.Acknowledged, r.Unit, r.Minimum))
+			reasons = append(reasons, fmt.Sprintf("change %s: %d %s acknowledged, at least %d are required", change.Name, change.Acknowledged, r.Unit, r.Minimum))
 		}
 	}
 	return append(reasons, r.Problems...)

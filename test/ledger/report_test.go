@@ -16,13 +16,13 @@ func TestGaps(t *testing.T) {
 		from, to time.Duration
 		want     []time.Duration
 	}{
-		"never acknowledged":               {from: 1 * s, to: 4 * s, want: []time.Duration{3 * s}},
-		"a gap that reaches out both ways": {acks: acks, from: 3 * s, to: 4 * s, want: []time.Duration{3 * s}},
-		"begins on an acknowledgement":     {acks: acks, from: 2 * s, to: 5 * s, want: []time.Duration{3 * s}},
-		"ends between two":                 {acks: acks, from: 1500 * time.Millisecond, to: 3 * s, want: []time.Duration{1 * s, 3 * s}},
-		"no earlier one":                   {acks: acks, from: 0, to: 2 * s, want: []time.Duration{1 * s, 1 * s}},
-		"no later one, open to the end":    {acks: acks, from: 5 * s, to: 10 * s, want: []time.Duration{1 * s, 4 * s}},
-		"all before":                       {acks: acks, from: 8 * s, to: 9 * s, want: []time.Duration{3 * s}},
+		"never acknowledged":            {from: 1 * s, to: 4 * s, want: []time.Duration{3 * s}},
+		"a gap that spans the interval": {acks: acks, from: 3 * s, to: 4 * s, want: []time.Duration{3 * s}},
+		"begins on an acknowledgement":  {acks: acks, from: 2 * s, to: 5 * s, want: []time.Duration{3 * s}},
+		"ends between two":              {acks: acks, from: 1500 * time.Millisecond, to: 3 * s, want: []time.Duration{1 * s, 3 * s}},
+		"no earlier one":                {acks: acks, from: 0, to: 2 * s, want: []time.Duration{1 * s, 1 * s}},
+		"no later one, open to the end": {acks: acks, from: 5 * s, to: 10 * s, want: []time.Duration{1 * s, 4 * s}},
+		"all before":                    {acks: acks, from: 8 * s, to: 9 * s, want: []time.Duration{3 * s}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestSummariseLatencies(t *testing.T) {
 	}
 }
 
-func TestFindingsJoinWhatViewsSay(t *testing.T) {
+func TestFindingsMergeDuplicates(t *testing.T) {
 	seen := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	var f Findings
 	for _, add := range []Finding{
@@ -122,9 +122,9 @@ func TestJudge(t *testing.T) {
 			spoil: func(r *Report) {
 				r.Changes = []Change{{Name: "quick", Acknowledged: 9}, {Name: "long", Acknowledged: 11}}
 			},
-			want: []string{"change quick: 9 messages acknowledged, at least 10 are needed to say anything"},
+			want: []string{"change quick: 9 messages acknowledged, at least 10 are required"},
 		},
-		"something is not known": {spoil: func(r *Report) { r.Problems = []string{"stream s: no answer"} }, want: []string{"stream s: no answer"}},
+		"verification incomplete": {spoil: func(r *Report) { r.Problems = []string{"stream s: no answer"} }, want: []string{"stream s: no answer"}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -169,7 +169,7 @@ not ok: 1 lost
 		t.Errorf("finished (-want +got):\n%s", diff)
 	}
 
-	// A zero must not be read as "nothing lost" while nobody has looked.
+	// Before verification, a zero must not be shown as "nothing lost".
 	report.Finished, report.Changes[0].Open = false, true
 	table.Reset()
 	if err := WriteTable(&table, report); err != nil {

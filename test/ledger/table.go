@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// WriteTable writes the report for people: the verdict's numbers first, then one line per change.
+// WriteTable prints the totals, one row per change, and any findings and failure reasons.
 func WriteTable(w io.Writer, r Report) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "%s acknowledged\t%d\n", r.Unit, r.Acknowledged)
@@ -26,7 +26,7 @@ func WriteTable(w io.Writer, r Report) error {
 			return "known after the finish"
 		}
 	}
-	for _, kind := range byWeight {
+	for _, kind := range bySeverity {
 		if count, looked := r.Faults[kind]; looked {
 			fmt.Fprintf(t, "%s\t%s\n", kind, known(count))
 		}
@@ -50,7 +50,7 @@ func WriteTable(w io.Writer, r Report) error {
 	return writeLines(w, r)
 }
 
-// writeLines writes what is wrong, one line each.
+// writeLines prints one line per finding and failure reason.
 func writeLines(w io.Writer, r Report) error {
 	var lines []string
 	for _, f := range r.Findings {
@@ -67,7 +67,7 @@ func writeLines(w io.Writer, r Report) error {
 	return nil
 }
 
-// String is the finding as one line.
+// String formats the finding as one line.
 func (f Finding) String() string {
 	line := fmt.Sprintf("%s: %s, sequence %d, id %s: %s", f.Kind, f.Stream, f.Sequence, f.ID, f.Detail)
 	if !f.At.IsZero() {

@@ -12,10 +12,10 @@ type Message struct {
 	ID       string
 }
 
-// Delivery is one message as the consumer got it.
+// Delivery is a message received by the consumer.
 type Delivery struct {
 	Message
-	// Confirmed says that the server answered the acknowledgement of this delivery.
+	// Confirmed is true if the server confirmed the consumer's acknowledgement.
 	Confirmed bool
 }
 
@@ -26,14 +26,14 @@ type History struct {
 	Acknowledged []Message
 	// Unresolved are the ids that were sent and never acknowledged.
 	Unresolved []string
-	// Stored is what the stream holds at the end, by rising sequence.
+	// Stored has the stream's final contents, in sequence order.
 	Stored []Message
-	// Delivered is what the consumer got, in the order of arrival.
+	// Delivered has the consumer's deliveries, in arrival order.
 	Delivered []Delivery
 }
 
-// Compare holds what was acknowledged against what the stream holds and what the consumer saw. It returns every
-// fault, by sequence, and how many deliveries were faultless redeliveries.
+// Compare checks the acknowledged messages against the stored and delivered ones. It returns the faults in sequence
+// order and the number of legitimate redeliveries.
 func Compare(h History) (faults []ledger.Finding, redelivered int) {
 	f := findings{stream: h.Stream}
 	seen, redelivered := f.checkDeliveries(h)
@@ -65,8 +65,7 @@ func (f *findings) add(kind ledger.Kind, m Message, detail string) {
 	f.Add(ledger.Finding{Kind: kind, Stream: f.stream, Sequence: m.Sequence, ID: m.ID, Count: 1, Detail: detail})
 }
 
-// checkDeliveries tells redeliveries from deliveries that must not have come, and returns the first delivery of
-// each message.
+// checkDeliveries reports invalid redeliveries, counts legitimate ones and returns the first delivery of each message.
 func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) {
 	confirmed := map[Message]bool{}
 	var highest uint64
@@ -86,24 +85,24 @@ func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) 
 	return seen, redelivered
 }
 
-// checkCopies looks at one view of the stream: which ids are in it, at which sequences. Returns the ids in it.
+// checkCopies reports foreign, duplicated and moved messages in view, and returns the set of its IDs.
 func (f *findings) checkCopies(h History, view []Message) map[string]bool {
-	promised := make(map[string]uint64, len(h.Acknowledged)+len(h.Unresolved))
+	expected := make(map[string]uint64, len(h.Acknowledged)+len(h.Unresolved))
 	for _, id := range h.Unresolved {
-		promised[id] = 0
+		expected[id] = 0
 	}
 	for _, m := range h.Acknowledged {
-		promised[m.ID] = m.Sequence
+		expected[m.ID] = m.Sequence
 	}
 	in := make(map[string]bool, len(view))
 	inPlace := map[string]bool{}
 	for _, m := range view {
-		if promised[m.ID] == m.Sequence {
+		if expected[m.ID] == m.Sequence {
 			inPlace[m.ID] = true
 		}
 	}
 	for _, m := range view {
-		sequence, sent := promised[m.ID]
+		sequence, sent := expected[m.ID]
 		switch {
 		case !sent:
 			f.add(ledger.Foreign, m, "never sent by this ledger")
@@ -129,12 +128,12 @@ func (f *findings) checkRising(messages []Message, what string) {
 	}
 }
 
-// Tally is what one writer did to one counter.
+// Tally records one writer's updates to one counter.
 type Tally struct {
 	Bucket, Counter, Writer string
-	// Increments are those that succeeded, by a reply or by reading back.
+	// Increments counts the updates confirmed by a reply or by a later read.
 	Increments uint64
-	// Unresolved says that the last write was sent and its fate is not known.
+	// Unresolved is true if the outcome of the last update is unknown.
 	Unresolved bool
 	// Stored is the writer's number in the counter at the end.
 	Stored uint64
@@ -148,7 +147,7 @@ func CompareTally(t Tally) []ledger.Finding {
 	}
 	finding := ledger.Finding{
 		Stream: t.Bucket, ID: t.Counter + "/" + t.Writer,
-		Detail: fmt.Sprintf("%d increments succeeded, the counter says %d", t.Increments, t.Stored),
+		Detail: fmt.Sprintf("%d increments succeeded, but the counter is %d", t.Increments, t.Stored),
 	}
 	switch {
 	case t.Stored < t.Increments:

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// at names a message by its number: message 3 at sequence 7 is at(7, "3").
 func at(sequence uint64, id string) Message { return Message{Sequence: sequence, ID: id} }
 
 func got(messages ...Message) []Delivery {
@@ -95,7 +94,7 @@ var compareCases = map[string]struct {
 		history: History{Acknowledged: all, Stored: all, Delivered: got(one, two, at(2, "a"), three)},
 		want:    []ledger.Finding{found(ledger.Doubled, at(2, "a")), found(ledger.OutOfOrder, at(2, "a"))},
 	},
-	"a stranger in a message's place": {
+	"a foreign message replaces an acknowledged one": {
 		history: History{Acknowledged: all, Stored: []Message{one, at(2, "x"), three}, Delivered: got(one, at(2, "x"), three)},
 		want:    []ledger.Finding{found(ledger.Lost, two), found(ledger.Foreign, at(2, "x"))},
 	},
@@ -147,7 +146,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func TestCompareJoinsWhatBothViewsSay(t *testing.T) {
+func TestCompareMergesStreamAndConsumerFindings(t *testing.T) {
 	one, moved := at(1, "a"), at(5, "a")
 	faults, _ := Compare(History{
 		Acknowledged: []Message{at(6, "z"), one}, Stored: []Message{moved, at(6, "z")}, Delivered: got(at(6, "z"), moved),
@@ -162,8 +161,8 @@ func TestCompareJoinsWhatBothViewsSay(t *testing.T) {
 	}
 }
 
-// sound draws a history in which nothing went wrong: holes between sequences and redeliveries included.
-func sound(t *rapid.T) History {
+// validHistory generates a history without faults. It includes sequence gaps and redeliveries.
+func validHistory(t *rapid.T) History {
 	h := History{Stream: "s"}
 	var sequence uint64
 	for n := range rapid.IntRange(2, 40).Draw(t, "messages") {
@@ -179,8 +178,8 @@ func sound(t *rapid.T) History {
 	return h
 }
 
-// spoilers put one fault into a sound history and return what must be found.
-var spoilers = map[string]func(*rapid.T, *History) []ledger.Finding{
+// faultInjectors each add one fault to a valid history and return the expected findings.
+var faultInjectors = map[string]func(*rapid.T, *History) []ledger.Finding{
 	"none": func(*rapid.T, *History) []ledger.Finding { return nil },
 	"deletion": func(t *rapid.T, h *History) []ledger.Finding {
 		i := rapid.IntRange(0, len(h.Stored)-1).Draw(t, "which")
@@ -224,13 +223,12 @@ var spoilers = map[string]func(*rapid.T, *History) []ledger.Finding{
 	},
 }
 
-// Any one fault, put into any sound history, is reported and nothing else is.
 func TestCompareFindsExactlyTheFault(t *testing.T) {
-	for name, spoil := range spoilers {
+	for name, inject := range faultInjectors {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				h := sound(t)
-				want := spoil(t, &h)
+				h := validHistory(t)
+				want := inject(t, &h)
 				have, _ := Compare(h)
 				if diff := cmp.Diff(want, have, withoutDetail, cmpopts.EquateEmpty()); diff != "" {
 					t.Fatalf("findings (-want +got):\n%s", diff)

@@ -13,13 +13,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
-// increments is what a writer's successes are counted under.
+// increments is the report label for successful counter updates.
 const increments = "counter increments"
 
-// writer raises its number in one counter. What a counter is, and why a lost reply can be resolved, is said in
-// package ledger under "Counters".
+// writer increments its own entry in a shared counter. See "Counters" in the package documentation.
 type writer struct {
-	*run.Lane
+	*run.Tracker
 	load    *load
 	counter string
 	name    string
@@ -28,7 +27,7 @@ type writer struct {
 	mu         sync.Mutex
 	increments uint64 // successes
 	revision   uint64 // highest revision known to hold a success
-	unresolved bool   // a write was sent and its fate is not known
+	unresolved bool   // the outcome of the last write is unknown
 }
 
 func (l *load) setUpBucket(ctx context.Context, js jetstream.JetStream) error {
@@ -41,7 +40,7 @@ func (l *load) setUpBucket(ctx context.Context, js jetstream.JetStream) error {
 	}
 	status, err := bucket.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("look at it: %w", err)
+		return fmt.Errorf("get bucket status: %w", err)
 	}
 	if status.Values() != 0 {
 		return &run.TakenError{What: "bucket " + l.bucket(), Holds: "counters"}
@@ -52,17 +51,17 @@ func (l *load) setUpBucket(ctx context.Context, js jetstream.JetStream) error {
 	return nil
 }
 
-// count raises the counter until stop, resolves the write it is at, and ends with ctx at the latest.
+// count increments the counter until stop is closed. It resolves the write in flight unless ctx is cancelled.
 func (w *writer) count(ctx context.Context, stop <-chan struct{}) {
-	w.load.book.Ticks(ctx, stop, func() bool {
+	w.load.runner.Ticks(ctx, stop, func() bool {
 		numbers, revision, err := w.read(ctx)
 		switch {
 		case err != nil:
 			w.Failed(err)
 			run.Pause(ctx, afterFailure)
 		case revision < w.known():
-			// A replica that lags answered, without this writer's last success. To raise that number again would be
-			// refused; but if the write got lost, its success would be taken for that of the new one.
+			// This is a stale read from a lagging replica. If a write based on it were lost, the previous increment
+			// would be mistaken for its success.
 			run.Pause(ctx, afterFailure)
 		default:
 			w.raise(ctx, numbers, revision)
@@ -71,7 +70,7 @@ func (w *writer) count(ctx context.Context, stop <-chan struct{}) {
 	})
 }
 
-// raise writes numbers+1 over exactly this revision, until it is known whether that write took place.
+// raise increments the writer's entry with a compare-and-set on revision, and retries until the outcome is known.
 func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision uint64) {
 	wanted := maps.Clone(numbers)
 	wanted[w.name]++
@@ -101,7 +100,7 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 		switch {
 		case err != nil:
 			return // still unresolved
-		case at <= revision: // nothing moved, or a replica that lags answered: the same write again
+		case at <= revision: // unchanged or stale: retry the same write
 			run.Pause(ctx, afterFailure)
 		case now[w.name] == wanted[w.name]:
 			w.raised(at)
@@ -143,8 +142,8 @@ func (w *writer) readUntil(ctx context.Context) (map[string]uint64, uint64, erro
 	}
 }
 
-// final reads the writer's number at the end. An answer older than a known success may be a replica that lags,
-// so it asks again; when ctx ends, the newest answer counts.
+// final returns the writer's stored count. It retries reads older than a known success, and uses the last response if
+// ctx expires.
 func (w *writer) final(ctx context.Context) (uint64, error) {
 	numbers, revision, err := w.readUntil(ctx)
 	for err == nil && revision < w.known() && ctx.Err() == nil {
@@ -156,7 +155,7 @@ func (w *writer) final(ctx context.Context) (uint64, error) {
 	return numbers[w.name], err
 }
 
-// known is the highest revision that holds a success of this writer.
+// known returns the highest revision known to include this writer's last success.
 func (w *writer) known() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()

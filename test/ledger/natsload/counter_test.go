@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
-// fakeBucket holds one counter; each write goes through the next of its steps.
+// fakeBucket stores one counter. Each write runs the next scripted step.
 type fakeBucket struct {
 	jetstream.KeyValue
 	value    []byte
@@ -44,7 +44,7 @@ func (b *fakeBucket) Update(_ context.Context, _ string, value []byte, revision 
 	return step(b, value, revision)
 }
 
-// apply is what the server does: write when the revision is still the expected one.
+// apply performs the server's compare-and-set.
 func apply(b *fakeBucket, value []byte, revision uint64) (uint64, error) {
 	if revision != b.revision {
 		return 0, jetstream.ErrKeyRevisionMismatch
@@ -102,7 +102,7 @@ func oneWriter(t *testing.T) *writer {
 	return l.writers[0]
 }
 
-// The writer counts a success exactly when its write took place, whatever became of the replies.
+// The writer must count a success exactly when its write was applied, even if replies are lost.
 func TestRaiseResolvesLostReplies(t *testing.T) {
 	type step = func(*fakeBucket, []byte, uint64) (uint64, error)
 	cases := map[string]struct {
@@ -136,9 +136,8 @@ func TestRaiseResolvesLostReplies(t *testing.T) {
 	}
 }
 
-// A replica that lags answers without the writer's own last success; then the next write is lost. What the writer finds
-// after that is its old success, and not one of the write that was lost.
-func TestCountLooksPastAReplicaThatLags(t *testing.T) {
+// After a stale read and a lost request, the writer must not count its previous increment again.
+func TestCountIgnoresStaleReads(t *testing.T) {
 	stop := make(chan struct{})
 	last := func(b *fakeBucket, value []byte, revision uint64) (uint64, error) {
 		close(stop)

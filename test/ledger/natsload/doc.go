@@ -1,44 +1,34 @@
-// Package natsload publishes, consumes and counts on a NATS cluster, writes down what was acknowledged, and
-// compares at the end.
+// Package natsload runs a JetStream workload and verifies every acknowledged write.
 //
-// It publishes numbered messages into streams, reads them back through one durable pull consumer per stream, and
-// raises counters in a key-value bucket by compare-and-set. At the end it re-reads every stream from the first
-// sequence to the last. [Compare] and [CompareTally], which judge, are pure functions.
+// It publishes numbered messages, reads them through one durable pull consumer per stream, and increments key-value
+// counters. At the end it re-reads every stream. The checks, [Compare] and [CompareTally], are pure functions.
 //
-// # What is written down
+// # Messages
 //
-// Per stream, one publisher sends message n+1 only after message n was acknowledged. The body of a message is its
-// id, and the same id is its Nats-Msg-Id, so a retry of an unanswered message is dropped by the server when the
-// first attempt had arrived. An acknowledgement is the pair (id, stream sequence). A message that was sent and
-// never acknowledged is unresolved: it may be there once, or not at all.
+// Each stream has one publisher with one message in flight. The message ID is both the body and the Nats-Msg-Id, so the
+// server deduplicates retries. The ledger records each acknowledged ID with its sequence. A message that was never
+// acknowledged is unresolved and may be stored once or not at all.
 //
-// The consumer has one message outstanding at a time (max_ack_pending 1) and acknowledges with a reply
-// (AckSync), so that it knows of each acknowledgement whether the server had it.
+// The consumer uses max_ack_pending 1 and waits for the server to confirm each acknowledgement.
 //
-// # The words
+// # Fault kinds
 //
-//   - Lost: acknowledged, and at the end no message of the stream has this id.
-//   - Doubled: a message of the stream whose id the stream also holds at another sequence. The copy at the
-//     acknowledged sequence is the original (or the first copy, if none is there); each further copy counts one,
-//     under its own sequence. The consumer seeing one id at two sequences is the same finding.
-//     Doubled is also a delivery that comes again after its own acknowledgement was confirmed by the server AND a
-//     higher sequence was delivered: the consumer went back behind a confirmed position.
-//   - Redelivered (counted, no fault): the same id at the same sequence delivered again otherwise. That is what
-//     "at least once" promises after an acknowledgement was lost on the way. Before a higher sequence was
-//     delivered it may also cross a confirmed acknowledgement on the wire, so it is no fault then either.
-//   - Out of order: a message found at another sequence than the acknowledged one; an acknowledgement whose
-//     sequence is not above all earlier ones; a first delivery whose sequence is not above all earlier ones.
-//   - Unseen: in the stream, acknowledged, and not delivered by the time the bound for draining had passed.
-//   - Foreign: a message that this ledger never sent.
+//   - Lost: an acknowledged ID is missing from the stream at the end.
+//   - Doubled: an ID is stored or delivered at several sequences. The acknowledged sequence, or else the first, is the
+//     original, and each other one is a finding. A redelivery also counts if its acknowledgement was confirmed and a
+//     higher sequence was delivered before it.
+//   - Out of order: a message is not at its acknowledged sequence, or the sequence of an acknowledgement or first
+//     delivery does not increase.
+//   - Unseen: an acknowledged, stored message was not delivered before the final timeout.
+//   - Foreign: the ledger never sent the message.
 //
-// What two views (stream and consumer) show of one message is one finding: findings are keyed by kind, stream,
-// sequence and id.
+// Other redeliveries are counted but are not faults, because delivery is at least once. A fault seen in both the stream
+// and the consumer is reported once.
 //
 // # Counters
 //
-// The value of a counter holds, per writer, how often that writer raised it; only the writer itself raises its
-// number. A write is a compare-and-set on the revision that was read. When its reply is lost the writer reads
-// back: its number has risen (the write counts), or the revision moved on without it (the write can never
-// apply any more), or nothing moved (the same write is sent again: both expect the same revision, so at most
-// one applies). At the end each writer's number must equal its successes: below is lost, above is doubled.
+// A counter stores one number per writer, which only that writer increments, using compare-and-set on the revision.
+// After a lost reply, the writer reads the counter. If its number rose, the write succeeded. If only the revision
+// changed, the write can no longer apply. If nothing changed, the writer retries with the same revision, so at most one
+// attempt applies. At the end, a number below the writer's successes is lost, and one above is doubled.
 package natsload

@@ -13,36 +13,36 @@ import (
 )
 
 const (
-	// readers is how many sequences of one stream are asked for at the same time when it is re-read.
+	// readers is the number of concurrent requests when a stream is re-read.
 	readers = 16
-	// believeAfter is how long a stream must be said to be gone, or short, before that counts.
-	believeAfter = 5 * time.Second
-	// redelivered is what faultless redeliveries are counted under.
+	// confirmAfter is how long a stream must appear missing or truncated before the ledger accepts that.
+	confirmAfter = 5 * time.Second
+	// redelivered is the report label for legitimate redeliveries.
 	redelivered = "redelivered"
 )
 
 // Compare waits for the consumers, then re-reads and compares.
 func (l *load) Compare(running context.Context) {
-	ctx, cancel := context.WithTimeout(running, l.book.Bound())
-	l.eachLane(func(lane *lane) { lane.drain(ctx) })
+	ctx, cancel := context.WithTimeout(running, l.runner.Bound())
+	l.eachStream(func(streamLoad *streamLoad) { streamLoad.drain(ctx) })
 	cancel()
-	ctx, cancel = context.WithTimeout(running, l.book.Bound())
+	ctx, cancel = context.WithTimeout(running, l.runner.Bound())
 	defer cancel()
 	l.compare(ctx)
 }
 
-func (l *load) eachLane(do func(*lane)) {
+func (l *load) eachStream(do func(*streamLoad)) {
 	var all sync.WaitGroup
-	for _, lane := range l.lanes {
-		all.Go(func() { do(lane) })
+	for _, streamLoad := range l.streams {
+		all.Go(func() { do(streamLoad) })
 	}
 	all.Wait()
 }
 
 // drain waits until the consumer has seen all there is to see, or ctx ends.
-func (l *lane) drain(ctx context.Context) {
+func (l *streamLoad) drain(ctx context.Context) {
 	for ctx.Err() == nil && !l.sawAll() {
-		// A message that is gone never comes. Then the server knows better: nothing to deliver, nothing outstanding.
+		// A lost message never arrives, so also stop when the server has nothing pending.
 		attempt, cancel := context.WithTimeout(ctx, ackTimeout)
 		info, err := l.consumer.Info(attempt)
 		cancel()
@@ -53,40 +53,40 @@ func (l *lane) drain(ctx context.Context) {
 	}
 }
 
-// sawAll says that every acknowledged message was delivered: by the highest sequence, since messages come in order
-// (if they did not, the comparison says so).
-func (l *lane) sawAll() bool {
+// sawAll reports whether the last acknowledged sequence was delivered and confirmed. Compare checks for gaps and
+// reordering.
+func (l *streamLoad) sawAll() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.acked) == 0 || (l.highest >= l.acked[len(l.acked)-1].Sequence && l.delivered[len(l.delivered)-1].Confirmed)
 }
 
 func (l *load) compare(ctx context.Context) {
-	l.eachLane(func(lane *lane) {
-		stored, err := lane.reread(ctx)
+	l.eachStream(func(streamLoad *streamLoad) {
+		stored, err := streamLoad.reread(ctx)
 		if err != nil {
-			// Not knowing what a stream holds is not the same as its messages being lost.
-			l.book.Found.Problem("stream %s could not be re-read, nothing is known about it: %v", lane.name, err)
+			// An unreadable stream is unverified, not lost.
+			l.runner.Found.Problem("stream %s is unverified because re-reading it failed: %v", streamLoad.name, err)
 			return
 		}
-		faults, again := Compare(lane.history(stored))
-		l.book.Found.Add(faults...)
-		l.book.Found.Harmless(redelivered, again)
+		faults, again := Compare(streamLoad.history(stored))
+		l.runner.Found.Add(faults...)
+		l.runner.Found.Harmless(redelivered, again)
 	})
 	for _, w := range l.writers {
 		stored, err := w.final(ctx)
 		if err != nil {
-			l.book.Found.Problem("counter %s could not be read, nothing is known about writer %s: %v", w.counter, w.name, err)
+			l.runner.Found.Problem("reading counter %s failed, so writer %s is unverified: %v", w.counter, w.name, err)
 			continue
 		}
 		w.mu.Lock()
 		tally := Tally{Bucket: l.bucket(), Counter: w.counter, Writer: w.name, Increments: w.increments, Unresolved: w.unresolved, Stored: stored}
 		w.mu.Unlock()
-		l.book.Found.Add(CompareTally(tally)...)
+		l.runner.Found.Add(CompareTally(tally)...)
 	}
 }
 
-func (l *lane) history(stored []Message) History {
+func (l *streamLoad) history(stored []Message) History {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := History{Stream: l.name, Acknowledged: l.acked, Stored: stored, Delivered: append([]Delivery(nil), l.delivered...)}
@@ -96,8 +96,8 @@ func (l *lane) history(stored []Message) History {
 	return h
 }
 
-// reread asks the stream's leader for every sequence from the first to the last.
-func (l *lane) reread(ctx context.Context) ([]Message, error) {
+// reread fetches every stored message from the stream leader.
+func (l *streamLoad) reread(ctx context.Context) ([]Message, error) {
 	stream, err := l.find(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		return nil, nil // the whole stream is gone, and with it every message
@@ -122,7 +122,7 @@ func (l *lane) reread(ctx context.Context) ([]Message, error) {
 	return stored, nil
 }
 
-// getAll returns the ids from one sequence to another; empty where there is none.
+// getAll returns the IDs at sequences first to last, with "" for missing messages.
 func getAll(ctx context.Context, stream jetstream.Stream, first, last uint64) ([]string, error) {
 	found := make([]string, last-first+1)
 	next := make(chan uint64)
@@ -134,7 +134,7 @@ func getAll(ctx context.Context, stream jetstream.Stream, first, last uint64) ([
 			for sequence := range next {
 				id, err := get(ctx, stream, sequence)
 				if err != nil {
-					// Ends the other readers too: each then drains its sequences without asking.
+					// Cancelling makes the remaining reads fail immediately.
 					cancel(fmt.Errorf("sequence %d of %d: %w", sequence, last, err))
 				}
 				found[sequence-first] = id
@@ -149,34 +149,33 @@ func getAll(ctx context.Context, stream jetstream.Stream, first, last uint64) ([
 	return found, context.Cause(ctx)
 }
 
-// find looks the stream up. "Not found", or an end before the last acknowledged sequence, is believed when it is
-// said for a while: a cluster that is just coming back may say so too early.
-func (l *lane) find(ctx context.Context) (jetstream.Stream, error) {
+// find returns the stream. It retries a missing or truncated stream for confirmAfter, because a recovering cluster can
+// report either temporarily.
+func (l *streamLoad) find(ctx context.Context) (jetstream.Stream, error) {
 	l.mu.Lock()
-	var promised uint64
+	var expected uint64
 	if len(l.acked) > 0 {
-		promised = l.acked[len(l.acked)-1].Sequence
+		expected = l.acked[len(l.acked)-1].Sequence
 	}
 	l.mu.Unlock()
-	believe, cancel := context.WithTimeout(ctx, believeAfter)
+	confirm, cancel := context.WithTimeout(ctx, confirmAfter)
 	defer cancel()
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
 		stream, err := l.js.Stream(attempt, l.name)
 		cancel()
 		switch {
-		case err == nil && (stream.CachedInfo().State.LastSeq >= promised || believe.Err() != nil):
+		case err == nil && (stream.CachedInfo().State.LastSeq >= expected || confirm.Err() != nil):
 			return stream, nil
 		case err == nil:
-		case ctx.Err() != nil, errors.Is(err, jetstream.ErrStreamNotFound) && believe.Err() != nil:
-			return nil, fmt.Errorf("look it up: %w", err)
+		case ctx.Err() != nil, errors.Is(err, jetstream.ErrStreamNotFound) && confirm.Err() != nil:
+			return nil, fmt.Errorf("get stream: %w", err)
 		}
 		run.Pause(ctx, afterFailure)
 	}
 }
 
-// get returns the id at a sequence, "" when the leader says there is none, an error when nobody said anything
-// until ctx ended.
+// get returns the ID at a sequence, or "" if there is no such message. It retries errors until ctx is done.
 func get(ctx context.Context, stream jetstream.Stream, sequence uint64) (string, error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)

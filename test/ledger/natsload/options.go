@@ -9,34 +9,32 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// ClientOptions are the options that a client of a NATS cluster whose servers are restarted one by one should
-// have. In one place, so that what the guide recommends is what the ledger proves.
+// ClientOptions returns the recommended options for a client that must survive rolling restarts. The ledger uses them,
+// so the recommendation is tested.
 func ClientOptions() []nats.Option {
 	return []nats.Option{
 		// The first connection may meet a cluster that is still starting.
 		nats.RetryOnFailedConnect(true),
-		// A client that gives up has to be restarted by somebody; the default is 60 attempts.
+		// By default, the client stops reconnecting after 60 attempts.
 		nats.MaxReconnects(-1),
-		// The default of 2 s is paid by every client on the server that stops. The wait is only before the SAME
-		// server is tried again, the others of the cluster are tried at once, so a short one does not hammer.
+		// The default of 2 s prolongs outages. The wait applies only before retrying the same server.
 		nats.ReconnectWait(100 * time.Millisecond),
-		// Spread, so that all clients of one server do not arrive at the next in the same instant.
+		// Jitter keeps clients from reconnecting at the same moment.
 		nats.ReconnectJitter(100*time.Millisecond, 500*time.Millisecond),
 		nats.Timeout(2 * time.Second),
-		// A server whose machine lost power or network closes no connection: only a missing pong tells. The
-		// default of two minutes, twice, would be an outage of four minutes for its clients.
+		// Only pings detect a host that lost power or network. With the defaults, that takes four minutes.
 		nats.PingInterval(2 * time.Second),
 		nats.MaxPingsOutstanding(2),
-		// A server that has just started may not have the account yet. A client that is refused twice by the same one
-		// would give up for good.
+		// A new server may not have the account yet. By default, two authentication errors close the client
+		// permanently.
 		nats.IgnoreAuthErrorAbort(),
-		// Without a connection fail at once instead of buffering: the caller retries under the same message id,
-		// and knows what was acknowledged and what was not.
+		// Fail instead of buffering while disconnected. The caller retries with the same message ID and knows what was
+		// acknowledged.
 		nats.ReconnectBufSize(-1),
 	}
 }
 
-// options are ClientOptions and what is this ledger's own.
+// options returns ClientOptions plus the connection name and credentials.
 func (c Config) options() ([]nats.Option, error) {
 	options := append(ClientOptions(), nats.Name("ledger "+c.Name))
 	if c.Access == "" {
@@ -44,7 +42,7 @@ func (c Config) options() ([]nats.Option, error) {
 	}
 	files, err := os.ReadDir(c.Access)
 	if err != nil {
-		return nil, fmt.Errorf("read the folder with the credentials and the certificate authority: %w", err)
+		return nil, fmt.Errorf("read the --access directory: %w", err)
 	}
 	for _, file := range files {
 		path := filepath.Join(c.Access, file.Name())

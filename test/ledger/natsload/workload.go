@@ -14,23 +14,22 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
-// Config is what a run does. Its Name begins the names of the streams (<name>-0, <name>-1, …) and of the bucket
-// (<name>-counters).
+// Config configures a NATS workload. It creates the streams <Name>-0, <Name>-1, … and the bucket <Name>-counters.
 type Config struct {
 	run.Config
 	// URL is one or more NATS URLs, comma separated.
 	URL string
-	// Access is a folder that may hold user.creds, the credentials to sign in with, and ca.crt, the certificate authority
-	// for tls:// URLs: each is used when it is there. Empty for neither, and the system's authorities.
+	// Access is an optional directory with user.creds, ca.crt or both. Without ca.crt, the system roots are used.
 	Access string
-	// Streams, and Replicas of each; Counters in the bucket, each raised by two writers.
+	// Streams and Counters are the numbers to create, and Replicas is their replication factor. Each counter has two
+	// writers.
 	Streams, Replicas, Counters int
 }
 
 func (c Config) check() error {
 	switch {
 	case c.URL == "":
-		return errors.New("no NATS URL: give --url or NATS_URL")
+		return errors.New("no NATS URL: set --url or NATS_URL")
 	case c.Streams < 1, c.Counters < 0, c.Replicas < 1:
 		return errors.New("at least one stream and one replica are needed")
 	}
@@ -38,22 +37,22 @@ func (c Config) check() error {
 }
 
 type load struct {
-	book    *run.Book
+	runner  *run.Runner
 	config  Config
 	options []nats.Option
 
-	lanes   []*lane
+	streams []*streamLoad
 	writers []*writer
 	connect []*nats.Conn
 }
 
-// New checks the configuration and connects to nothing yet.
-func New(config Config, log *slog.Logger) (*run.Book, error) {
+// New validates config and returns a runner. It does not connect.
+func New(config Config, log *slog.Logger) (*run.Runner, error) {
 	l, err := newLoad(config, log)
 	if err != nil {
 		return nil, err
 	}
-	return l.book, nil
+	return l.runner, nil
 }
 
 func newLoad(config Config, log *slog.Logger) (*load, error) {
@@ -68,26 +67,26 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 		Unit: "messages", Counts: []string{increments}, Harmless: []string{redelivered},
 		Kinds: []ledger.Kind{ledger.Lost, ledger.Doubled, ledger.OutOfOrder, ledger.Unseen, ledger.Foreign},
 	}
-	l := &load{book: run.New(config.Config, terms, log), config: config, options: options}
-	l.book.Carry(l)
+	l := &load{runner: run.New(config.Config, terms, log), config: config, options: options}
+	l.runner.SetWorkload(l)
 	for i := range config.Streams {
 		name := fmt.Sprintf("%s-%d", config.Name, i)
-		l.lanes = append(l.lanes, &lane{Lane: l.book.Lane(name, "stream "+name), load: l, name: name, subject: fmt.Sprintf("ledger.%s.%d", config.Name, i)})
+		l.streams = append(l.streams, &streamLoad{Tracker: l.runner.Tracker(name, "stream "+name), load: l, name: name, subject: fmt.Sprintf("ledger.%s.%d", config.Name, i)})
 	}
 	for i := range config.Counters {
 		for _, who := range []string{"a", "b"} {
 			counter := fmt.Sprintf("counter-%d", i)
-			l.writers = append(l.writers, &writer{Lane: l.book.Aside(counter + " by writer " + who), load: l, counter: counter, name: who})
+			l.writers = append(l.writers, &writer{Tracker: l.runner.UnlistedTracker(counter + " by writer " + who), load: l, counter: counter, name: who})
 		}
 	}
 	return l, nil
 }
 
-// Writers are a publisher for each stream and two writers for each counter.
+// Writers returns one publisher per stream and two writers per counter.
 func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	var all []func(context.Context, <-chan struct{})
-	for _, lane := range l.lanes {
-		all = append(all, lane.publish)
+	for _, streamLoad := range l.streams {
+		all = append(all, streamLoad.publish)
 	}
 	for _, writer := range l.writers {
 		all = append(all, writer.count)
@@ -95,11 +94,11 @@ func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	return all
 }
 
-// Watchers are a consumer for each stream.
+// Watchers returns one consumer per stream.
 func (l *load) Watchers() []func(context.Context) {
 	var all []func(context.Context)
-	for _, lane := range l.lanes {
-		all = append(all, lane.consume)
+	for _, streamLoad := range l.streams {
+		all = append(all, streamLoad.consume)
 	}
 	return all
 }
@@ -111,8 +110,8 @@ func (l *load) Close() {
 	}
 }
 
-// dial begins a connection; it may still be trying when this returns. There is one per stream and one for the
-// counters: clients spread over the servers, as those of real users do.
+// dial starts connecting in the background. Each stream and the bucket get their own connection, which spreads clients
+// over the servers.
 func (l *load) dial() (jetstream.JetStream, error) {
 	c, err := nats.Connect(l.config.URL, l.options...)
 	if err != nil {
@@ -126,15 +125,15 @@ func (l *load) dial() (jetstream.JetStream, error) {
 	return js, nil
 }
 
-// SetUp makes the streams, the consumers and the bucket.
+// SetUp creates the streams, consumers and bucket.
 func (l *load) SetUp(ctx context.Context) error {
-	for _, lane := range l.lanes {
+	for _, streamLoad := range l.streams {
 		js, err := l.dial()
 		if err != nil {
 			return err
 		}
-		lane.js = js
-		if err := l.until(ctx, js, "stream "+lane.name, lane.setUp); err != nil {
+		streamLoad.js = js
+		if err := l.until(ctx, js, "stream "+streamLoad.name, streamLoad.setUp); err != nil {
 			return err
 		}
 	}
@@ -148,12 +147,11 @@ func (l *load) SetUp(ctx context.Context) error {
 	return l.until(ctx, js, "bucket "+l.bucket(), func(ctx context.Context) error { return l.setUpBucket(ctx, js) })
 }
 
-// until repeats one step of the set-up as the book does, and says of a failure that it is for want of a connection.
+// until retries a setup step, and reports the connection error while disconnected.
 func (l *load) until(ctx context.Context, js jetstream.JetStream, what string, step func(context.Context) error) error {
-	return l.book.Until(ctx, what, func(ctx context.Context) error {
+	return l.runner.Until(ctx, what, func(ctx context.Context) error {
 		err := step(ctx)
 		if c := js.Conn(); err != nil && !c.IsConnected() {
-			// The step's own error would only say that nothing could be sent.
 			return fmt.Errorf("no connection to %s: %w", l.config.URL, cmp.Or(c.LastError(), err))
 		}
 		return err

@@ -1,8 +1,6 @@
-// Package run is what the runs of all workloads have in common: the clock, the changes that callers mark, the
-// measures, the journal, the HTTP endpoint, and a finish that happens once. A workload is what is done to one
-// service, such as package natsload.
+// Package run is the runtime shared by the workloads: timing, change markers, statistics, the journal and the HTTP API.
 //
-// Everything is kept in memory: a ledger that was restarted has forgotten what it was promised and cannot vouch
-// for anything. So a workload refuses to begin where something lies already ([TakenError]), and a restarted pod
-// stays failed, where it is seen, instead of reporting zero lost. Each write costs some thirty bytes.
+// Records are kept in memory, at about 30 bytes per write, so a restarted ledger cannot verify earlier writes. A
+// workload therefore refuses to start on existing data ([TakenError]). A restarted Pod fails visibly instead of
+// reporting zero losses.
 package run

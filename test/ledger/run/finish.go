@@ -12,10 +12,9 @@ import (
 
 var errNotBegun = errors.New("the ledger has not begun yet: wait for GET /ready")
 
-// Finish ends the run and returns the last report. It takes up to three times the configured bound: for the
-// writers, and for what the workload does in two steps at most. It goes on when the caller goes away; asked
-// again, it waits for the same report.
-func (b *Book) Finish(ctx context.Context) (ledger.Report, error) {
+// Finish stops the writers, verifies the data and returns the final report. It takes up to three times Config.Bound.
+// Verification continues if ctx is cancelled, and later calls return the same report.
+func (b *Runner) Finish(ctx context.Context) (ledger.Report, error) {
 	b.mu.Lock()
 	running := b.running
 	b.mu.Unlock()
@@ -33,7 +32,7 @@ func (b *Book) Finish(ctx context.Context) (ledger.Report, error) {
 	return b.Report(), nil
 }
 
-func (b *Book) end(running context.Context) {
+func (b *Runner) end(running context.Context) {
 	b.stopWriting()
 	b.work.Compare(running)
 	report := b.counts()
@@ -46,12 +45,12 @@ func (b *Book) end(running context.Context) {
 	close(b.ended)
 }
 
-// stopWriting lets each writer finish what it is at, for as long as the bound.
-func (b *Book) stopWriting() {
+// stopWriting waits up to Config.Bound for writes in flight, then cancels them.
+func (b *Runner) stopWriting() {
 	close(b.stop)
-	hurry := time.AfterFunc(b.config.Bound, b.hurry)
+	abort := time.AfterFunc(b.config.Bound, b.abort)
 	b.writers.Wait()
-	hurry.Stop()
+	abort.Stop()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stopped = b.Now()
@@ -60,7 +59,7 @@ func (b *Book) stopWriting() {
 	}
 }
 
-// Found collects what is found, be it on the way or at the end. Its methods may be called at any time.
+// Found collects findings during and after the run. It is safe for concurrent use.
 type Found struct {
 	mu       sync.Mutex
 	findings ledger.Findings
@@ -68,7 +67,7 @@ type Found struct {
 	problems []string
 }
 
-// Add takes faults in.
+// Add records faults.
 func (f *Found) Add(findings ...ledger.Finding) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -77,14 +76,14 @@ func (f *Found) Add(findings ...ledger.Finding) {
 	}
 }
 
-// Harmless counts n more of what is no fault; the name is one of Terms.Harmless.
+// Harmless adds n to one of the counters named in Terms.Harmless.
 func (f *Found) Harmless(name string, n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.harmless[name] += uint64(max(n, 0))
 }
 
-// Problem says that something could not be known. Not knowing is not the same as losing.
+// Problem records that some data could not be verified. This fails the run but does not count as data loss.
 func (f *Found) Problem(format string, args ...any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

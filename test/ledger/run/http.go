@@ -6,9 +6,9 @@ import (
 	"net/http"
 )
 
-// Handler serves the endpoint that ledger.Client speaks to: GET /ready and /report, POST /mark?name=, /mark/end
-// and /finish. What cannot be done now is 409 with the reason; not ready is 503 with what is waited for.
-func (b *Book) Handler() http.Handler {
+// Handler serves the API used by ledger.Client: GET /ready and /report, and POST /mark?name=, /mark/end and /finish. It
+// returns 409 for a request that is invalid in the current state, and 503 when not ready.
+func (b *Runner) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
 		if waiting := b.Ready(); waiting != "" {
@@ -44,9 +44,9 @@ func conflict(w http.ResponseWriter, err error) {
 	}
 }
 
-func (b *Book) answer(w http.ResponseWriter, value any) {
+func (b *Runner) answer(w http.ResponseWriter, value any) {
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(value); err != nil {
-		b.Log.Info("the caller went away", "error", err)
+		b.Log.Info("writing the response failed", "error", err)
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// journal writes one line per acknowledgement. It is for people who look into a fault afterwards; nothing is
-// read from it.
+// journal logs one line per acknowledgement for debugging. The ledger never reads it.
 type journal struct {
 	mu     sync.Mutex
 	to     io.Writer

@@ -17,7 +17,7 @@ type change struct {
 }
 
 // Mark begins a change.
-func (b *Book) Mark(name string) error {
+func (b *Runner) Mark(name string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch last := len(b.changes) - 1; {
@@ -35,7 +35,7 @@ func (b *Book) Mark(name string) error {
 }
 
 // EndMark ends the open change.
-func (b *Book) EndMark() error {
+func (b *Runner) EndMark() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	last := len(b.changes) - 1
@@ -46,24 +46,24 @@ func (b *Book) EndMark() error {
 	return nil
 }
 
-// Ready returns what is waited for before the first success of every lane; empty when all had it.
-func (b *Book) Ready() string {
+// Ready returns "" once every tracker has had a success, and otherwise describes what is pending.
+func (b *Runner) Ready() string {
 	b.mu.Lock()
 	waiting := b.waiting
 	b.mu.Unlock()
 	if waiting != "" {
 		return waiting
 	}
-	for _, lane := range b.lanes {
-		if !lane.begun() {
-			return "the first success of " + lane.what
+	for _, tracker := range b.trackers {
+		if !tracker.begun() {
+			return "the first success of " + tracker.what
 		}
 	}
 	return ""
 }
 
-// Report returns the last report when there is one, else what is known now.
-func (b *Book) Report() ledger.Report {
+// Report returns the final report, or an interim one before Finish.
+func (b *Runner) Report() ledger.Report {
 	b.mu.Lock()
 	final := b.final
 	b.mu.Unlock()
@@ -75,8 +75,8 @@ func (b *Book) Report() ledger.Report {
 	return report
 }
 
-// counts is the part of the report that needs no comparison.
-func (b *Book) counts() ledger.Report {
+// counts builds a report from the current records, without a verdict.
+func (b *Runner) counts() ledger.Report {
 	b.mu.Lock()
 	changes, stopped := slices.Clone(b.changes), b.stopped
 	b.mu.Unlock()
@@ -92,15 +92,15 @@ func (b *Book) counts() ledger.Report {
 		report.Harmless = append(report.Harmless, ledger.Count{Name: name})
 	}
 	whole := change{name: "(whole run)", from: now, to: now, open: stopped == 0}
-	for _, lane := range b.lanes {
-		lane.mu.Lock()
-		if len(lane.acked) > 0 {
-			whole.from = min(whole.from, lane.acked[0])
+	for _, tracker := range b.trackers {
+		tracker.mu.Lock()
+		if len(tracker.acked) > 0 {
+			whole.from = min(whole.from, tracker.acked[0])
 		}
-		if lane.abandoned != "" {
-			report.Problems = append(report.Problems, lane.what+": "+lane.abandoned)
+		if tracker.abandoned != "" {
+			report.Problems = append(report.Problems, tracker.what+": "+tracker.abandoned)
 		}
-		lane.mu.Unlock()
+		tracker.mu.Unlock()
 	}
 	if err := b.journal.err(); err != nil {
 		report.Problems = append(report.Problems, fmt.Sprintf("the journal is incomplete: %v", err))
@@ -114,16 +114,16 @@ func (b *Book) counts() ledger.Report {
 	return report
 }
 
-// measure says what happened in a change.
-func (b *Book) measure(c change, now time.Duration) ledger.Change {
+// measure returns the statistics of a change.
+func (b *Runner) measure(c change, now time.Duration) ledger.Change {
 	if c.open {
 		c.to = now
 	}
 	m := ledger.Change{Name: c.name, Begin: b.start.Add(c.from), Open: c.open, Seconds: (c.to - c.from).Seconds()}
 	var gaps, latencies []time.Duration
 	counts := map[string]uint64{}
-	for _, lane := range b.lanes {
-		g, l := lane.measure(c, &m, counts)
+	for _, tracker := range b.trackers {
+		g, l := tracker.measure(c, &m, counts)
 		gaps, latencies = append(gaps, g...), append(latencies, l...)
 	}
 	m.Gaps, m.Latency = ledger.Summarise(gaps), ledger.SummariseLatencies(latencies)

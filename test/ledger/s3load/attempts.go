@@ -9,18 +9,18 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
-// attempts is a retryer that knows what became of every attempt at one write, which may be several requests.
+// attempts is a retryer that observes every failed request of one write.
 type attempts struct {
 	aws.RetryerV2
 	failed func(error)
-	// doubtful says that one was sent and not answered in a way that says that it was not done.
+	// doubtful is true if a failed request may still have been applied.
 	doubtful bool
 }
 
-// with has a request's attempts noted.
+// with installs the retryer for one operation.
 func (a *attempts) with(o *s3.Options) { o.Retryer = a }
 
-// IsErrorRetryable implements aws.Retryer. It is asked once for each attempt that failed.
+// IsErrorRetryable implements aws.Retryer. The SDK calls it once per failed attempt.
 func (a *attempts) IsErrorRetryable(err error) bool {
 	a.failed(err)
 	a.note(err)
@@ -29,7 +29,7 @@ func (a *attempts) IsErrorRetryable(err error) bool {
 
 func (a *attempts) note(err error) { a.doubtful = a.doubtful || !refused(err) }
 
-// refused says that a request was not carried out: it could not be sent, or was answered with a 4xx.
+// refused reports whether a request certainly had no effect: the dial failed or the status was 4xx.
 func refused(err error) bool {
 	var dial *net.OpError
 	if errors.As(err, &dial) && dial.Op == "dial" {
@@ -39,7 +39,7 @@ func refused(err error) bool {
 	return status >= 400 && status < 500
 }
 
-// statusOf is the status of the answer, 0 when there was none.
+// statusOf returns the HTTP status of err, or 0 if there was no response.
 func statusOf(err error) int {
 	var response *smithyhttp.ResponseError
 	if errors.As(err, &response) && response.Response != nil && response.Response.Response != nil {

@@ -12,26 +12,25 @@ import (
 )
 
 const (
-	inlineLimit = 3072    // Garage keeps what is shorter in the object's row
+	inlineLimit = 3072    // Garage stores smaller objects inline in the metadata
 	blockSize   = 1 << 20 // Garage's default: longer objects have more than one block
 	smallest    = 128     // leaves room for the first line
 	onePiece    = 32 << 10
 	partSize    = 384 << 10
 )
 
-// shape is how a write is made: in one PUT of size bytes, or in several parts.
+// shape describes a write as a single PUT or a multipart upload.
 type shape struct {
 	size  int
 	parts []int // sizes; empty for a PUT
 }
 
-// seed is different for each write; nothing else about a write is random.
+// seed determines the shape and content of a write.
 func seed(key string, sequence uint64) [32]byte {
 	return sha256.Sum256(fmt.Appendf(nil, "%s %d", key, sequence))
 }
 
-// shapeOf is the shape of a write: of 100, 32 are kept in the row, 64 are one block, 2 are more than one block and
-// 2 are multipart uploads of three parts, in which a part, too, may be small.
+// shapeOf returns the shape of a write: 32% inline, 64% one block, 2% several blocks and 2% three-part uploads.
 func shapeOf(key string, sequence uint64) shape {
 	s := seed(key, sequence)
 	choice, number := binary.BigEndian.Uint32(s[0:])%100, func(at, from, to int) int {
@@ -49,7 +48,7 @@ func shapeOf(key string, sequence uint64) shape {
 	return shape{size: parts[0] + parts[1] + parts[2], parts: parts}
 }
 
-// content is what a write puts under its key: a line with key, sequence and size, then what follows from them.
+// content returns the body of a write: a line with the key, sequence and size, followed by deterministic random bytes.
 func content(key string, sequence uint64) []byte {
 	size := shapeOf(key, sequence).size
 	whole := make([]byte, size)
@@ -64,13 +63,13 @@ func firstLine(key string, sequence uint64, size int) string {
 
 func fill(key string, sequence uint64) *rand.ChaCha8 { return rand.NewChaCha8(seed(key, sequence)) }
 
-// corruption says what is wrong with a content.
+// corruption is the error for a body that matches no write.
 type corruption struct{ what string }
 
 func (c *corruption) Error() string { return c.what }
 
-// examine reads a content to its end and says of which write of the key it is. The error is a *corruption when it
-// is of none, and else what reading failed with.
+// examine verifies a body and returns the sequence of the write that produced it. The error is a *corruption or a read
+// error.
 func examine(from io.Reader, key string) (sequence uint64, err error) {
 	r := bufio.NewReaderSize(from, 4096)
 	line, err := r.ReadSlice('\n')
@@ -82,12 +81,12 @@ func examine(from io.Reader, key string) (sequence uint64, err error) {
 		return 0, &corruption{what: fmt.Sprintf("the content begins with %.60q", line)}
 	}
 	if want := shapeOf(key, sequence).size; size != want {
-		return 0, &corruption{what: fmt.Sprintf("the content of write %d says that it has %d bytes, it had %d", sequence, size, want)}
+		return 0, &corruption{what: fmt.Sprintf("the header of write %d declares %d bytes, want %d", sequence, size, want)}
 	}
 	return sequence, compare(r, fill(key, sequence), len(line), size)
 }
 
-// compare reads got from that offset to its end, which must be at size, and holds it against want.
+// compare checks got against want from offset at, and requires it to end at size.
 func compare(got io.Reader, want *rand.ChaCha8, at, size int) error {
 	have, wanted := make([]byte, 32<<10), make([]byte, 32<<10)
 	for at < size {
@@ -97,7 +96,7 @@ func compare(got io.Reader, want *rand.ChaCha8, at, size int) error {
 			return &corruption{what: fmt.Sprintf("the content differs after byte %d of %d", at, size)}
 		}
 		at += n
-		// An answer that is cut off on its way ends with another error than this.
+		// A broken connection returns a different error than io.EOF.
 		if errors.Is(err, io.EOF) && at < size {
 			return &corruption{what: fmt.Sprintf("the content ends after byte %d of %d", at, size)}
 		}
@@ -106,7 +105,7 @@ func compare(got io.Reader, want *rand.ChaCha8, at, size int) error {
 		}
 	}
 	if n, err := got.Read(have[:1]); n > 0 {
-		return &corruption{what: fmt.Sprintf("the content goes on after its %d bytes", size)}
+		return &corruption{what: fmt.Sprintf("the content is longer than %d bytes", size)}
 	} else if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}

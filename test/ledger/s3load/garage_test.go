@@ -21,7 +21,7 @@ import (
 
 const garagesVariable = "HOLDFAST_GARAGE_SERVERS"
 
-// garagePrograms are those that the environment names, by version.
+// garagePrograms yields the version and path of each Garage binary under test.
 func garagePrograms(t *testing.T) iter.Seq2[string, string] {
 	t.Helper()
 	list := os.Getenv(garagesVariable)
@@ -37,7 +37,7 @@ func garagePrograms(t *testing.T) iter.Seq2[string, string] {
 	}
 }
 
-// garage is one Garage process that keeps everything once, restarted at the same address and on the same disk.
+// garage is a single-node Garage cluster that keeps its address and disk across restarts.
 type garage struct {
 	binary, config string
 	s3, admin      string
@@ -49,10 +49,10 @@ const garageToken = "6d657472696373"
 
 var garages atomic.Int32
 
-// startGarage starts one with a layout, the bucket and an access key, which is set in the environment.
+// startGarage starts Garage with a layout and a bucket, and exports an access key to the environment.
 func startGarage(t *testing.T, binary string) *garage {
 	t.Helper()
-	// An address of this test process's own: nobody else's ports can be in the way, also between two starts.
+	// A loopback address per process avoids port conflicts, even during restarts.
 	ip := fmt.Sprintf("127.%d.%d.%d", 100+garages.Add(1), os.Getpid()/250%250, 1+os.Getpid()%250)
 	dir := t.TempDir()
 	g := &garage{binary: binary, config: filepath.Join(dir, "garage.toml"), s3: "http://" + ip + ":3900", admin: "http://" + ip + ":3903"}
@@ -116,11 +116,11 @@ func (g *garage) prepare(t *testing.T) {
 		Success map[string]struct{ NodeID string }
 	}
 	eventually(t, time.Minute, "Garage to answer", func(ctx context.Context) error {
-		return g.ask(ctx, "GetNodeInfo?node=self", nil, &node)
+		return g.callAdmin(ctx, "GetNodeInfo?node=self", nil, &node)
 	})
 	must := func(call string, body, reply any) {
 		t.Helper()
-		if err := g.ask(t.Context(), call, body, reply); err != nil {
+		if err := g.callAdmin(t.Context(), call, body, reply); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -131,8 +131,8 @@ func (g *garage) prepare(t *testing.T) {
 	must("UpdateClusterLayout", map[string]any{"roles": roles}, nil)
 	must("ApplyClusterLayout", map[string]any{"version": 1}, nil)
 	var made struct{ ID string }
-	eventually(t, time.Minute, "a bucket to be made", func(ctx context.Context) error {
-		return g.ask(ctx, "CreateBucket", map[string]any{"globalAlias": bucket}, &made)
+	eventually(t, time.Minute, "the bucket to be created", func(ctx context.Context) error {
+		return g.callAdmin(ctx, "CreateBucket", map[string]any{"globalAlias": bucket}, &made)
 	})
 	var key struct{ AccessKeyID, SecretAccessKey string }
 	must("CreateKey", map[string]any{"name": "ledger"}, &key)
@@ -143,8 +143,8 @@ func (g *garage) prepare(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", key.SecretAccessKey)
 }
 
-// ask calls the Admin API: a POST when there is a body.
-func (g *garage) ask(ctx context.Context, call string, body, reply any) error {
+// callAdmin calls the Admin API, using POST if there is a body.
+func (g *garage) callAdmin(ctx context.Context, call string, body, reply any) error {
 	method, content := http.MethodGet, []byte(nil)
 	if body != nil {
 		var err error
@@ -163,40 +163,20 @@ func (g *garage) ask(ctx context.Context, call string, body, reply any) error {
 		return err
 	}
 	defer response.Body.Close()
-	var said json.RawMessage
-	if err := json.NewDecoder(response.Body).Decode(&said); err != nil {
+	var received json.RawMessage
+	if err := json.NewDecoder(response.Body).Decode(&received); err != nil {
 		return fmt.Errorf("%s: %s: %w", call, response.Status, err)
 	}
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s: %s", call, response.Status, said)
+		return fmt.Errorf("%s: %s: %s", call, response.Status, received)
 	}
 	if reply == nil {
 		return nil
 	}
-	return json.Unmarshal(said, reply)
+	return json.Unmarshal(received, reply)
 }
 
-// eventually repeats a check until it returns nil.
-func eventually(t *testing.T, bound time.Duration, what string, check func(context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), bound)
-	defer cancel()
-	for {
-		attempt, done := context.WithTimeout(ctx, 5*time.Second)
-		err := check(attempt)
-		done()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("%s: not within %s: %v", what, bound, err)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-}
-
-// The same on real servers as on the one in memory.
+// TestGarage runs the in-memory scenarios against real servers.
 func TestGarage(t *testing.T) {
 	for version, binary := range garagePrograms(t) {
 		t.Run(version, func(t *testing.T) { onGarage(t, startGarage(t, binary)) })
@@ -212,7 +192,7 @@ func onGarage(t *testing.T, g *garage) {
 	t.Run("restarts under load", func(t *testing.T) { restarts(t, s, g) })
 }
 
-// restarts stops the server and kills it while everything goes on.
+// restarts restarts the server under load, first with SIGTERM and then with SIGKILL.
 func restarts(t *testing.T, s *service, g *garage) {
 	t.Helper()
 	client := s.startRun(t, nil)

@@ -6,21 +6,23 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// promise is what is known of a key at one moment. The zero promise is that of a key that was never written.
-type promise struct {
-	// acked is the number of the last acknowledged write, and deleted the number of the last deletion that was sent
-	// and not refused; 0 for none. last is the number of the last write that was sent and not refused.
+// keyState is a snapshot of the writes to a key. The zero value means never written.
+type keyState struct {
+	// acked is the number of the last acknowledged write. last and deleted are the last write and the last deletion
+	// that were sent and not refused. Zero means none.
 	acked, last, deleted uint64
 }
 
-// absent says that the last acknowledged write was a deletion, or that there was none.
-func (p promise) absent() bool { return p.deleted == p.acked }
+// absent reports whether the last acknowledged write was a deletion, or there was none.
+func (p keyState) absent() bool { return p.deleted == p.acked }
 
-// mayBeAbsent says that no answer but one with content is wrong for a request that began at floor.
-func mayBeAbsent(floor, ceiling promise) bool { return floor.absent() || ceiling.deleted > floor.acked }
+// mayBeAbsent reports whether "no such key" is valid for a read that started at floor and ended at ceiling.
+func mayBeAbsent(floor, ceiling keyState) bool {
+	return floor.absent() || ceiling.deleted > floor.acked
+}
 
-// sizes are those that the key may have in a list, none when it must not be in it, for a key that is at rest.
-func (p promise) sizes(key string) []int {
+// sizes returns the valid listed sizes of a key after writing has stopped. It is empty if the key must not be listed.
+func (p keyState) sizes(key string) []int {
 	var sizes []int
 	if p.acked > 0 && !p.absent() {
 		sizes = append(sizes, shapeOf(key, p.acked).size)
@@ -31,16 +33,16 @@ func (p promise) sizes(key string) []int {
 	return sizes
 }
 
-// answer is what a key was read as: absent, or damaged in some way, or the content of a write.
+// answer is the result of a read: absent, corrupted, or the body of one write.
 type answer struct {
 	absent   bool
 	damage   string
 	sequence uint64
 }
 
-// judge holds an answer against what was known when the request began, and when the answer had ended. The kind is
-// empty when the answer is right.
-func judge(floor, ceiling promise, a answer) (kind ledger.Kind, detail string) {
+// judge checks a read against the key's state at its start (floor) and end (ceiling). kind is empty if the read is
+// valid.
+func judge(floor, ceiling keyState, a answer) (kind ledger.Kind, detail string) {
 	switch {
 	case a.damage != "":
 		return ledger.Corrupted, a.damage

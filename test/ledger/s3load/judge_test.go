@@ -19,14 +19,14 @@ import (
 )
 
 var (
-	never     = promise{}
-	put       = promise{acked: 3, last: 3}
-	putAgain  = promise{acked: 4, last: 4}
-	overwrite = promise{acked: 3, last: 4}
-	deletion  = promise{acked: 3, last: 4, deleted: 4}
-	gone      = promise{acked: 4, last: 4, deleted: 4}
-	recreated = promise{acked: 5, last: 5, deleted: 4}
-	recreates = promise{acked: 4, last: 5, deleted: 4}
+	never     = keyState{}
+	put       = keyState{acked: 3, last: 3}
+	putAgain  = keyState{acked: 4, last: 4}
+	overwrite = keyState{acked: 3, last: 4}
+	deletion  = keyState{acked: 3, last: 4, deleted: 4}
+	gone      = keyState{acked: 4, last: 4, deleted: 4}
+	recreated = keyState{acked: 5, last: 5, deleted: 4}
+	recreates = keyState{acked: 4, last: 5, deleted: 4}
 )
 
 func write(sequence uint64) answer { return answer{sequence: sequence} }
@@ -34,14 +34,14 @@ func write(sequence uint64) answer { return answer{sequence: sequence} }
 func TestJudgeAnswers(t *testing.T) {
 	none := answer{absent: true}
 	cases := map[string]struct {
-		floor, ceiling promise
+		floor, ceiling keyState
 		answer         answer
 		want           ledger.Kind
 	}{
 		"what was acknowledged":                                      {put, put, write(3), ""},
 		"nothing of a key that was never written":                    {never, never, none, ""},
-		"nothing while the first write is sent":                      {never, promise{last: 1}, none, ""},
-		"the first write before its reply":                           {never, promise{last: 1}, write(1), ""},
+		"nothing while the first write is sent":                      {never, keyState{last: 1}, none, ""},
+		"the first write before its reply":                           {never, keyState{last: 1}, write(1), ""},
 		"gone":                                                       {put, put, none, ledger.Lost},
 		"gone while it is overwritten":                               {put, overwrite, none, ledger.Lost},
 		"the write before":                                           {put, put, write(2), ledger.Stale},
@@ -79,40 +79,40 @@ func TestJudgeAnswers(t *testing.T) {
 func TestSizesInAList(t *testing.T) {
 	size := func(sequence uint64) int { return shapeOf("k", sequence).size }
 	cases := map[string]struct {
-		so   promise
-		want []int
+		history keyState
+		want    []int
 	}{
-		"never written":           {so: never},
-		"written":                 {so: put, want: []int{size(3)}},
-		"overwriting unanswered":  {so: overwrite, want: []int{size(3), size(4)}},
-		"deletion unanswered":     {so: deletion, want: []int{size(3)}},
-		"deleted":                 {so: gone},
-		"written again":           {so: recreated, want: []int{size(5)}},
-		"writing again":           {so: recreates, want: []int{size(5)}},
-		"first write unanswered":  {so: promise{last: 1}, want: []int{size(1)}},
-		"deletion after creation": {so: promise{acked: 1, last: 2, deleted: 2}, want: []int{size(1)}},
+		"never written":           {history: never},
+		"written":                 {history: put, want: []int{size(3)}},
+		"overwriting unanswered":  {history: overwrite, want: []int{size(3), size(4)}},
+		"deletion unanswered":     {history: deletion, want: []int{size(3)}},
+		"deleted":                 {history: gone},
+		"written again":           {history: recreated, want: []int{size(5)}},
+		"writing again":           {history: recreates, want: []int{size(5)}},
+		"first write unanswered":  {history: keyState{last: 1}, want: []int{size(1)}},
+		"deletion after creation": {history: keyState{acked: 1, last: 2, deleted: 2}, want: []int{size(1)}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(c.want, c.so.sizes("k")); diff != "" {
+			if diff := cmp.Diff(c.want, c.history.sizes("k")); diff != "" {
 				t.Errorf("sizes (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// Whatever writes are sent and whatever becomes of them: what a linearisable store would answer is right, and what
-// was acknowledged to be replaced before the request began is wrong.
+// For any sequence of writes and outcomes, judge must accept exactly the results that a linearizable store could
+// return.
 func TestJudgeAgainstAStore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := &object{key: "k"}
-		var states []answer // what the store held after each write that was not refused, by its number
+		var states []answer // the state after each write that was not refused
 		states = append(states, answer{absent: true})
-		var floor promise
+		var floor keyState
 		from := 0
 		for n := range rapid.IntRange(1, 12).Draw(t, "writes") {
 			if n == 0 || rapid.Bool().Draw(t, "the request begins here") {
-				floor, from = o.promise(), len(states)-1
+				floor, from = o.keyState(), len(states)-1
 			}
 			del := rapid.Bool().Draw(t, "deletes")
 			sequence := o.begin(del)
@@ -135,7 +135,7 @@ func TestJudgeAgainstAStore(t *testing.T) {
 				break
 			}
 		}
-		ceiling := o.promise()
+		ceiling := o.keyState()
 		held := states[from:]
 		for i, a := range states {
 			kind, detail := judge(floor, ceiling, a)
@@ -166,13 +166,13 @@ func TestContentIsExamined(t *testing.T) {
 		"end with the last bytes":   {from: iotest.DataErrReader(strings.NewReader(string(body(7)))), want: 7},
 		"of an earlier write":       {from: strings.NewReader(string(body(6))), want: 6},
 		"first byte changed":        {from: strings.NewReader(string(changed(0))), err: "the content begins with"},
-		"number changed":            {from: strings.NewReader(string(changed(len(key) + 1))), err: "says that it has"},
+		"number changed":            {from: strings.NewReader(string(changed(len(key) + 1))), err: "declares"},
 		"a byte changed":            {from: strings.NewReader(string(changed(100))), err: "the content differs"},
 		"last byte changed":         {from: strings.NewReader(string(changed(-1))), err: "the content differs"},
 		"cut off":                   {from: strings.NewReader(string(body(7)[:100])), err: "the content ends after byte 100"},
 		"cut off in the first line": {from: strings.NewReader(string(body(7)[:10])), err: "the content begins with"},
 		"empty":                     {from: strings.NewReader(""), err: "the content begins with"},
-		"too long":                  {from: strings.NewReader(string(body(7)) + "x"), err: "the content goes on"},
+		"too long":                  {from: strings.NewReader(string(body(7)) + "x"), err: "the content is longer"},
 		"of another key":            {from: strings.NewReader(string(content("ledger/0/000002", 7))), err: "the content begins with"},
 		"no line at all":            {from: strings.NewReader(strings.Repeat("x", 10000)), err: "the content begins with"},
 		"broken off":                {from: io.MultiReader(strings.NewReader(string(body(7)[:100])), iotest.ErrReader(broken)), err: broken.Error()},
@@ -186,7 +186,7 @@ func TestContentIsExamined(t *testing.T) {
 				t.Fatalf("error %v, want %q", err, c.err)
 			}
 			if err == nil && sequence != c.want {
-				t.Errorf("it is of write %d, want %d", sequence, c.want)
+				t.Errorf("got write %d, want %d", sequence, c.want)
 			}
 			_, corrupt := errors.AsType[*corruption](err)
 			if brokenOff := strings.HasPrefix(name, "broken off"); err != nil && corrupt == brokenOff {
@@ -196,7 +196,7 @@ func TestContentIsExamined(t *testing.T) {
 	}
 }
 
-// Every sort of content that Garage stores differently is written, and often enough.
+// The generated writes must cover each of Garage's storage paths.
 func TestShapes(t *testing.T) {
 	counts := map[string]int{}
 	for sequence := range uint64(10000) {

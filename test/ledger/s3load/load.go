@@ -15,12 +15,12 @@ import (
 )
 
 type load struct {
-	book    *run.Book
+	runner  *run.Runner
 	config  Config
 	access  access
 	client  *s3.Client // for writes
 	retryer aws.RetryerV2
-	believe time.Duration // see believeAfter
+	confirm time.Duration // see confirmAfter
 	page    int32         // see page
 
 	writers []*writer
@@ -28,13 +28,13 @@ type load struct {
 	members []*members
 }
 
-// New checks the configuration and connects to nothing yet.
-func New(config Config, log *slog.Logger) (*run.Book, error) {
+// New validates config and returns a runner. It does not connect.
+func New(config Config, log *slog.Logger) (*run.Runner, error) {
 	l, err := newLoad(config, log)
 	if err != nil {
 		return nil, err
 	}
-	return l.book, nil
+	return l.runner, nil
 }
 
 func newLoad(config Config, log *slog.Logger) (*load, error) {
@@ -52,16 +52,16 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 			ledger.Doubled, ledger.Foreign,
 		},
 	}
-	l := &load{book: run.New(config.Config, terms, log), config: config, access: access, client: config.client(access, config.urls()...), believe: believeAfter, page: page}
+	l := &load{runner: run.New(config.Config, terms, log), config: config, access: access, client: config.client(access, config.urls()...), confirm: confirmAfter, page: page}
 	retryer, ok := l.client.Options().Retryer.(aws.RetryerV2)
 	if !ok {
 		return nil, fmt.Errorf("the S3 client's retryer is a %T", l.client.Options().Retryer)
 	}
 	l.retryer = retryer
-	l.book.Carry(l)
+	l.runner.SetWorkload(l)
 	for i := range config.Writers {
 		prefix := fmt.Sprintf("%s/%d", config.Name, i)
-		l.writers = append(l.writers, &writer{Lane: l.book.Lane(prefix, "writer "+prefix), load: l, prefix: prefix, random: rand.NewChaCha8(seed("writer", uint64(i)))})
+		l.writers = append(l.writers, &writer{Tracker: l.runner.Tracker(prefix, "writer "+prefix), load: l, prefix: prefix, random: rand.NewChaCha8(seed("writer", uint64(i)))})
 	}
 	for i, url := range config.readURLs() {
 		behind, err := newMembers(l, url)
@@ -69,18 +69,18 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 			return nil, err
 		}
 		l.members = append(l.members, behind)
-		l.readers = append(l.readers, &reader{Lane: l.book.Aside("reading through " + url), load: l, members: behind, random: rand.NewChaCha8(seed("reader", uint64(i)))})
+		l.readers = append(l.readers, &reader{Tracker: l.runner.UnlistedTracker("reading through " + url), load: l, members: behind, random: rand.NewChaCha8(seed("reader", uint64(i)))})
 	}
 	return l, nil
 }
 
-// SetUp waits until the bucket answers, and looks that there is nothing under the name.
+// SetUp waits until the bucket is reachable and checks that the key prefix is empty.
 func (l *load) SetUp(ctx context.Context) error {
 	what := fmt.Sprintf("bucket %s at %s", l.config.Bucket, l.config.URL)
-	return l.book.Until(ctx, what, func(ctx context.Context) error {
+	return l.runner.Until(ctx, what, func(ctx context.Context) error {
 		prefix := l.config.Name + "/"
 		listed, err := l.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &l.config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(1)}, func(o *s3.Options) {
-			o.Retryer = aws.NopRetryer{} // Until repeats, and says why
+			o.Retryer = aws.NopRetryer{} // Until retries and reports the error
 		})
 		if err != nil {
 			return err
@@ -92,7 +92,7 @@ func (l *load) SetUp(ctx context.Context) error {
 	})
 }
 
-// Writers are those of objects, and the readers: these have nothing to do once nobody writes.
+// Writers returns the writers and also the readers, so that both stop together.
 func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	var all []func(context.Context, <-chan struct{})
 	for _, w := range l.writers {
@@ -104,7 +104,7 @@ func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	return all
 }
 
-// Watchers are none.
+// Watchers returns nil.
 func (l *load) Watchers() []func(context.Context) { return nil }
 
 // Close does nothing: idle connections end by themselves.

@@ -15,17 +15,17 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// found is a finding of the comparison on the last acknowledged write of a key.
-func found(kind ledger.Kind, o *object, member *way) ledger.Finding {
-	f := ledger.Finding{Kind: kind, Stream: bucket, Sequence: o.promise().acked, ID: o.key, Count: 1}
+// found returns the expected finding for a key's last acknowledged write.
+func found(kind ledger.Kind, o *object, member *proxy) ledger.Finding {
+	f := ledger.Finding{Kind: kind, Stream: bucket, Sequence: o.keyState().acked, ID: o.key, Count: 1}
 	if member != nil {
 		f.Endpoint = member.url
 	}
 	return f
 }
 
-// tampering does something behind the ledger's back and returns what must be found. Where it is found through
-// both members either may have been the first.
+// tampering injects a fault and returns the expected findings. They have no endpoint if either member can detect the
+// fault first.
 type tampering func(x scene) []ledger.Finding
 
 // scene is a service and a load on it.
@@ -41,7 +41,7 @@ func (x scene) delete(o *object)                      { x.Helper(); x.load.delet
 func (x scene) put(key string, body []byte)           { x.Helper(); x.service.put(x.T, key, body) }
 func (x scene) remove(key string)                     { x.Helper(); x.service.remove(x.T, key) }
 func (x scene) overwrite(o *object) {
-	x.load.writers[0].carryOut(x.Context(), intent{object: o, name: overwritten})
+	x.load.writers[0].execute(x.Context(), intent{object: o, name: overwritten})
 }
 
 func one(f ledger.Finding) []ledger.Finding { return []ledger.Finding{f} }
@@ -74,7 +74,7 @@ var tamperings = map[string]tampering{
 	"a byte is changed in the second block": func(x scene) []ledger.Finding {
 		o := x.keyBefore(func(s shape) bool { return s.size > blockSize })
 		x.overwrite(o)
-		body := content(o.key, o.promise().acked)
+		body := content(o.key, o.keyState().acked)
 		body[blockSize+1] ^= 1
 		x.put(o.key, body)
 		return one(found(ledger.Corrupted, o, nil))
@@ -97,7 +97,7 @@ var tamperings = map[string]tampering{
 		x.put(o.key, content(o.key, 2))
 		return one(found(ledger.Returned, o, nil))
 	},
-	"a strange key": func(x scene) []ledger.Finding {
+	"an unknown key": func(x scene) []ledger.Finding {
 		x.put(x.load.config.Name+"/strange", []byte("hello"))
 		return one(ledger.Finding{Kind: ledger.Foreign, Stream: bucket, ID: x.load.config.Name + "/strange", Count: 1})
 	},
@@ -134,7 +134,7 @@ var tamperings = map[string]tampering{
 		}))
 		return one(found(ledger.StillListed, o, x.members[0]))
 	},
-	"one member says that there is no such key": func(x scene) []ledger.Finding {
+	"one member returns NoSuchKey": func(x scene) []ledger.Finding {
 		o := x.key(1)
 		x.members[1].set(only(http.MethodGet, o.key, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
 			w.WriteHeader(http.StatusNotFound)
@@ -171,7 +171,7 @@ var tamperings = map[string]tampering{
 	},
 }
 
-// tamper does each tampering to a service of its own load, and wants it found, and nothing else.
+// tamper runs each tampering on a new workload and checks for exactly its findings.
 func tamper(t *testing.T, s *service) {
 	t.Helper()
 	for name, do := range tamperings {
@@ -188,8 +188,8 @@ func tamper(t *testing.T, s *service) {
 	}
 }
 
-// expect compares what was found, and requires that each finding is explained, and says when and through whom. The
-// endpoint is compared where it can be known.
+// expect compares the findings and requires each to have a detail, time and endpoint. The endpoint is compared only if
+// want has one.
 func expect(t *testing.T, report ledger.Report, want []ledger.Finding) {
 	t.Helper()
 	for i, f := range report.Findings {
@@ -206,32 +206,30 @@ func expect(t *testing.T, report ledger.Report, want []ledger.Finding) {
 	}
 }
 
-// The ledger is believed because of these: it reports nothing where nothing is wrong, and exactly what was done
-// behind its back where something is.
 func TestTampering(t *testing.T) { tamper(t, inMemory(t)) }
 
-// shortly is too short for a write that is never answered.
-func shortly(t *testing.T) context.Context {
+// shortContext ends the retries of a write that is never answered.
+func shortContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// wayOfWriting is a kind of write, and the requests that do it.
-type wayOfWriting struct {
+// writeKind describes a type of write and its HTTP method.
+type writeKind struct {
 	method   string
 	shape    func(shape) bool
 	deletion bool
 }
 
-var waysOfWriting = map[string]wayOfWriting{
+var writeKinds = map[string]writeKind{
 	"put":        {method: http.MethodPut, shape: func(s shape) bool { return len(s.parts) == 0 }},
 	"deletion":   {method: http.MethodDelete, shape: func(shape) bool { return true }, deletion: true},
 	"completion": {method: http.MethodPost, shape: func(s shape) bool { return len(s.parts) > 0 }},
 }
 
-var waysOfNotAnswering = map[string]struct {
+var failureModes = map[string]struct {
 	tamper func(http.ResponseWriter, *http.Request, http.Handler) bool
 	counts []ledger.Count
 }{
@@ -240,19 +238,19 @@ var waysOfNotAnswering = map[string]struct {
 	"failed":         {tamper: fail, counts: []ledger.Count{{Name: happened}, {Name: didNot, Number: 1}, {Name: readThrough, Number: 2}}},
 }
 
-// unanswered tries writes whose requests or replies are lost, and wants to be told that either state is right, that
-// no other is, and what became of them.
+// unanswered drops requests or replies. The ledger must accept the old and the new state, reject any other, and count
+// the outcome.
 func unanswered(t *testing.T, s *service) {
 	t.Helper()
-	for name, write := range waysOfWriting {
-		for how, c := range waysOfNotAnswering {
+	for name, write := range writeKinds {
+		for how, c := range failureModes {
 			t.Run(name+" "+how, func(t *testing.T) {
 				l := s.load(t)
 				o := l.writeUnanswered(t, s, write, c.tamper)
 				report := l.compare(t)
 				expect(t, report, nil)
 				if diff := cmp.Diff(c.counts, report.Harmless); diff != "" {
-					t.Errorf("what became of it (-want +got):\n%s", diff)
+					t.Errorf("outcomes (-want +got):\n%s", diff)
 				}
 				if report.Whole.Retries < 2 || report.Whole.Errors != 1 {
 					t.Errorf("%d retries, %d errors", report.Whole.Retries, report.Whole.Errors)
@@ -267,28 +265,27 @@ func unanswered(t *testing.T, s *service) {
 }
 
 // writeUnanswered does one write none of whose attempts is answered.
-func (l *load) writeUnanswered(t *testing.T, s *service, write wayOfWriting, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool) *object {
+func (l *load) writeUnanswered(t *testing.T, s *service, write writeKind, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool) *object {
 	t.Helper()
 	o := l.keyBefore(t, write.shape)
-	before := o.promise()
+	before := o.keyState()
 	for _, m := range s.members {
 		m.set(func(w http.ResponseWriter, r *http.Request, pass http.Handler) bool {
-			begins := r.URL.Query().Has("uploads") // only the last request of an upload makes the object
+			begins := r.URL.Query().Has("uploads") // only the completion creates the object
 			return r.Method == write.method && !begins && tamper(w, r, pass)
 		})
 	}
-	l.writers[0].carryOut(shortly(t), intent{object: o, name: overwritten, deletion: write.deletion})
-	if so := o.promise(); so.acked != before.acked || so.last != before.last+1 || !o.rests() {
-		t.Fatalf("before %+v, now %+v, rests %t", before, so, o.rests())
+	l.writers[0].execute(shortContext(t), intent{object: o, name: overwritten, deletion: write.deletion})
+	if history := o.keyState(); history.acked != before.acked || history.last != before.last+1 || !o.isFrozen() {
+		t.Fatalf("before %+v, now %+v, frozen %t", before, history, o.isFrozen())
 	}
 	return o
 }
 
 func TestUnansweredWrites(t *testing.T) { unanswered(t, inMemory(t)) }
 
-// When replies are lost and a repeat is answered, the write is acknowledged, and is the last one of its key: the
-// first attempt may still be on its way.
-func TestRepeatedWriteIsTheLastOfItsKey(t *testing.T) {
+// A write that succeeds on retry freezes its key, because the first attempt may still be in flight.
+func TestRetriedWriteFreezesKey(t *testing.T) {
 	s := inMemory(t)
 	l := s.load(t)
 	o := l.key(t, 1)
@@ -299,9 +296,9 @@ func TestRepeatedWriteIsTheLastOfItsKey(t *testing.T) {
 			return lost <= 4 && loseReply(w, r, pass)
 		}))
 	}
-	l.writers[0].carryOut(t.Context(), intent{object: o, name: overwritten})
-	if so := o.promise(); so.acked != 2 || !o.rests() {
-		t.Errorf("%+v, rests %t", so, o.rests())
+	l.writers[0].execute(t.Context(), intent{object: o, name: overwritten})
+	if history := o.keyState(); history.acked != 2 || !o.isFrozen() {
+		t.Errorf("%+v, frozen %t", history, o.isFrozen())
 	}
 	next := l.key(t, 1)
 	for range 20 {
@@ -311,12 +308,12 @@ func TestRepeatedWriteIsTheLastOfItsKey(t *testing.T) {
 	}
 	report := l.compare(t)
 	expect(t, report, nil)
-	if whole := report.Whole; whole.Retries != 4 || whole.Errors != 0 || whole.Acknowledged != 3 || next.rests() {
+	if whole := report.Whole; whole.Retries != 4 || whole.Errors != 0 || whole.Acknowledged != 3 || next.isFrozen() {
 		t.Errorf("%+v", whole)
 	}
 }
 
-// A write that was refused did not happen, and its key goes on.
+// A refused write has no effect, so its key stays writable.
 func TestRefusedWrite(t *testing.T) {
 	s := inMemory(t)
 	l := s.load(t)
@@ -324,17 +321,17 @@ func TestRefusedWrite(t *testing.T) {
 	for _, m := range s.members {
 		m.set(only(http.MethodDelete, o.key, refuse))
 	}
-	l.writers[0].carryOut(t.Context(), intent{object: o, name: deleted, deletion: true})
-	if so, want := o.promise(), (promise{acked: 1, last: 1}); so != want || o.rests() {
-		t.Errorf("%+v, rests %t", so, o.rests())
+	l.writers[0].execute(t.Context(), intent{object: o, name: deleted, deletion: true})
+	if history, want := o.keyState(), (keyState{acked: 1, last: 1}); history != want || o.isFrozen() {
+		t.Errorf("%+v, frozen %t", history, o.isFrozen())
 	}
 	expect(t, l.compare(t), nil)
 	s.remove(t, o.key)
 	expect(t, l.compare(t), one(found(ledger.Lost, o, nil)))
 }
 
-// A refusal says nothing about the attempt before it that went unanswered: such as "no such upload" when that one had
-// completed it.
+// A refusal does not resolve an earlier unanswered attempt. For example, "no such upload" can mean that the earlier
+// attempt completed it.
 func TestRefusalAfterALostReply(t *testing.T) {
 	s := inMemory(t)
 	l := s.load(t)
@@ -349,31 +346,31 @@ func TestRefusalAfterALostReply(t *testing.T) {
 			return loseReply(w, r, pass)
 		}))
 	}
-	l.writers[0].carryOut(t.Context(), intent{object: o, name: deleted, deletion: true})
-	if so, want := o.promise(), (promise{acked: 1, last: 2, deleted: 2}); so != want || !o.rests() {
-		t.Errorf("%+v, rests %t", so, o.rests())
+	l.writers[0].execute(t.Context(), intent{object: o, name: deleted, deletion: true})
+	if history, want := o.keyState(), (keyState{acked: 1, last: 2, deleted: 2}); history != want || !o.isFrozen() {
+		t.Errorf("%+v, frozen %t", history, o.isFrozen())
 	}
 	expect(t, l.compare(t), nil)
 }
 
-// An unanswered write that one member shows has happened, whatever the others say.
+// An unanswered write counts as applied if any member returns it.
 func TestUnansweredWriteThatOneMemberShows(t *testing.T) {
 	s := inMemory(t)
 	l := s.load(t)
-	o := l.writeUnanswered(t, s, waysOfWriting["put"], loseReply)
+	o := l.writeUnanswered(t, s, writeKinds["put"], loseReply)
 	s.members[0].set(untouched)
 	s.members[1].set(only(http.MethodGet, o.key, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
-		_, _ = w.Write(content(o.key, o.promise().acked))
+		_, _ = w.Write(content(o.key, o.keyState().acked))
 		return true
 	}))
 	report := l.compare(t)
 	expect(t, report, nil)
 	if diff := cmp.Diff(ledger.Count{Name: happened, Number: 1}, report.Harmless[0]); diff != "" {
-		t.Errorf("what became of it (-want +got):\n%s", diff)
+		t.Errorf("outcomes (-want +got):\n%s", diff)
 	}
 }
 
-// With the bucket everything in it is lost, and nothing that was deleted before.
+// A missing bucket loses every key except those already deleted.
 func TestBucketIsGone(t *testing.T) {
 	s := inMemory(t)
 	l := s.load(t)
@@ -393,8 +390,8 @@ func TestBucketIsGone(t *testing.T) {
 	}
 }
 
-// Attempts go to the next endpoint, so that one that is gone costs a repeat and no write.
-func TestOneOfTwoIsGone(t *testing.T) {
+// Attempts rotate through the endpoints, so a dead endpoint causes only retries.
+func TestWritesFailOverToNextEndpoint(t *testing.T) {
 	s := inMemory(t)
 	s.bound = time.Second
 	l := s.load(t)
@@ -402,7 +399,7 @@ func TestOneOfTwoIsGone(t *testing.T) {
 	for range 5 {
 		l.key(t, 1)
 	}
-	if retries := l.book.Report().Whole.Retries; retries < 2 {
+	if retries := l.runner.Report().Whole.Retries; retries < 2 {
 		t.Errorf("%d attempts went to the one that is gone", retries)
 	}
 	report := l.compare(t)
@@ -412,7 +409,7 @@ func TestOneOfTwoIsGone(t *testing.T) {
 	}
 }
 
-// TestFirstKeys: some keys are made at once, and then nothing until the interval is over.
+// The initial keys are created without waiting for the interval.
 func TestFirstKeys(t *testing.T) {
 	s := inMemory(t)
 	config := s.config()
@@ -429,7 +426,7 @@ func TestFirstKeys(t *testing.T) {
 	eventually(t, time.Minute, "the first keys", func(context.Context) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if len(w.objects) < config.First || w.objects[config.First-1].promise().acked != 1 {
+		if len(w.objects) < config.First || w.objects[config.First-1].keyState().acked != 1 {
 			return fmt.Errorf("%d were begun", len(w.objects))
 		}
 		return nil
@@ -452,7 +449,7 @@ func TestNoKeyIsLeft(t *testing.T) {
 		t.Fatalf("chosen: %v", i.object)
 	}
 	w.write(t.Context(), make(chan struct{}))
-	if problems := l.book.Report().Problems; len(problems) != 1 || !strings.Contains(problems[0], "none left to write") {
+	if problems := l.runner.Report().Problems; len(problems) != 1 || !strings.Contains(problems[0], "none left to write") {
 		t.Errorf("problems: %q", problems)
 	}
 }

@@ -23,11 +23,11 @@ type member struct {
 	client *s3.Client
 }
 
-// lookUpEvery is how long the addresses of a host are believed.
+// lookUpEvery is how long DNS results are cached.
 const lookUpEvery = 2 * time.Second
 
-// members are those behind one URL: one for each address that its host has, such as a headless Service's, which has
-// those of the Pods that are there. Who leaves is not asked any more, who comes is.
+// members has one member per IP address of a URL's host. It follows DNS changes, such as Pods joining or leaving a
+// headless Service.
 type members struct {
 	load   *load
 	url    string
@@ -36,7 +36,7 @@ type members struct {
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	mu    sync.Mutex
-	until time.Time // known is believed
+	until time.Time // expiry of known
 	known map[netip.Addr]*member
 	order []*member
 	next  int
@@ -54,7 +54,7 @@ func newMembers(l *load, each string) (*members, error) {
 	return m, nil
 }
 
-// lookUp gives the addresses of one family: a member with one of each is one member.
+// lookUp resolves a single address family, so that a dual-stack member counts once.
 func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
 	if err != nil {
@@ -63,7 +63,7 @@ func lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	return found, err
 }
 
-// all makes a client, with no connection yet, for each member that is there now.
+// all resolves the host again and returns a new client for each member.
 func (m *members) all(ctx context.Context) ([]*member, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,7 +72,7 @@ func (m *members) all(ctx context.Context) ([]*member, error) {
 	return m.order, err
 }
 
-// take is the next one of those that are there.
+// take returns the next member, round-robin.
 func (m *members) take(ctx context.Context) (*member, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +91,7 @@ func (m *members) refresh(ctx context.Context) error {
 	defer cancel()
 	found, err := m.lookup(ctx, m.host)
 	if err != nil {
-		return fmt.Errorf("look up who is behind %s: %w", m.url, err)
+		return fmt.Errorf("resolve %s: %w", m.url, err)
 	}
 	slices.SortFunc(found, netip.Addr.Compare)
 	known := map[netip.Addr]*member{}
@@ -107,14 +107,14 @@ func (m *members) refresh(ctx context.Context) error {
 		known[address], m.order = one, append(m.order, one)
 	}
 	if len(m.order) == 0 {
-		return fmt.Errorf("nobody is behind %s", m.url)
+		return fmt.Errorf("%s has no addresses", m.url)
 	}
 	m.known, m.until = known, time.Now().Add(lookUpEvery)
 	return nil
 }
 
-// everyMember gives those behind all URLs. Those of a URL whose host cannot be looked up until ctx ends are missing,
-// which is a problem.
+// everyMember returns the members of all URLs. It records a problem for each host that does not resolve before ctx is
+// done.
 func (l *load) everyMember(ctx context.Context) []*member {
 	var all []*member
 	for _, behind := range l.members {
@@ -125,7 +125,7 @@ func (l *load) everyMember(ctx context.Context) []*member {
 				break
 			}
 			if ctx.Err() != nil {
-				l.book.Found.Problem("nothing was read through %s: %v", behind.url, err)
+				l.runner.Found.Problem("nothing was read through %s: %v", behind.url, err)
 				break
 			}
 			run.Pause(ctx, betweenTries)

@@ -19,9 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// twoBehindOneName serves one backend at one port of two addresses, as Pods do behind a headless Service. It returns
-// a URL with a name, and the way to tamper with the second.
-func twoBehindOneName(t *testing.T) (url string, second *way) {
+// twoBehindOneName serves one backend on two addresses, like a headless Service. It returns the URL and the hook for
+// the second address.
+func twoBehindOneName(t *testing.T) (url string, second *proxy) {
 	t.Helper()
 	backend := s3mem.New()
 	if err := backend.CreateBucket(bucket); err != nil {
@@ -39,25 +39,25 @@ func twoBehindOneName(t *testing.T) (url string, second *way) {
 	}
 	fake := gofakes3.New(backend).Server()
 	port := serve("127.0.0.1:0", fake)
-	second = &way{}
+	second = &proxy{}
 	second.set(untouched)
 	serve(fmt.Sprintf("127.0.0.2:%d", port), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !(*second.tamper.Load())(w, r, fake) {
 			fake.ServeHTTP(w, r)
 		}
 	}))
-	t.Setenv("AWS_ACCESS_KEY_ID", "somebody")
+	t.Setenv("AWS_ACCESS_KEY_ID", "test-key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	return fmt.Sprintf("http://demo:%d", port), second
 }
 
 func untouched(http.ResponseWriter, *http.Request, http.Handler) bool { return false }
 
-// named is a load that reads through a name, whose addresses the test says.
+// named is a workload whose DNS results the test controls.
 type named struct {
 	*load
 	behind *members
-	second *way
+	second *proxy
 	there  []string
 	lost   error
 }
@@ -67,7 +67,7 @@ func newNamed(t *testing.T) *named {
 	url, second := twoBehindOneName(t)
 	s := &service{}
 	for _, address := range []string{"127.0.0.1", "127.0.0.2"} {
-		s.members = append(s.members, &way{url: strings.Replace(url, "demo", address, 1)})
+		s.members = append(s.members, &proxy{url: strings.Replace(url, "demo", address, 1)})
 	}
 	l := s.load(t)
 	m, err := newMembers(l, url)
@@ -122,8 +122,8 @@ func TestEveryAddressBehindANameIsCompared(t *testing.T) {
 	}
 }
 
-// Who has left is not asked any more. When nobody can be found, nothing is known.
-func TestWhoHasLeftIsNotAsked(t *testing.T) {
+// A member removed from DNS is skipped. A failed lookup is reported as a problem.
+func TestRemovedMemberIsSkipped(t *testing.T) {
 	n := newNamed(t)
 	n.second.set(loseRequest)
 	if _, err := n.behind.take(t.Context()); err != nil {
@@ -137,12 +137,12 @@ func TestWhoHasLeftIsNotAsked(t *testing.T) {
 	}
 	n.lost, n.behind.until = errors.New("no such host"), time.Time{}
 	if _, err := n.behind.take(t.Context()); !errors.Is(err, n.lost) {
-		t.Errorf("nobody is there: %v", err)
+		t.Errorf("got %v, want the lookup error", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	n.Compare(ended)
-	if problems := n.book.Report().Problems; len(problems) != 1 || !strings.HasPrefix(problems[0], "nothing was read through "+n.behind.url) {
+	if problems := n.runner.Report().Problems; len(problems) != 1 || !strings.HasPrefix(problems[0], "nothing was read through "+n.behind.url) {
 		t.Errorf("problems: %q", problems)
 	}
 }

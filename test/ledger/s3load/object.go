@@ -6,54 +6,54 @@ import "sync"
 type object struct {
 	key string
 
-	mu     sync.Mutex
-	so     promise
-	before uint64 // so.deleted before the write that is under way
-	// resting: an attempt at a write went unanswered, so there will be no other write.
-	resting bool
+	mu      sync.Mutex
+	history keyState
+	before  uint64 // history.deleted before the write in flight
+	// frozen is set after an unanswered attempt. The key is not written again.
+	frozen bool
 }
 
 // begin numbers a write that is about to be sent.
 func (o *object) begin(deletion bool) uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.before = o.so.deleted
-	o.so.last++
+	o.before = o.history.deleted
+	o.history.last++
 	if deletion {
-		o.so.deleted = o.so.last
+		o.history.deleted = o.history.last
 	}
-	return o.so.last
+	return o.history.last
 }
 
-// acknowledge says that the write under way was done; doubtful that an attempt at it had gone unanswered before.
+// acknowledge records that the write in flight succeeded. doubtful is true if an earlier attempt was unanswered.
 func (o *object) acknowledge(doubtful bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.so.acked, o.resting = o.so.last, doubtful
+	o.history.acked, o.frozen = o.history.last, doubtful
 }
 
-// refuse says that the write under way has not happened and never will.
+// refuse records that the write in flight can never take effect.
 func (o *object) refuse() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.so.last, o.so.deleted = o.so.acked, o.before
+	o.history.last, o.history.deleted = o.history.acked, o.before
 }
 
-// doubt says that nobody knows whether the write under way happened, or will.
+// doubt records that the outcome of the write in flight is unknown.
 func (o *object) doubt() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.resting = true
+	o.frozen = true
 }
 
-func (o *object) promise() promise {
+func (o *object) keyState() keyState {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.so
+	return o.history
 }
 
-func (o *object) rests() bool {
+func (o *object) isFrozen() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.resting
+	return o.frozen
 }

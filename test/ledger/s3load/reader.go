@@ -14,19 +14,19 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
-// readBack is what answers of readers are counted under.
+// readBack is the report label for completed reads.
 const readBack = "objects read back"
 
-// reader reads acknowledged keys, again and again, through one member after the other of those behind one URL.
+// reader samples keys through each member of one URL in turn.
 type reader struct {
-	*run.Lane
+	*run.Tracker
 	load    *load
 	members *members
 	random  *rand.ChaCha8
 }
 
 func (r *reader) read(ctx context.Context, stop <-chan struct{}) {
-	r.load.book.Ticks(ctx, stop, func() bool {
+	r.load.runner.Ticks(ctx, stop, func() bool {
 		w := r.load.writers[r.random.Uint64()%uint64(len(r.load.writers))]
 		o := w.pick(r.random)
 		if o == nil {
@@ -46,7 +46,8 @@ func (r *reader) read(ctx context.Context, stop <-chan struct{}) {
 	})
 }
 
-// pick is the key that was written last, every second time, and else any; nil when there is none.
+// pick returns the most recently written key half of the time, and otherwise a random one. It returns nil if there are
+// no keys.
 func (w *writer) pick(random *rand.ChaCha8) *object {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -59,15 +60,14 @@ func (w *writer) pick(random *rand.ChaCha8) *object {
 	return w.objects[random.Uint64()%uint64(len(w.objects))]
 }
 
-// check reads a key and adds what is wrong with the answer to what was found. The error says that there was no
-// answer.
+// check reads a key and records any fault. It returns an error only if the read itself failed.
 func (m *member) check(ctx context.Context, o *object) (a answer, right bool, err error) {
-	begun, floor := time.Now(), o.promise()
+	begun, floor := time.Now(), o.keyState()
 	a, err = m.get(ctx, o.key)
 	if err != nil {
 		return a, false, err
 	}
-	kind, detail := judge(floor, o.promise(), a)
+	kind, detail := judge(floor, o.keyState(), a)
 	if kind != "" {
 		m.found(kind, o.key, floor.acked, detail, begun)
 	}
@@ -90,19 +90,19 @@ func (m *member) get(ctx context.Context, key string) (answer, error) {
 		return answer{damage: damaged.what}, nil
 	}
 	if err != nil {
-		return answer{}, &brokenOffError{err}
+		return answer{}, &bodyReadError{err}
 	}
 	return answer{sequence: sequence}, nil
 }
 
-// brokenOffError says that an answer began and did not end.
-type brokenOffError struct{ err error }
+// bodyReadError reports that reading a response body failed partway.
+type bodyReadError struct{ err error }
 
-func (e *brokenOffError) Error() string { return fmt.Sprintf("the answer broke off: %v", e.err) }
-func (e *brokenOffError) Unwrap() error { return e.err }
+func (e *bodyReadError) Error() string { return fmt.Sprintf("reading the response body: %v", e.err) }
+func (e *bodyReadError) Unwrap() error { return e.err }
 
 func (m *member) found(kind ledger.Kind, key string, sequence uint64, detail string, at time.Time) {
-	m.load.book.Found.Add(ledger.Finding{
+	m.load.runner.Found.Add(ledger.Finding{
 		Kind: kind, Stream: m.load.config.Bucket, Sequence: sequence, ID: key, Count: 1, Detail: m.name + ": " + detail, At: at, Endpoint: m.name,
 	})
 }

@@ -19,6 +19,26 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
+// eventually repeats a check until it returns nil.
+func eventually(t *testing.T, bound time.Duration, what string, check func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), bound)
+	defer cancel()
+	for {
+		attempt, done := context.WithTimeout(ctx, 5*time.Second)
+		err := check(attempt)
+		done()
+		if err == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			t.Fatalf("%s: not within %s: %v", what, bound, err)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
 // startRun runs a whole ledger with its endpoint, until the test ends, and waits until it is ready.
 func (s *service) startRun(t *testing.T, journal io.Writer) ledger.Client {
 	t.Helper()
@@ -28,14 +48,14 @@ func (s *service) startRun(t *testing.T, journal io.Writer) ledger.Client {
 	s.loads++
 	config := s.config()
 	config.Name, config.Journal, config.Interval = fmt.Sprintf("ledger-%d", s.loads), journal, 5*time.Millisecond
-	book, err := New(config, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
+	runner, err := New(config, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(book.Handler())
+	server := httptest.NewServer(runner.Handler())
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- book.Run(ctx) }()
+	go func() { ended <- runner.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {
@@ -79,7 +99,7 @@ func finish(t *testing.T, client ledger.Client) ledger.Report {
 		t.Fatal(err)
 	}
 	if !report.Finished {
-		t.Fatal("the report after the finish says that it is not finished")
+		t.Fatal("the final report is not marked as finished")
 	}
 	return report
 }
@@ -93,7 +113,7 @@ func logTable(t *testing.T, report ledger.Report) {
 	t.Log("\n" + table.String())
 }
 
-// lines counts what is written.
+// lines counts the lines written to it.
 type lines struct{ n atomic.Int64 }
 
 func (l *lines) Write(p []byte) (int, error) {
@@ -101,7 +121,7 @@ func (l *lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// cleanRun runs everything where nothing is wrong.
+// cleanRun runs a complete workload without faults.
 func cleanRun(t *testing.T, s *service) {
 	t.Helper()
 	journal := &lines{}
@@ -125,23 +145,23 @@ func cleanRun(t *testing.T, s *service) {
 	}
 	checkMeasures(t, whole)
 	if diff := cmp.Diff(report, finish(t, client)); diff != "" {
-		t.Errorf("asked again, the finish says something else:\n%s", diff)
+		t.Errorf("a second Finish returned a different report:\n%s", diff)
 	}
 	logTable(t, report)
-	refusesToGoOn(t, s, report.Name)
+	rejectsRestart(t, s, report.Name)
 }
 
 func checkMeasures(t *testing.T, whole ledger.Change) {
 	t.Helper()
 	if latency := whole.Latency; latency.P50Millis <= 0 || latency.P99Millis < latency.P50Millis {
-		t.Errorf("latency %+v cannot be", latency)
+		t.Errorf("implausible latency %+v", latency)
 	}
 	if gaps := whole.Gaps; gaps.LongestMillis < 5 || gaps.LongestMillis < gaps.P99Millis {
-		t.Errorf("gaps %+v cannot be: writes of one writer are 5 ms apart", gaps)
+		t.Errorf("implausible gaps %+v: writes of one writer are 5 ms apart", gaps)
 	}
 }
 
-// awaitEveryCount waits until there were three of everything that is counted.
+// awaitEveryCount waits until every counter is at least 3.
 func awaitEveryCount(t *testing.T, client ledger.Client) {
 	t.Helper()
 	eventually(t, 2*time.Minute, "every kind of write", func(ctx context.Context) error {
@@ -158,8 +178,8 @@ func awaitEveryCount(t *testing.T, client ledger.Client) {
 	})
 }
 
-// A ledger that was restarted has forgotten what it was promised: it must not go on as if nothing had been.
-func refusesToGoOn(t *testing.T, s *service, name string) {
+// A restarted ledger has lost its records and must refuse to continue.
+func rejectsRestart(t *testing.T, s *service, name string) {
 	t.Helper()
 	config := s.config()
 	config.Name = name
@@ -182,20 +202,20 @@ func onceOld() func(http.ResponseWriter, *http.Request, http.Handler) bool {
 		if r.Method != http.MethodGet || !isObject || key == "" {
 			return false
 		}
-		said := httptest.NewRecorder()
-		pass.ServeHTTP(said, r)
-		body := said.Body.Bytes()
+		received := httptest.NewRecorder()
+		pass.ServeHTTP(received, r)
+		body := received.Body.Bytes()
 		if sequence, err := examine(bytes.NewReader(body), key); err == nil && sequence > 2 {
 			once.Do(func() { body = content(key, sequence-2) })
 		}
-		w.WriteHeader(said.Code)
+		w.WriteHeader(received.Code)
 		_, _ = w.Write(body)
 		return true
 	}
 }
 
-// What is right at the end was wrong all the same: one old answer on the way is found, with its time and member.
-func TestOneOldAnswerOnTheWay(t *testing.T) {
+// A single stale read is reported with its time and member, even though the final state is correct.
+func TestTransientStaleReadIsReported(t *testing.T) {
 	s := inMemory(t)
 	client := s.startRun(t, nil)
 	awaitWrites(t, client, 20)
@@ -212,7 +232,7 @@ func TestOneOldAnswerOnTheWay(t *testing.T) {
 		return nil
 	})
 	report := finish(t, client)
-	// Where a deletion had been acknowledged, and the write after it not yet when the read began, it is one of that.
+	// The kind is Returned if the last acknowledged write was a deletion.
 	if report.OK || len(report.Findings) != 1 || report.Faults[ledger.Stale]+report.Faults[ledger.Returned] != 1 {
 		t.Fatalf("ok %t, findings %v", report.OK, report.Findings)
 	}
@@ -221,8 +241,8 @@ func TestOneOldAnswerOnTheWay(t *testing.T) {
 	}
 }
 
-// A member that does not answer while the ledger runs is no fault.
-func TestErrorsOnTheWayAreNoLoss(t *testing.T) {
+// An unavailable member during the run is not a fault.
+func TestTransientErrorsAreNotFaults(t *testing.T) {
 	s := inMemory(t)
 	client := s.startRun(t, nil)
 	awaitWrites(t, client, 10)
@@ -255,12 +275,12 @@ func TestConfiguration(t *testing.T) {
 		"no bucket":      {func(c *Config) { c.Bucket = "" }, "a bucket and a region"},
 		"no writer":      {func(c *Config) { c.Writers = 0 }, "at least one writer"},
 		"no key":         {func(c *Config) { c.Keys = 0 }, "one key"},
-		"too many first": {func(c *Config) { c.First = c.Keys + 1 }, "of 60 keys the first 61 cannot"},
+		"too many first": {func(c *Config) { c.First = c.Keys + 1 }, "between 0 and --keys (60), got 61"},
 		"not a URL":      {func(c *Config) { c.Members = c.URL + ",demo:3900" }, `endpoint "demo:3900"`},
 		"a path":         {func(c *Config) { c.URL += "/books" }, "must be like http://host:3900"},
 		"a strange name": {func(c *Config) { c.Name = "a/b" }, `name "a/b"`},
 		"no interval":    {func(c *Config) { c.Interval = 0 }, "longer than zero"},
-		"no folder":      {func(c *Config) { c.Access = "/none" }, "read the folder with the credentials"},
+		"no folder":      {func(c *Config) { c.Access = "/none" }, "read the --access directory"},
 		"no credentials": {func(*Config) { t.Setenv("AWS_SECRET_ACCESS_KEY", "") }, "no credentials"},
 	}
 	for name, c := range cases {

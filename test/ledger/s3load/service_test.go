@@ -25,26 +25,26 @@ import (
 
 const bucket = "books"
 
-// service is an S3 service with two ways in that can be tampered with, and one that cannot.
+// service is an S3 service with a direct endpoint and two fault-injecting proxies.
 type service struct {
 	direct  string
-	members []*way
+	members []*proxy
 	client  *s3.Client
 	loads   int
 	bound   time.Duration
 }
 
-// way is a proxy. What tampers with a request answers it, or returns false to have it passed on.
-type way struct {
+// proxy forwards a request unless its tamper hook handles it and returns true.
+type proxy struct {
 	url    string
 	tamper atomic.Pointer[func(w http.ResponseWriter, r *http.Request, pass http.Handler) bool]
 }
 
-func (w *way) set(tamper func(w http.ResponseWriter, r *http.Request, pass http.Handler) bool) {
+func (w *proxy) set(tamper func(w http.ResponseWriter, r *http.Request, pass http.Handler) bool) {
 	w.tamper.Store(&tamper)
 }
 
-func newWay(t *testing.T, target string) *way {
+func newProxy(t *testing.T, target string) *proxy {
 	t.Helper()
 	to, err := url.Parse(target)
 	if err != nil {
@@ -53,12 +53,12 @@ func newWay(t *testing.T, target string) *way {
 	pass := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(to)
-			r.Out.Host = r.In.Host // it is signed
+			r.Out.Host = r.In.Host // the signature covers the host
 		},
 		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }, // as if there were no proxy
 	}
-	w := &way{}
+	w := &proxy{}
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if tamper := w.tamper.Load(); tamper == nil || !(*tamper)(out, r, pass) {
 			pass.ServeHTTP(out, r)
@@ -71,7 +71,7 @@ func newWay(t *testing.T, target string) *way {
 
 func through(t *testing.T, direct string) *service {
 	t.Helper()
-	s := &service{direct: direct, members: []*way{newWay(t, direct), newWay(t, direct)}}
+	s := &service{direct: direct, members: []*proxy{newProxy(t, direct), newProxy(t, direct)}}
 	config := s.config()
 	access, err := config.access()
 	if err != nil {
@@ -81,7 +81,7 @@ func through(t *testing.T, direct string) *service {
 	return s
 }
 
-// inMemory is a service of a maintained in-memory implementation.
+// inMemory returns a service backed by gofakes3.
 func inMemory(t *testing.T) *service {
 	t.Helper()
 	backend := s3mem.New()
@@ -90,7 +90,7 @@ func inMemory(t *testing.T) *service {
 	}
 	server := httptest.NewServer(gofakes3.New(backend).Server())
 	t.Cleanup(server.Close)
-	t.Setenv("AWS_ACCESS_KEY_ID", "somebody")
+	t.Setenv("AWS_ACCESS_KEY_ID", "test-key")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	return through(t, server.URL)
 }
@@ -106,7 +106,7 @@ func (s *service) config() Config {
 	}
 }
 
-// load is one with nothing written yet, whose writes are the test's to do. Nobody tampers with anything.
+// load resets the proxies and returns an empty workload that the test drives directly.
 func (s *service) load(t *testing.T) *load {
 	t.Helper()
 	for _, m := range s.members {
@@ -119,7 +119,7 @@ func (s *service) load(t *testing.T) *load {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.believe, l.page = 100*time.Millisecond, 7 // many pages
+	l.confirm, l.page = 100*time.Millisecond, 7 // many pages
 	if err := l.SetUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -135,37 +135,37 @@ func (l *load) writeSome(t *testing.T, n int) {
 			if !found {
 				t.Fatal("there is no key to write")
 			}
-			w.carryOut(t.Context(), next)
+			w.execute(t.Context(), next)
 		}
 	}
-	if errors := l.book.Report().Whole.Errors; errors > 0 {
+	if errors := l.runner.Report().Whole.Errors; errors > 0 {
 		t.Fatalf("%d writes failed", errors)
 	}
 }
 
-// key is a new one of the first writer with that many writes acknowledged.
+// key creates a key with the given number of acknowledged writes.
 func (l *load) key(t *testing.T, writes int) *object {
 	t.Helper()
 	w := l.writers[0]
 	i := w.create()
 	for range writes {
-		w.carryOut(t.Context(), i)
+		w.execute(t.Context(), i)
 		i.name = overwritten
 	}
-	if so := i.promise(); so.acked != uint64(writes) {
-		t.Fatalf("%s: %+v", i.key, so)
+	if history := i.keyState(); history.acked != uint64(writes) {
+		t.Fatalf("%s: %+v", i.key, history)
 	}
 	return i.object
 }
 
-// keyBefore is a new key whose next write has that shape.
+// keyBefore creates a key whose next write has a matching shape.
 func (l *load) keyBefore(t *testing.T, is func(shape) bool) *object {
 	t.Helper()
 	o := l.key(t, 1)
-	for !is(shapeOf(o.key, o.promise().last+1)) {
-		l.writers[0].carryOut(t.Context(), intent{object: o, name: overwritten})
-		if so := o.promise(); so.acked != so.last || so.acked > 1000 {
-			t.Fatalf("%s: %+v", o.key, so)
+	for !is(shapeOf(o.key, o.keyState().last+1)) {
+		l.writers[0].execute(t.Context(), intent{object: o, name: overwritten})
+		if history := o.keyState(); history.acked != history.last || history.acked > 1000 {
+			t.Fatalf("%s: %+v", o.key, history)
 		}
 	}
 	return o
@@ -173,13 +173,13 @@ func (l *load) keyBefore(t *testing.T, is func(shape) bool) *object {
 
 func (l *load) delete(t *testing.T, o *object) {
 	t.Helper()
-	l.writers[0].carryOut(t.Context(), intent{object: o, name: deleted, deletion: true})
-	if so := o.promise(); !so.absent() {
-		t.Fatalf("%s: %+v", o.key, so)
+	l.writers[0].execute(t.Context(), intent{object: o, name: deleted, deletion: true})
+	if history := o.keyState(); !history.absent() {
+		t.Fatalf("%s: %+v", o.key, history)
 	}
 }
 
-// put puts a content under a key behind the ledger's back, and remove removes one.
+// put writes an object without the ledger's knowledge.
 func (s *service) put(t *testing.T, key string, body []byte) {
 	t.Helper()
 	name := bucket
@@ -196,11 +196,11 @@ func (s *service) remove(t *testing.T, key string) {
 	}
 }
 
-// compare has everything read again, and says what was found.
+// compare runs the final verification and returns the report.
 func (l *load) compare(t *testing.T) ledger.Report {
 	t.Helper()
 	l.Compare(t.Context())
-	return l.book.Report()
+	return l.runner.Report()
 }
 
 // rewriteLists changes the answers to lists.
@@ -209,16 +209,16 @@ func rewriteLists(change func(string) string) func(http.ResponseWriter, *http.Re
 		if r.URL.Query().Get("list-type") != "2" {
 			return false
 		}
-		said := httptest.NewRecorder()
-		pass.ServeHTTP(said, r)
-		w.Header().Set("Content-Type", said.Header().Get("Content-Type"))
-		w.WriteHeader(said.Code)
-		_, _ = io.WriteString(w, change(said.Body.String()))
+		received := httptest.NewRecorder()
+		pass.ServeHTTP(received, r)
+		w.Header().Set("Content-Type", received.Header().Get("Content-Type"))
+		w.WriteHeader(received.Code)
+		_, _ = io.WriteString(w, change(received.Body.String()))
 		return true
 	}
 }
 
-// entry is the part of a list that is about a key, empty when it is not in it.
+// entry returns the XML element for key in a list response, or "".
 func entry(list, key string) string {
 	at := strings.Index(list, "<Key>"+key+"</Key>")
 	if at < 0 {
@@ -244,21 +244,21 @@ func loseReply(_ http.ResponseWriter, r *http.Request, pass http.Handler) bool {
 // loseRequest ends the connection.
 func loseRequest(http.ResponseWriter, *http.Request, http.Handler) bool { panic(http.ErrAbortHandler) }
 
-// refuse answers in a way that says that nothing was done.
+// refuse responds with status 403.
 func refuse(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
 	w.WriteHeader(http.StatusForbidden)
 	_, _ = fmt.Fprint(w, `<Error><Code>AccessDenied</Code></Error>`)
 	return true
 }
 
-// fail answers that something went wrong.
+// fail responds with status 500.
 func fail(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
 	w.WriteHeader(http.StatusInternalServerError)
 	_, _ = fmt.Fprint(w, `<Error><Code>InternalError</Code></Error>`)
 	return true
 }
 
-// breakOff begins an answer with content and ends the connection.
+// breakOff closes the connection partway through the body.
 func breakOff(w http.ResponseWriter, _ *http.Request, _ http.Handler) bool {
 	w.Header().Set("Content-Length", "1000000")
 	_, _ = io.WriteString(w, "ledger/")

@@ -17,18 +17,18 @@ import (
 )
 
 const (
-	// atOnce is how many keys are read through one member at the same time.
-	atOnce = 4
-	// believeAfter is how long a member that answers other reads must fail to answer one before that counts.
-	believeAfter = 10 * time.Second
+	// readConcurrency is the number of parallel reads per member.
+	readConcurrency = 4
+	// confirmAfter is how long a key must keep failing on a responsive member before it is Unreadable.
+	confirmAfter = 10 * time.Second
 	betweenTries = 500 * time.Millisecond
-	// page is how many keys are listed in one answer: few, so that there are many pages.
+	// page is the list page size. It is small to exercise pagination.
 	page = 100
 
 	happened = "unanswered writes that happened"
 	didNot   = "unanswered writes that did not happen"
 
-	readThrough = "members that everything was read through"
+	readThrough = "members verified"
 )
 
 // verifier reads everything through one member.
@@ -37,33 +37,33 @@ type verifier struct {
 	objects []*object
 
 	mu    sync.Mutex
-	seen  map[*object]uint64 // which write each was found with, of those that were answered
-	wrong map[*object]bool   // the answer was
+	seen  map[*object]uint64 // the write number that each completed read returned
+	wrong map[*object]bool   // whether that read had a fault
 
-	noBucket bool // it was said
+	noBucket bool // the member returned NoSuchBucket
 }
 
-// failure is a key that was not answered, and the last reason.
+// failure is an unreadable key and its last error.
 type failure struct {
 	*object
 	err error
 }
 
-// Compare reads everything again through every member, then has every member list.
+// Compare reads every object through every member, then checks each member's key list.
 func (l *load) Compare(running context.Context) {
 	var objects []*object
 	for _, w := range l.writers {
 		objects = append(objects, w.objects...)
 	}
-	ctx, cancel := context.WithTimeout(running, l.book.Bound())
+	ctx, cancel := context.WithTimeout(running, l.runner.Bound())
 	var verifiers []*verifier
 	for _, m := range l.everyMember(ctx) {
 		verifiers = append(verifiers, &verifier{member: m, objects: objects, seen: map[*object]uint64{}, wrong: map[*object]bool{}})
 	}
-	l.book.Found.Harmless(readThrough, len(verifiers))
+	l.runner.Found.Harmless(readThrough, len(verifiers))
 	each(verifiers, func(v *verifier) { v.contents(ctx) })
 	cancel()
-	ctx, cancel = context.WithTimeout(running, l.book.Bound())
+	ctx, cancel = context.WithTimeout(running, l.runner.Bound())
 	defer cancel()
 	each(verifiers, func(v *verifier) { v.listing(ctx) })
 	l.resolve(objects, verifiers)
@@ -77,34 +77,34 @@ func each(verifiers []*verifier, do func(*verifier)) {
 	all.Wait()
 }
 
-// resolve counts what became of unanswered writes. One that did not happen yet may still happen; of a deletion the
-// content that is gone says it.
+// resolve counts how many unanswered writes have been applied so far. A deletion counts as applied if the key is
+// missing.
 func (l *load) resolve(objects []*object, verifiers []*verifier) {
 	for _, o := range objects {
-		so := o.promise()
-		if so.last == so.acked {
+		history := o.keyState()
+		if history.last == history.acked {
 			continue
 		}
 		answered, done := false, false
 		for _, v := range verifiers {
 			sequence, is := v.seen[o]
 			answered = answered || is
-			done = done || is && (sequence == so.last || so.deleted == so.last && sequence == 0)
+			done = done || is && (sequence == history.last || history.deleted == history.last && sequence == 0)
 		}
 		switch {
 		case done:
-			l.book.Found.Harmless(happened, 1)
+			l.runner.Found.Harmless(happened, 1)
 		case answered:
-			l.book.Found.Harmless(didNot, 1)
+			l.runner.Found.Harmless(didNot, 1)
 		}
 	}
 }
 
-// contents reads every key until each was answered. It gives up on some when the member answered others and has
-// been asked for these for a while, and on all when ctx ends.
+// contents reads every key and retries failures. It stops after confirmAfter if the member serves other keys, and
+// otherwise when ctx is done.
 func (v *verifier) contents(ctx context.Context) {
 	failed := v.pass(ctx, v.objects)
-	for until := time.Now().Add(v.load.believe); len(failed) > 0 && ctx.Err() == nil && (!v.answered() || time.Now().Before(until)); {
+	for until := time.Now().Add(v.load.confirm); len(failed) > 0 && ctx.Err() == nil && (!v.answered() || time.Now().Before(until)); {
 		run.Pause(ctx, betweenTries)
 		again, why := make([]*object, 0, len(failed)), map[*object]error{}
 		for _, f := range failed {
@@ -112,7 +112,7 @@ func (v *verifier) contents(ctx context.Context) {
 		}
 		failed = v.pass(ctx, again)
 		for i, f := range failed {
-			if ctx.Err() != nil { // what the member had said before says more than that there was no time
+			if ctx.Err() != nil { // keep the member's error instead of the timeout
 				failed[i].err = why[f.object]
 			}
 		}
@@ -120,37 +120,37 @@ func (v *verifier) contents(ctx context.Context) {
 	v.conclude(failed)
 }
 
-// answered says that the member answered something, be it that there is no bucket.
+// answered reports whether the member completed any read or returned NoSuchBucket.
 func (v *verifier) answered() bool { return len(v.seen) > 0 || v.noBucket }
 
-// conclude says what it means that these were never answered.
+// conclude classifies failed reads as lost, unreadable or unverified.
 func (v *verifier) conclude(failed []failure) {
 	var unknown []failure
 	for _, f := range failed {
-		so := f.promise()
-		_, broken := errors.AsType[*brokenOffError](f.err)
+		history := f.keyState()
+		_, broken := errors.AsType[*bodyReadError](f.err)
 		switch {
 		case isNoBucket(f.err):
-			if !mayBeAbsent(so, so) {
-				v.found(ledger.Lost, f.key, so.acked, "no such bucket", time.Now())
+			if !mayBeAbsent(history, history) {
+				v.found(ledger.Lost, f.key, history.acked, "no such bucket", time.Now())
 			}
 		case v.answered() && (broken || statusOf(f.err) != 0):
-			v.found(ledger.Unreadable, f.key, so.acked, f.err.Error(), time.Now())
+			v.found(ledger.Unreadable, f.key, history.acked, f.err.Error(), time.Now())
 		default:
 			unknown = append(unknown, f)
 		}
 	}
 	if len(unknown) > 0 {
-		v.load.book.Found.Problem("%d of %d keys could not be read through %s, nothing is known about them: %v", len(unknown), len(v.objects), v.name, unknown[0].err)
+		v.load.runner.Found.Problem("%d of %d keys could not be read through %s and are unverified: %v", len(unknown), len(v.objects), v.name, unknown[0].err)
 	}
 }
 
-// pass reads each of the keys once and returns those that were not answered.
+// pass reads each key once and returns the failures.
 func (v *verifier) pass(ctx context.Context, objects []*object) []failure {
 	next := make(chan *object)
 	var failed []failure
 	var all sync.WaitGroup
-	for range atOnce {
+	for range readConcurrency {
 		all.Go(func() {
 			for o := range next {
 				a, right, err := v.check(ctx, o)
@@ -174,11 +174,11 @@ func (v *verifier) pass(ctx context.Context, objects []*object) []failure {
 }
 
 func isNoBucket(err error) bool {
-	said, is := errors.AsType[smithy.APIError](err)
-	return is && said.ErrorCode() == "NoSuchBucket"
+	received, is := errors.AsType[smithy.APIError](err)
+	return is && received.ErrorCode() == "NoSuchBucket"
 }
 
-// listing lists all keys and holds them against those that must and may be there.
+// listing lists all keys and checks them against the recorded writes.
 func (v *verifier) listing(ctx context.Context) {
 	for {
 		begun := time.Now()
@@ -188,9 +188,9 @@ func (v *verifier) listing(ctx context.Context) {
 			v.compare(listed, begun)
 			return
 		case isNoBucket(err):
-			return // every key was found to be lost with it
+			return // contents has already reported the keys as lost
 		case ctx.Err() != nil:
-			v.load.book.Found.Problem("the keys could not be listed through %s, nothing is known about its lists: %v", v.name, err)
+			v.load.runner.Found.Problem("listing keys through %s failed: %v", v.name, err)
 			return
 		}
 		run.Pause(ctx, betweenTries)
@@ -220,21 +220,21 @@ func (v *verifier) list(ctx context.Context) (map[string][]int, error) {
 
 func (v *verifier) compare(listed map[string][]int, begun time.Time) {
 	for _, o := range v.objects {
-		so := o.promise()
-		may, sizes := so.sizes(o.key), listed[o.key]
+		history := o.keyState()
+		may, sizes := history.sizes(o.key), listed[o.key]
 		delete(listed, o.key)
 		switch {
-		case v.wrong[o]: // in the list too, most likely, and found already
-		case len(sizes) == 0 && !mayBeAbsent(so, so):
-			v.found(ledger.Unlisted, o.key, so.acked, "not in the list", begun)
+		case v.wrong[o]: // already reported by contents
+		case len(sizes) == 0 && !mayBeAbsent(history, history):
+			v.found(ledger.Unlisted, o.key, history.acked, "not in the list", begun)
 		case len(sizes) == 0:
 		case len(may) == 0:
-			v.found(ledger.StillListed, o.key, so.acked, fmt.Sprintf("in the list, though the deletion %d was acknowledged, and not there when it is read", so.acked), begun)
+			v.found(ledger.StillListed, o.key, history.acked, fmt.Sprintf("listed but not readable after deletion %d was acknowledged", history.acked), begun)
 		case !slices.Contains(may, sizes[0]):
-			v.found(ledger.Stale, o.key, so.acked, fmt.Sprintf("in the list with %d bytes, and it has %d", sizes[0], may), begun)
+			v.found(ledger.Stale, o.key, history.acked, fmt.Sprintf("listed with %d bytes, want one of %d", sizes[0], may), begun)
 		}
 		if len(sizes) > 1 {
-			v.found(ledger.Doubled, o.key, so.acked, fmt.Sprintf("%d times in the list", len(sizes)), begun)
+			v.found(ledger.Doubled, o.key, history.acked, fmt.Sprintf("%d times in the list", len(sizes)), begun)
 		}
 	}
 	for key := range listed {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
-// The names that writes are counted under.
+// Report labels for writes.
 const (
 	created     = "objects created"
 	overwritten = "objects overwritten"
@@ -26,10 +26,10 @@ const (
 
 // writer owns the keys of one prefix, and writes one after the other.
 type writer struct {
-	*run.Lane
+	*run.Tracker
 	load   *load
 	prefix string
-	random *rand.ChaCha8 // of the writing goroutine alone
+	random *rand.ChaCha8 // used only by the writing goroutine
 
 	mu      sync.Mutex
 	objects []*object // all that were written; only the writing goroutine appends
@@ -39,27 +39,27 @@ type writer struct {
 // intent is one write.
 type intent struct {
 	*object
-	name     string // it is counted under
+	name     string // report label
 	deletion bool
 }
 
 func (w *writer) write(ctx context.Context, stop <-chan struct{}) {
 	for len(w.objects) < w.load.config.First && ctx.Err() == nil && !run.Closed(stop) {
-		w.carryOut(ctx, w.create())
+		w.execute(ctx, w.create())
 	}
-	w.load.book.Ticks(ctx, stop, func() bool {
+	w.load.runner.Ticks(ctx, stop, func() bool {
 		next, found := w.choose()
 		if !found {
-			w.Abandon(fmt.Sprintf("attempts at a write of each of its %d keys went unanswered, there is none left to write", w.load.config.Keys))
+			w.Abandon(fmt.Sprintf("all %d keys have unanswered writes, so there are none left to write", w.load.config.Keys))
 			return false
 		}
-		w.carryOut(ctx, next)
+		w.execute(ctx, next)
 		return true
 	})
 }
 
-// choose takes four new keys in ten writes as long as there may be more, and else one that was written before:
-// when it is there, a quarter is deleted.
+// choose selects the next write. Below the key limit, 40% of writes create a new key. A quarter of the writes to
+// existing objects are deletions.
 func (w *writer) choose() (intent, bool) {
 	known := len(w.objects)
 	if known < w.load.config.Keys && (known == 0 || w.random.Uint64()%10 < 4) {
@@ -69,8 +69,8 @@ func (w *writer) choose() (intent, bool) {
 	for i := range known {
 		o := w.objects[(at+i)%known]
 		switch {
-		case o.rests():
-		case o.promise().absent():
+		case o.isFrozen():
+		case o.keyState().absent():
 			return intent{object: o, name: created}, true
 		case w.random.Uint64()%4 == 0:
 			return intent{object: o, name: deleted, deletion: true}, true
@@ -92,8 +92,8 @@ func (w *writer) create() intent {
 	return intent{object: o, name: created}
 }
 
-// carryOut does one write and writes down what became of it.
-func (w *writer) carryOut(ctx context.Context, i intent) {
+// execute performs one write and records its outcome.
+func (w *writer) execute(ctx context.Context, i intent) {
 	ctx, cancel := context.WithTimeout(ctx, WriteTimeout)
 	defer cancel()
 	tries := &attempts{RetryerV2: w.load.retryer, failed: w.Retried}
@@ -145,8 +145,8 @@ func (w *writer) send(ctx context.Context, i intent, sequence uint64, shape shap
 	return w.multipart(ctx, bucket, key, body, shape.parts, tries)
 }
 
-// multipart uploads in parts. Only the last request makes the object, but a repeat of it is answered with "no such
-// upload" when the first attempt was done: such an answer follows an attempt that was noted as doubtful.
+// multipart performs a multipart upload. Retrying a successful completion returns "no such upload". That is not
+// mistaken for a refusal, because the earlier attempt was marked doubtful.
 func (w *writer) multipart(ctx context.Context, bucket, key *string, body []byte, sizes []int, tries *attempts) error {
 	upload, err := w.load.client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: bucket, Key: key}, tries.with)
 	if err != nil {

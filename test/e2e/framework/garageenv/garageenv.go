@@ -219,7 +219,7 @@ func (f *Test) Volumes(node string) []string {
 // ExpectReadThrough checks that the final verification read every object through the given number of members.
 func (f *Test) ExpectReadThrough(report ledger.Report, members uint64) {
 	f.Helper()
-	want := ledger.Count{Name: "members that everything was read through", Number: members}
+	want := ledger.Count{Name: "members verified", Number: members}
 	if !slices.Contains(report.Harmless, want) {
 		f.Errorf("want all objects read through %d members, got %+v", members, report.Harmless)
 	}

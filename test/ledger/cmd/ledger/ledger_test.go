@@ -71,7 +71,7 @@ func startProgram(t *testing.T, environment []string, args ...string) ledger.Cli
 	}
 	t.Cleanup(func() {
 		if err := process.Wait(); err != nil && process.ProcessState.ExitCode() != 0 {
-			t.Errorf("the ledger ended badly: %v", err)
+			t.Errorf("the ledger exited with an error: %v", err)
 		}
 	})
 	return ledger.Client{BaseURL: "http://" + address}
@@ -114,12 +114,12 @@ func finish(t *testing.T, client ledger.Client) ledger.Report {
 	report, err := client.Finish(ctx)
 	must(t, err)
 	if !report.Finished {
-		t.Fatal("the report after the finish says that it is not finished")
+		t.Fatal("the final report is not marked as finished")
 	}
 	return report
 }
 
-// expect compares what is wrong, and requires that each finding is explained.
+// expect checks the report's findings, reasons and verdict.
 func expect(t *testing.T, report ledger.Report, reasons []string, findings ...ledger.Finding) {
 	t.Helper()
 	if diff := cmp.Diff(findings, report.Findings, cmpopts.IgnoreFields(ledger.Finding{}, "Detail")); diff != "" {
@@ -133,8 +133,7 @@ func expect(t *testing.T, report ledger.Report, reasons []string, findings ...le
 	}
 }
 
-// The ledger is believed because of these: it reports nothing where nothing is wrong, and exactly what was done
-// behind its back where something is.
+// The ledger must report nothing for a clean run, and exactly the injected fault otherwise.
 func TestThreeServers(t *testing.T) {
 	all := startServers(t, 3, nil)
 	js := all.client(t)
@@ -158,7 +157,7 @@ func TestThreeServers(t *testing.T) {
 			t.Errorf("%d acknowledged, faults %v", report.Acknowledged, report.Faults)
 		}
 	})
-	t.Run("copies are doubled, a stranger is foreign", func(t *testing.T) {
+	t.Run("duplicates are doubled and unknown messages are foreign", func(t *testing.T) {
 		client := startLedger(t, all, "copied")
 		awaitAcknowledged(t, client, 10)
 		publish := func(body string, options ...jetstream.PublishOpt) uint64 {
@@ -193,16 +192,16 @@ func cleanRun(t *testing.T, all servers) {
 
 	report := finish(t, client)
 	blink := report.Changes[1].Acknowledged
-	expect(t, report, []string{fmt.Sprintf("change blink: %d messages acknowledged, at least 20 are needed to say anything", blink)})
+	expect(t, report, []string{fmt.Sprintf("change blink: %d messages acknowledged, at least 20 are required", blink)})
 	if report.Changes[0].Acknowledged < 60 || report.Acknowledged < report.Changes[0].Acknowledged+blink || report.Whole.Count("counter increments") < 20 {
 		t.Errorf("acknowledged %d, of these %d in the change; %d increments", report.Acknowledged, report.Changes[0].Acknowledged, report.Whole.Count("counter increments"))
 	}
 	if gaps := report.Changes[0].Gaps; gaps.LongestMillis < gaps.P99Millis || gaps.P99Millis < 15 {
-		t.Errorf("gaps %+v cannot be: messages are sent every 20 ms", gaps)
+		t.Errorf("implausible gaps %+v: messages are sent every 20 ms", gaps)
 	}
 	again := finish(t, client)
 	if diff := cmp.Diff(report, again); diff != "" {
-		t.Errorf("asked again, the finish says something else:\n%s", diff)
+		t.Errorf("a second Finish returned a different report:\n%s", diff)
 	}
 	lines, err := os.ReadFile(journal)
 	must(t, err)
@@ -215,20 +214,20 @@ func cleanRun(t *testing.T, all servers) {
 		t.Errorf("the table does not begin with %q:\n%s", want, table)
 	}
 
-	// A ledger that was restarted has forgotten what it was promised: it must not go on as if nothing had been.
+	// A restarted ledger has lost its records and must refuse to continue.
 	out, err := exec.CommandContext(t.Context(), program, "nats", "--url", all.url(), "--name", "clean", "--http", "127.0.0.1:0").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "stream clean-0 already holds messages") {
 		t.Errorf("a second ledger of the same name: %v\n%s", err, out)
 	}
 }
 
-// markTwoChanges marks one that is long enough and one that is over at once.
+// markTwoChanges marks one change with enough writes and one with too few.
 func markTwoChanges(t *testing.T, client ledger.Client) {
 	t.Helper()
 	refused := func(err error, because string) {
 		t.Helper()
 		if err == nil || !strings.Contains(err.Error(), because) {
-			t.Errorf("want it refused because %q, got %v", because, err)
+			t.Errorf("want an error containing %q, got %v", because, err)
 		}
 	}
 	refused(client.Mark(t.Context(), ""), "a change needs a name")
@@ -243,7 +242,7 @@ func markTwoChanges(t *testing.T, client ledger.Client) {
 	must(t, client.End(t.Context()))
 }
 
-// setBack takes n increments of one writer away.
+// setBack subtracts n increments from one writer's count.
 func setBack(t *testing.T, js jetstream.JetStream, bucket, counter, writer string, n uint64) {
 	t.Helper()
 	kv, err := js.KeyValue(t.Context(), bucket)
@@ -270,7 +269,7 @@ func setBack(t *testing.T, js jetstream.JetStream, bucket, counter, writer strin
 	})
 }
 
-// rollingRestart takes the servers down one after the other, the middle one without any warning.
+// rollingRestart restarts each server in turn, the second one with SIGKILL.
 func rollingRestart(t *testing.T, all servers, js jetstream.JetStream) {
 	t.Helper()
 	client := startLedger(t, all, "rolling")
@@ -293,15 +292,14 @@ func rollingRestart(t *testing.T, all servers, js jetstream.JetStream) {
 	t.Log("\n" + table.String())
 }
 
-// TestGuardedServer runs it against a server with TLS that trusts an operator. The account is made known to the server
-// only when the ledger has been refused for a while.
-func TestGuardedServer(t *testing.T) {
+// The server uses TLS and operator mode. The account is pushed only after the ledger has been rejected several times.
+func TestTLSAndOperatorMode(t *testing.T) {
 	certificate, key := selfSigned(t)
 	operator := testjwt.NewOperator("main")
 	account := operator.Account("orders", testjwt.WithJetStream())
 	extra := operator.Settings(t.TempDir())
 	extra["tls"] = map[string]any{"cert_file": certificate, "key_file": key}
-	extra["resolver"].(map[string]any)["timeout"] = "50ms" // there is nobody to ask for an account
+	extra["resolver"].(map[string]any)["timeout"] = "50ms" // no peer can resolve the account
 	all := startServers(t, 1, extra)
 
 	access := t.TempDir()
@@ -312,12 +310,12 @@ func TestGuardedServer(t *testing.T) {
 	client := launch(t, all, "guarded", "--replicas", "1", "--access", access)
 	eventually(t, time.Minute, "refused again and again", func(ctx context.Context) error {
 		var refused struct{ Total int }
-		if err := all[0].ask(ctx, "connz?state=closed", &refused); err != nil {
+		if err := all[0].query(ctx, "connz?state=closed", &refused); err != nil {
 			return err
 		}
 		waits := fmt.Sprint(client.Ready(ctx))
 		if refused.Total < 3 || !strings.Contains(waits, "Authorization Violation") {
-			return fmt.Errorf("%d times so far, and the ledger says: %s", refused.Total, waits)
+			return fmt.Errorf("%d rejections so far, ledger status: %s", refused.Total, waits)
 		}
 		return nil
 	})
@@ -331,9 +329,9 @@ func TestGuardedServer(t *testing.T) {
 	expect(t, finish(t, client), nil)
 }
 
-func TestAccessIsAFolder(t *testing.T) {
+func TestMissingAccessDirectoryFails(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), program, "nats", "--url", "nats://127.0.0.1:1", "--access", filepath.Join(t.TempDir(), "none")).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "read the folder with the credentials") {
+	if err == nil || !strings.Contains(string(out), "read the --access directory") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

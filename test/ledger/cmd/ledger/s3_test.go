@@ -17,8 +17,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
-// TestS3 runs the program against a service with TLS, with what it needs from a folder. What it finds is tested where
-// the workload is.
+// TestS3 covers TLS and credentials from a directory. Package s3load tests fault detection.
 func TestS3(t *testing.T) {
 	backend := s3mem.New()
 	must(t, backend.CreateBucket("shop"))
@@ -27,7 +26,7 @@ func TestS3(t *testing.T) {
 	access := t.TempDir()
 	for name, content := range map[string]string{
 		"ca.crt":        string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
-		"access-key-id": "somebody\n", "secret-access-key": "secret\n",
+		"access-key-id": "test-key\n", "secret-access-key": "secret\n",
 	} {
 		must(t, os.WriteFile(filepath.Join(access, name), []byte(content), 0o600))
 	}

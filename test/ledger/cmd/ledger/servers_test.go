@@ -80,7 +80,7 @@ func startServers(t *testing.T, n int, extra map[string]any) servers {
 		config := map[string]any{
 			"server_name": s.name, "host": "127.0.0.1", "port": s.client, "http": fmt.Sprintf("127.0.0.1:%d", s.monitor),
 			"jetstream": map[string]any{"store_dir": filepath.Join(dir, s.name)},
-			// The shortest that the server takes; clients are closed at most a second apart, so few are done sooner.
+			// 30s is the minimum. With few clients, the server exits sooner.
 			"lame_duck_duration": "30s", "lame_duck_grace_period": "1s",
 		}
 		if n > 1 {
@@ -112,7 +112,7 @@ func (s *server) start(t *testing.T) {
 		_ = process.Wait()
 		close(ended)
 	}()
-	// The context of the test has ended, and with it the process, before clean-up begins.
+	// The test's context is cancelled before cleanup, which kills the process.
 	t.Cleanup(func() { <-ended })
 }
 
@@ -157,13 +157,13 @@ func (all servers) awaitSettled(t *testing.T, js jetstream.JetStream) {
 	eventually(t, time.Minute, "servers settled", func(ctx context.Context) error {
 		for _, s := range all {
 			var health struct{}
-			if err := s.ask(ctx, "healthz", &health); err != nil {
+			if err := s.query(ctx, "healthz", &health); err != nil {
 				return err
 			}
 		}
 		streams := js.ListStreams(ctx)
 		for info := range streams.Info() {
-			if err := whole(info.Config.Name, info.Cluster); err != nil {
+			if err := checkReplicas(info.Config.Name, info.Cluster); err != nil {
 				return err
 			}
 			stream, err := js.Stream(ctx, info.Config.Name)
@@ -172,7 +172,7 @@ func (all servers) awaitSettled(t *testing.T, js jetstream.JetStream) {
 			}
 			consumers := stream.ListConsumers(ctx)
 			for info := range consumers.Info() {
-				if err := whole(info.Stream+" "+info.Name, info.Cluster); err != nil {
+				if err := checkReplicas(info.Stream+" "+info.Name, info.Cluster); err != nil {
 					return err
 				}
 			}
@@ -184,8 +184,8 @@ func (all servers) awaitSettled(t *testing.T, js jetstream.JetStream) {
 	})
 }
 
-// ask reads a page of the server's monitoring port.
-func (s *server) ask(ctx context.Context, page string, reply any) error {
+// query decodes a monitoring endpoint into reply.
+func (s *server) query(ctx context.Context, page string, reply any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/%s", s.monitor, page), nil)
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func (s *server) ask(ctx context.Context, page string, reply any) error {
 	return json.NewDecoder(response.Body).Decode(reply)
 }
 
-func whole(what string, cluster *jetstream.ClusterInfo) error {
+func checkReplicas(what string, cluster *jetstream.ClusterInfo) error {
 	if cluster == nil || cluster.Leader == "" {
 		return fmt.Errorf("%s has no leader", what)
 	}
@@ -233,7 +233,7 @@ func eventually(t *testing.T, bound time.Duration, what string, check func(conte
 	}
 }
 
-// selfSigned writes a certificate for 127.0.0.1 that is its own authority.
+// selfSigned writes a self-signed certificate for 127.0.0.1 and returns the file paths.
 func selfSigned(t *testing.T) (certificate, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -17,11 +17,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
-// work is a workload whose writes the test does.
+// work is a workload that the test drives directly.
 type work struct {
-	book       *Book
-	lane       *Lane
-	side       *Lane
+	runner     *Runner
+	tracker    *Tracker
+	side       *Tracker
 	setUp      chan error
 	compare    func(*Found)
 	ended      chan struct{}
@@ -29,7 +29,7 @@ type work struct {
 }
 
 func (w *work) SetUp(ctx context.Context) error {
-	return w.book.Until(ctx, "the service", func(context.Context) error { return <-w.setUp })
+	return w.runner.Until(ctx, "the service", func(context.Context) error { return <-w.setUp })
 }
 
 func (w *work) Writers() []func(context.Context, <-chan struct{}) {
@@ -43,22 +43,22 @@ func (w *work) Writers() []func(context.Context, <-chan struct{}) {
 }
 
 func (w *work) Watchers() []func(context.Context) { return nil }
-func (w *work) Compare(context.Context)           { w.compare(w.book.Found) }
+func (w *work) Compare(context.Context)           { w.compare(w.runner.Found) }
 func (w *work) Close()                            { close(w.ended) }
 
 func newWork(t *testing.T, journal io.Writer) (*work, ledger.Client) {
 	t.Helper()
 	terms := Terms{Unit: "writes", Kinds: []ledger.Kind{ledger.Lost, ledger.Stale}, Counts: []string{"big", "small"}, Harmless: []string{"late"}}
-	book := New(Config{Name: "n", Interval: time.Millisecond, Minimum: 2, Bound: time.Minute, Journal: journal}, terms, slog.New(slog.DiscardHandler))
+	runner := New(Config{Name: "n", Interval: time.Millisecond, Minimum: 2, Bound: time.Minute, Journal: journal}, terms, slog.New(slog.DiscardHandler))
 	w := &work{
-		book: book, lane: book.Lane("n-0", "lane n-0"), side: book.Aside("a side"),
+		runner: runner, tracker: runner.Tracker("n-0", "stream n-0"), side: runner.UnlistedTracker("a side"),
 		setUp: make(chan error), ended: make(chan struct{}), compare: func(*Found) {},
 	}
-	book.Carry(w)
-	server := httptest.NewServer(book.Handler())
+	runner.SetWorkload(w)
+	server := httptest.NewServer(runner.Handler())
 	ctx, cancel := context.WithCancel(t.Context())
 	result := make(chan error, 1)
-	go func() { result <- book.Run(ctx) }()
+	go func() { result <- runner.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-result; err != nil {
@@ -70,11 +70,11 @@ func newWork(t *testing.T, journal io.Writer) (*work, ledger.Client) {
 	return w, ledger.Client{BaseURL: server.URL}
 }
 
-// refused wants an error that says that.
+// refused checks that err contains because.
 func refused(t *testing.T, err error, because string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), because) {
-		t.Errorf("want it refused because %q, got %v", because, err)
+		t.Errorf("want an error containing %q, got %v", because, err)
 	}
 }
 
@@ -91,7 +91,7 @@ func (w *work) begin(t *testing.T, client ledger.Client) {
 	w.setUp <- nil
 	for {
 		err := client.Ready(t.Context())
-		if err != nil && strings.Contains(err.Error(), "the first success of lane n-0") {
+		if err != nil && strings.Contains(err.Error(), "the first success of stream n-0") {
 			return
 		}
 		if t.Context().Err() != nil {
@@ -107,21 +107,21 @@ func TestARunFromSetUpToFinish(t *testing.T) {
 	_, err := client.Finish(t.Context())
 	refused(t, err, "has not begun")
 	w.begin(t, client)
-	w.lane.Acknowledged(1, "a", 3*time.Millisecond, "big")
+	w.tracker.Acknowledged(1, "a", 3*time.Millisecond, "big")
 	refused(t, client.Ready(t.Context()), "the first success of a side")
 	w.side.Counted("small")
 	must(t, client.Ready(t.Context()))
 
 	must(t, client.Mark(t.Context(), "change"))
 	refused(t, client.Mark(t.Context(), "another"), "is still open")
-	w.lane.Acknowledged(2, "b", 5*time.Millisecond)
-	w.lane.Acknowledged(3, "c", 7*time.Millisecond, "big")
-	w.lane.Retried(errors.New("lost"))
-	w.lane.Seen()
+	w.tracker.Acknowledged(2, "b", 5*time.Millisecond)
+	w.tracker.Acknowledged(3, "c", 7*time.Millisecond, "big")
+	w.tracker.Retried(errors.New("lost"))
+	w.tracker.Seen()
 	w.side.Failed(errors.New("lost"))
 	must(t, client.End(t.Context()))
 	refused(t, client.End(t.Context()), "no change is open")
-	w.book.Found.Add(ledger.Finding{Kind: ledger.Stale, Stream: "s", ID: "b", Count: 1})
+	w.runner.Found.Add(ledger.Finding{Kind: ledger.Stale, Stream: "s", ID: "b", Count: 1})
 	running, err := client.Report(t.Context())
 	must(t, err)
 	if running.Finished || running.OK || running.Faults[ledger.Stale] != 1 {
@@ -160,40 +160,39 @@ func TestARunFromSetUpToFinish(t *testing.T) {
 	again, err := client.Finish(t.Context())
 	must(t, err)
 	if diff := cmp.Diff(report, again); diff != "" || !w.wasStopped {
-		t.Errorf("asked again (-first +second):\n%s", diff)
+		t.Errorf("a second Finish differs (-first +second):\n%s", diff)
 	}
 	if lines := strings.Split(journal.String(), "\n"); len(lines) != 4 || !strings.HasPrefix(lines[1], "n-0\t2\tb\t") {
 		t.Errorf("journal:\n%s", journal.String())
 	}
 }
 
-func TestWhatKeepsALedgerFromBeingContent(t *testing.T) {
+func TestTooFewWritesAndAbandonedWritersFailTheRun(t *testing.T) {
 	w, client := newWork(t, nil)
 	w.begin(t, client)
 	for range 3 {
-		w.lane.Acknowledged(1, "a", 1)
+		w.tracker.Acknowledged(1, "a", 1)
 	}
 	must(t, client.Mark(t.Context(), "short"))
-	w.lane.Abandon("gave up")
+	w.tracker.Abandon("gave up")
 	report, err := client.Finish(t.Context())
 	must(t, err)
-	want := []string{"change short: 0 writes acknowledged, at least 2 are needed to say anything", "lane n-0: gave up"}
+	want := []string{"change short: 0 writes acknowledged, at least 2 are required", "stream n-0: gave up"}
 	if diff := cmp.Diff(want, report.Reasons); diff != "" || report.OK || report.Changes[0].Open {
 		t.Errorf("ok %t, %+v, reasons (-want +got):\n%s", report.OK, report.Changes, diff)
 	}
 }
 
-// What is in use is refused at once; what is not there is waited for.
-func TestSetUpWaitsButNotForWhatIsTaken(t *testing.T) {
-	book := New(Config{Name: "n", Interval: 1, Bound: 1}, Terms{}, slog.New(slog.DiscardHandler))
+func TestUntilRetriesAllButTakenError(t *testing.T) {
+	runner := New(Config{Name: "n", Interval: 1, Bound: 1}, Terms{}, slog.New(slog.DiscardHandler))
 	answers := []error{errors.New("not there"), &TakenError{What: "stream n", Holds: "messages"}}
-	err := book.Until(t.Context(), "the service", func(context.Context) error {
+	err := runner.Until(t.Context(), "the service", func(context.Context) error {
 		next := answers[0]
 		answers = answers[1:]
 		return next
 	})
 	refused(t, err, "stream n already holds messages that this ledger did not see acknowledged")
-	if waits := book.Ready(); waits != "the service: not there" {
+	if waits := runner.Ready(); waits != "the service: not there" {
 		t.Errorf("it waited for %q", waits)
 	}
 }

@@ -20,8 +20,8 @@ const (
 	afterFailure = 50 * time.Millisecond
 	// deduplicate is how long the server remembers a message id.
 	deduplicate = 5 * time.Minute
-	// giveUp is how long a message is sent again and again. It ends before the server forgets the id: a retry
-	// after that could store the message twice, and the ledger would report its own doing.
+	// giveUp limits retries to the deduplication window. A later retry could create a duplicate and cause a false
+	// finding.
 	giveUp = deduplicate - 30*time.Second
 	// durable is the name of each stream's consumer.
 	durable = "ledger"
@@ -29,9 +29,9 @@ const (
 	redeliverAfter = 2 * time.Second
 )
 
-// lane is one stream with its publisher, its consumer and what is known about both.
-type lane struct {
-	*run.Lane
+// streamLoad has the publisher, consumer and records of one stream.
+type streamLoad struct {
+	*run.Tracker
 	load     *load
 	name     string
 	subject  string
@@ -45,11 +45,11 @@ type lane struct {
 	highest   uint64 // highest sequence delivered
 }
 
-func (l *lane) setUp(ctx context.Context) error {
+func (l *streamLoad) setUp(ctx context.Context) error {
 	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
 		Name: l.name, Subjects: []string{l.subject}, Storage: jetstream.FileStorage, Replicas: l.load.config.Replicas,
 		Duplicates: deduplicate,
-		// Without direct gets the re-reading is answered by the stream's leader, never by a replica that lags.
+		// Reads must come from the leader, because a replica can lag.
 		AllowDirect: false,
 	})
 	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
@@ -60,14 +60,14 @@ func (l *lane) setUp(ctx context.Context) error {
 	}
 	info, err := stream.Info(ctx)
 	if err != nil {
-		return fmt.Errorf("look at it: %w", err)
+		return fmt.Errorf("get stream info: %w", err)
 	}
 	if info.State.LastSeq != 0 {
 		return &run.TakenError{What: "stream " + l.name, Holds: "messages"}
 	}
 	l.consumer, err = stream.CreateConsumer(ctx, jetstream.ConsumerConfig{
 		Durable: durable, AckPolicy: jetstream.AckExplicitPolicy, AckWait: redeliverAfter,
-		// One at a time: the server sends the next only after this one's acknowledgement, which makes "in order" exact.
+		// One outstanding message makes the delivery order exact.
 		MaxAckPending: 1,
 	})
 	if err != nil {
@@ -76,17 +76,17 @@ func (l *lane) setUp(ctx context.Context) error {
 	return nil
 }
 
-// publish sends one message after the other until stop, finishes the one it is at, and ends with ctx at the latest.
-func (l *lane) publish(ctx context.Context, stop <-chan struct{}) {
+// publish sends messages until stop is closed. It finishes the message in flight unless ctx is cancelled.
+func (l *streamLoad) publish(ctx context.Context, stop <-chan struct{}) {
 	n := 0
-	l.load.book.Ticks(ctx, stop, func() bool {
+	l.load.runner.Ticks(ctx, stop, func() bool {
 		n++
 		return l.send(ctx, fmt.Sprintf("%s/%d", l.name, n))
 	})
 }
 
 // send sends one message under one id until it is acknowledged.
-func (l *lane) send(ctx context.Context, id string) bool {
+func (l *streamLoad) send(ctx context.Context, id string) bool {
 	l.mu.Lock()
 	l.sending = id
 	l.mu.Unlock()
@@ -110,15 +110,15 @@ func (l *lane) send(ctx context.Context, id string) bool {
 	return false
 }
 
-func (l *lane) acknowledged(m Message, took time.Duration) {
+func (l *streamLoad) acknowledged(m Message, took time.Duration) {
 	l.mu.Lock()
 	l.acked, l.sending = append(l.acked, m), ""
 	l.mu.Unlock()
 	l.Acknowledged(m.Sequence, m.ID, took)
 }
 
-// consume reads until ctx ends; whatever goes wrong, it begins again where the server has it.
-func (l *lane) consume(ctx context.Context) {
+// consume reads until ctx is done, and resumes from the durable consumer's position after errors.
+func (l *streamLoad) consume(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := l.consumeOnce(ctx)
 		if ctx.Err() != nil {
@@ -129,7 +129,7 @@ func (l *lane) consume(ctx context.Context) {
 	}
 }
 
-func (l *lane) consumeOnce(ctx context.Context) error {
+func (l *streamLoad) consumeOnce(ctx context.Context) error {
 	messages, err := l.consumer.Messages(jetstream.PullHeartbeat(time.Second), jetstream.PullExpiry(5*time.Second))
 	if err != nil {
 		return fmt.Errorf("pull: %w", err)
@@ -139,21 +139,21 @@ func (l *lane) consumeOnce(ctx context.Context) error {
 	for {
 		m, err := messages.Next()
 		if errors.Is(err, jetstream.ErrNoHeartbeat) {
-			// The iterator goes on by itself: it has asked again.
+			// The iterator has already sent a new pull request.
 			l.Failed(err)
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("next: %w", err)
 		}
-		if err := l.take(ctx, m); err != nil {
+		if err := l.receive(ctx, m); err != nil {
 			l.Failed(err)
 		}
 	}
 }
 
-// take writes a delivery down, then acknowledges it, then writes down whether the server confirmed.
-func (l *lane) take(ctx context.Context, m jetstream.Msg) error {
+// receive records and acknowledges a delivery, then records the server's confirmation.
+func (l *streamLoad) receive(ctx context.Context, m jetstream.Msg) error {
 	meta, err := m.Metadata()
 	if err != nil {
 		return fmt.Errorf("delivery without a sequence: %w", err)
