@@ -19,102 +19,104 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// InstancePrefix begins the names of the controller's instances, by which their writes are told from those of others.
+// InstancePrefix starts the name of every controller instance and identifies its writes.
 const InstancePrefix = "controller-"
 
-// A Checker compares what the controllers write with the truth.
+// A Checker verifies each controller write against the model's actual state.
 type Checker struct {
-	world     *World
+	model     *Model
 	scheduler *fault.Scheduler
-	// broken is since when a server is not whole, and stopped since when its Pod is reported not to run; absent where it is.
+	// broken has the tick at which each server became unhealthy, and stopped the tick at which its Pod was reported as
+	// not running.
 	broken, stopped map[string]int64
-	// down are the servers that a controller has taken down and that have not come back at their revision.
+	// down has the servers that a controller took down and that are not yet Ready at their new revision.
 	down map[string]bool
 	// ran is the version of each server's last process.
 	ran map[string]string
-	// looks is what each instance has seen afresh last, and orders what it was ordered in this pass.
-	looks  map[string]*look
-	orders map[string]*order
-	// ways are what each server's process has to come by, told the processes that each instance was told of in this pass, by
-	// server, and without when the spec has last named no system user.
-	ways    map[string]*way
-	told    map[string]map[string]string
-	without int64
-	found   []error
-	// Touched counts the servers that were taken down, and Forced those by an order.
+	// observations has each instance's latest uncached observation, and forceSteps the force-step request that it
+	// consumed in this reconcile.
+	observations map[string]*observation
+	forceSteps   map[string]*forceStep
+	// configs tracks each server's configuration changes. observedIDs has the process IDs that each instance saw in
+	// this reconcile. noSystemUserAt is the last tick at which the spec had no system credentials.
+	configs        map[string]*configTrack
+	observedIDs    map[string]map[string]string
+	noSystemUserAt int64
+	found          []error
+	// Touched counts gated restarts of running servers, and Forced counts those caused by force-step.
 	Touched, Forced int
-	// Given counts the configurations that servers were given to reload, Reloaded those that a process has taken over, Fallen
-	// the servers that were restarted because one had not, and Shared the processes that two instances have asked.
-	Given, Reloaded, Fallen, Shared int
-	// Released says that the NatsCluster was let go, and Ordered that a person had ordered it.
-	Released, Ordered bool
-	// Last says that a rollout has come to its last server.
+	// Given counts configurations written for reload, and Reloaded counts successful reloads. Fallbacks counts restarts
+	// after a failed reload, and Shared counts processes that got reload requests from two instances.
+	Given, Reloaded, Fallbacks, Shared int
+	// Released is true once the finalizer was removed, and ForceDeleted if the user had forced that.
+	Released, ForceDeleted bool
+	// Last is true once a rollout has reached its last server.
 	Last bool
 }
 
-// look is an unbroken row of fresh reads: a look of an instance at the API server and the servers.
-type look struct {
+// observation is an uninterrupted sequence of uncached reads from the API server and the NATS servers.
+type observation struct {
 	start    int64
 	open     bool
 	answered map[string]bool
-	// left are the servers that there were when it began, and stopped those that were reported not to run.
-	left, stopped map[string]bool
+	// present has the servers that existed at the start, and stopped those reported as not running.
+	present, stopped map[string]bool
 }
 
-// order is a force-step that an instance has taken off the NatsCluster.
-type order struct {
+// forceStep is a force-step annotation that an instance has removed from the NatsCluster.
+type forceStep struct {
 	server string
 	done   bool
 }
 
 // issued is what an instance knew when it sent a write.
 type issued struct {
-	look  look
-	order *order
+	observation observation
+	forceStep   *forceStep
 }
 
-// NewChecker makes one for a world and the scheduler of its controllers, and puts itself between them.
-func NewChecker(w *World, s *fault.Scheduler) *Checker {
+// NewChecker returns a Checker that is hooked into the model's API server and the scheduler.
+func NewChecker(w *Model, s *fault.Scheduler) *Checker {
 	c := &Checker{
-		world: w, scheduler: s, broken: map[string]int64{}, stopped: map[string]int64{}, down: map[string]bool{},
-		looks: map[string]*look{}, orders: map[string]*order{}, ways: map[string]*way{}, told: map[string]map[string]string{}, ran: map[string]string{},
+		model: w, scheduler: s, broken: map[string]int64{}, stopped: map[string]int64{}, down: map[string]bool{},
+		observations: map[string]*observation{}, forceSteps: map[string]*forceStep{}, configs: map[string]*configTrack{}, observedIDs: map[string]map[string]string{}, ran: map[string]string{},
 	}
 	s.Issued, s.Done = c.issued, c.done
 	w.API.OnWrite(c.wrote)
 	return c
 }
 
-// Err is what was found.
+// Err returns all invariant violations found so far.
 func (c *Checker) Err() error { return errors.Join(append(c.found, c.scheduler.Err())...) }
 
 func (c *Checker) report(format string, args ...any) {
-	c.found = append(c.found, fmt.Errorf("at %d: "+format, append([]any{c.world.Tick}, args...)...))
+	c.found = append(c.found, fmt.Errorf("at %d: "+format, append([]any{c.model.Tick}, args...)...))
 }
 
-// issued goes along with a call.
+// issued captures the instance's knowledge at the moment it sends a call.
 func (c *Checker) issued(call *fault.Call) any {
 	switch {
-	case call.Class == fault.Idle: // the pass is over
-		delete(c.orders, call.Instance)
-		delete(c.told, call.Instance)
-		delete(c.looks, call.Instance)
-	case call.Verb == Reloading && c.told[call.Instance][call.Name] != call.Kind:
-		c.report("%s asks a process of which it was not told in this pass", call)
+	case call.Class == fault.Idle: // the reconcile has ended
+		delete(c.forceSteps, call.Instance)
+		delete(c.observedIDs, call.Instance)
+		delete(c.observations, call.Instance)
+	case call.Verb == Reloading && c.observedIDs[call.Instance][call.Name] != call.Kind:
+		c.report("%s reloads a process that it did not observe in this reconcile", call)
 	}
 	if call.Class != fault.Write {
 		return nil
 	}
-	out := issued{order: c.orders[call.Instance]}
-	if seen := c.looks[call.Instance]; seen != nil {
-		out.look = look{start: seen.start, answered: maps.Clone(seen.answered), left: seen.left, stopped: seen.stopped}
+	out := issued{forceStep: c.forceSteps[call.Instance]}
+	if seen := c.observations[call.Instance]; seen != nil {
+		out.observation = observation{start: seen.start, answered: maps.Clone(seen.answered), present: seen.present, stopped: seen.stopped}
 	}
 	return out
 }
 
-// done keeps account of what an instance sees.
+// done adds a completed call to the instance's observation.
 func (c *Checker) done(call *fault.Call, _ fault.Fate, err error) {
-	c.world.Tick++
-	seen := c.looks[call.Instance]
+	c.model.Tick++
+	seen := c.observations[call.Instance]
 	if call.Class != fault.Live && call.Class != fault.Service || call.Verb == Reloading {
 		if seen != nil {
 			seen.open = false
@@ -123,48 +125,48 @@ func (c *Checker) done(call *fault.Call, _ fault.Fate, err error) {
 	}
 	if seen == nil || !seen.open {
 		if call.Verb == "get" {
-			return // one object, by which nothing is judged but that object
+			return // reading a single object does not start an observation
 		}
-		seen = &look{start: c.world.Tick, open: true, answered: map[string]bool{}, left: map[string]bool{}, stopped: map[string]bool{}}
-		for _, server := range c.world.Planned() {
-			seen.left[server] = c.world.left(server)
-			seen.stopped[server] = c.world.reportedStopped(server)
+		seen = &observation{start: c.model.Tick, open: true, answered: map[string]bool{}, present: map[string]bool{}, stopped: map[string]bool{}}
+		for _, server := range c.model.Planned() {
+			seen.present[server] = c.model.present(server)
+			seen.stopped[server] = c.model.reportedStopped(server)
 		}
-		c.looks[call.Instance] = seen
+		c.observations[call.Instance] = seen
 	}
 	if call.Class == fault.Service {
 		seen.answered[call.Name] = err == nil
 	}
 	if call.Verb == "varz" && err == nil {
-		c.tell(call.Instance, call.Name)
+		c.recordProcess(call.Instance, call.Name)
 	}
 }
 
-// tell takes note of the process of which an instance was told now.
-func (c *Checker) tell(instance, server string) {
-	p := c.world.running(server)
+// recordProcess records the process ID that an instance has just observed.
+func (c *Checker) recordProcess(instance, server string) {
+	p := c.model.running(server)
 	if p == nil {
-		return // the answer is not this server's: it came from a cache of the instance
+		return // the response came from a cache, not from the server
 	}
-	if c.told[instance] == nil {
-		c.told[instance] = map[string]string{}
+	if c.observedIDs[instance] == nil {
+		c.observedIDs[instance] = map[string]string{}
 	}
-	c.told[instance][server] = p.process.id
+	c.observedIDs[instance][server] = p.process.id
 }
 
-// Observe takes note of the present truth. It has to be called after each step of the world or of a controller.
+// Observe records the model's current state. Call it after every step of the model or of a controller.
 func (c *Checker) Observe() {
-	for _, server := range c.world.Planned() {
-		note(c.broken, server, !c.world.Whole(server), c.world.Tick)
-		stopped := c.world.reportedStopped(server)
-		note(c.stopped, server, stopped, c.world.Tick)
+	for _, server := range c.model.Planned() {
+		note(c.broken, server, !c.model.Healthy(server), c.model.Tick)
+		stopped := c.model.reportedStopped(server)
+		note(c.stopped, server, stopped, c.model.Tick)
 	}
 	for server := range c.down {
-		if c.world.back(server) {
+		if c.model.back(server) {
 			delete(c.down, server)
 		}
 	}
-	c.observeWays()
+	c.observeConfigs()
 	c.observeVersions()
 }
 
@@ -176,8 +178,8 @@ func note(since map[string]int64, server string, holds bool, tick int64) {
 	}
 }
 
-// Whole says that the server does its part: its process runs, and all that it holds is current.
-func (w *World) Whole(server string) bool {
+// Healthy reports whether the server is running and all its replicas are current.
+func (w *Model) Healthy(server string) bool {
 	p := w.running(server)
 	object, exists := peek(w, server+"-0", &corev1.Pod{})
 	if p == nil || !exists || object.DeletionTimestamp != nil || p.process.lameDuck || !w.alive(server) {
@@ -190,8 +192,8 @@ func (w *World) Whole(server string) bool {
 	return meta != nil && slices.Contains(meta.members, server) && w.currentEverywhere(server)
 }
 
-// reportedStopped says that the API server does not show a nats-server that runs in the server's Pod.
-func (w *World) reportedStopped(server string) bool {
+// reportedStopped reports whether the server's Pod is missing or its status shows no running nats-server.
+func (w *Model) reportedStopped(server string) bool {
 	object, exists := peek(w, server+"-0", &corev1.Pod{})
 	if !exists {
 		return true
@@ -199,8 +201,8 @@ func (w *World) reportedStopped(server string) bool {
 	return observe.Server{Pod: object}.Stopped()
 }
 
-// back says that a server which was taken down runs what its StatefulSet says, and is Ready; or that it is gone for good.
-func (w *World) back(server string) bool {
+// back reports whether a server is Ready at its StatefulSet's revision, or has been removed completely.
+func (w *Model) back(server string) bool {
 	p := w.running(server)
 	set, exists := peek(w, server, &appsv1.StatefulSet{})
 	if !exists || !slices.Contains(w.Planned(), server) {
@@ -211,17 +213,17 @@ func (w *World) back(server string) bool {
 		(p.process.revision == revisionOf(set) || w.runsItsConfig(server))
 }
 
-// runsItsConfig says that the server's process runs what its ConfigMap says.
-func (w *World) runsItsConfig(server string) bool {
+// runsItsConfig reports whether the server has loaded the configuration in its ConfigMap.
+func (w *Model) runsItsConfig(server string) bool {
 	p := w.running(server)
 	config, exists := peek(w, server+"-config", &corev1.ConfigMap{})
 	return p != nil && exists && runs(p.process.config, config.Data[render.ConfigKey])
 }
 
-// wrote judges one write.
+// wrote checks one write against the invariants.
 func (c *Checker) wrote(write apimodel.Write) {
 	if !strings.HasPrefix(write.By, InstancePrefix) {
-		if at := c.ways[write.Key.Name]; at != nil && write.By == user && write.Key.Kind.Kind == "StatefulSet" {
+		if at := c.configs[write.Key.Name]; at != nil && write.By == user && write.Key.Kind.Kind == "StatefulSet" {
 			at.edited = true
 		}
 		return
@@ -233,7 +235,7 @@ func (c *Checker) wrote(write apimodel.Write) {
 		return
 	}
 	if write.Before != nil && !controlled(write.Before) {
-		c.report("%s writes what the NatsCluster does not control: %s", call, write.Key)
+		c.report("%s writes an object that the NatsCluster does not control: %s", call, write.Key)
 	}
 	switch write.Key.Kind.Kind {
 	case "StatefulSet":
@@ -243,7 +245,8 @@ func (c *Checker) wrote(write apimodel.Write) {
 	}
 }
 
-// controlled says that an object is the NatsCluster's: it is the first object of each history, and never made again.
+// controlled reports whether the NatsCluster controls object. The NatsCluster is always created first, so its UID is
+// fixed.
 func controlled(object metav1.Object) bool {
 	owner := metav1.GetControllerOf(object)
 	return owner != nil && owner.UID == "uid-1"
@@ -268,14 +271,14 @@ func (c *Checker) wroteCluster(write apimodel.Write, call *fault.Call, known iss
 	}
 	ordered, had := before.Annotations[v1beta1.AnnotationForceStep]
 	if _, has := after.Annotations[v1beta1.AnnotationForceStep]; had && !has {
-		c.orders[write.By] = &order{server: ordered}
+		c.forceSteps[write.By] = &forceStep{server: ordered}
 	}
 	if r := after.Status.Rollout; r != nil && r.Current != "" && len(r.Pending) == 0 && len(r.Updated) == int(after.Spec.Replicas)-1 {
 		c.Last = true
 	}
 }
 
-// wroteSet judges a write of a StatefulSet: does it take the server down, and was that allowed?
+// wroteSet checks whether a StatefulSet write takes a server down, and whether that is allowed.
 func (c *Checker) wroteSet(write apimodel.Write, call *fault.Call, known issued) {
 	server := write.Key.Name
 	if write.Before == nil {
@@ -284,50 +287,52 @@ func (c *Checker) wroteSet(write apimodel.Write, call *fault.Call, known issued)
 	if !c.changes(write) {
 		return
 	}
-	// The kubelet's word counts, as it was when the controller looked: of a process that has not been reported yet nobody can
-	// know that it runs.
+	// Use the Pod status that the controller observed. It cannot know of a process that the kubelet has not reported
+	// yet.
 	switch {
-	case known.order != nil && known.order.server == server:
-		if known.order.done {
-			c.report("%s carries out one force-step twice", call)
+	case known.forceStep != nil && known.forceStep.server == server:
+		if known.forceStep.done {
+			c.report("%s executes one force-step twice", call)
 		}
-		known.order.done = true
+		known.forceStep.done = true
 		c.Forced++
-	case c.world.running(server) == nil || known.look.stopped[server]:
+	case c.model.running(server) == nil || known.observation.stopped[server]:
 		c.wroteStopped(server, call, known, write)
 	default:
 		c.Touched++
 		c.wroteRunning(server, call, known)
 	}
 	c.wroteTemplate(server, write, call, known)
-	if write.After != nil || slices.Contains(c.world.Planned(), server) {
+	if write.After != nil || slices.Contains(c.model.Planned(), server) {
 		c.down[server] = true
 	}
 }
 
-// wroteRunning judges what takes down a server that runs: nobody else is down, and all others were seen to be whole.
+// wroteRunning checks that a running server is taken down only if all others are back and were observed as healthy.
 func (c *Checker) wroteRunning(server string, call *fault.Call, known issued) {
 	for other := range c.down {
 		if other != server {
-			c.report("%s takes %s down while %s, taken down before, is not back", call, server, other)
+			c.report("%s takes %s down before %s has recovered from its restart", call, server, other)
 		}
 	}
-	for _, other := range c.world.Planned() {
-		if _, exists := peek(c.world, other, &appsv1.StatefulSet{}); other == server || !exists && c.world.running(other) == nil {
+	for _, other := range c.model.Planned() {
+		if _, exists := peek(c.model, other, &appsv1.StatefulSet{}); other == server || !exists && c.model.running(other) == nil {
 			continue
 		}
-		if since, broken := c.broken[other]; broken && since <= known.look.start {
-			c.report("%s takes %s down; %s is not whole since %d, and was last looked at from %d on", call, server, other, since, known.look.start)
+		if since, broken := c.broken[other]; broken && since <= known.observation.start {
+			c.report("%s takes %s down, but %s has been unhealthy since tick %d, before the observation at %d", call, server, other, since, known.observation.start)
 		}
-		if known.look.left[other] && !known.look.answered[other] {
-			c.report("%s takes %s down; of %s it had no answer", call, server, other)
+		if known.observation.present[other] && !known.observation.answered[other] {
+			c.report("%s takes %s down without a response from %s", call, server, other)
 		}
 	}
 }
 
-// changes says that the write gives the server's Pod another template, or an end. A new StatefulSet does so to a Pod of
-// another revision that it finds, unless that ends already. Known, and let pass: it also restarts a Pod of the same revision
-// whose template a user had edited before the StatefulSet was deleted; the controller goes by the revision.
+// changes reports whether the write replaces or deletes the server's Pod. A recreated StatefulSet replaces an existing
+// Pod of another revision.
+//
+// Known exception: it also restarts a Pod of the same revision if a user had edited the old template. The controller
+// compares only revisions, so this is not reported.
 func (c *Checker) changes(write apimodel.Write) bool {
 	before, _ := write.Before.(*appsv1.StatefulSet)
 	after, _ := write.After.(*appsv1.StatefulSet)
@@ -335,30 +340,30 @@ func (c *Checker) changes(write apimodel.Write) bool {
 	case after == nil:
 		return true
 	case before != nil:
-		return c.world.hashOf(before) != c.world.hashOf(after)
+		return c.model.hashOf(before) != c.model.hashOf(after)
 	}
-	object, exists := peek(c.world, write.Key.Name+"-0", &corev1.Pod{})
+	object, exists := peek(c.model, write.Key.Name+"-0", &corev1.Pod{})
 	return exists && object.DeletionTimestamp == nil && object.Annotations[v1beta1.AnnotationConfigRevision] != revisionOf(after)
 }
 
-// wroteStopped judges a new template for a server that does not run: one that has been up keeps what it can start with
-// while another is down that the same revision was given to before.
+// wroteStopped checks a template change for a stopped server that has run before. It must not get a revision on which
+// another server is already down.
 func (c *Checker) wroteStopped(server string, call *fault.Call, known issued, write apimodel.Write) {
 	after, _ := write.After.(*appsv1.StatefulSet)
-	up := slices.ContainsFunc(c.world.Cluster().Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server && s.Version != "" })
+	up := slices.ContainsFunc(c.model.Cluster().Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server && s.Version != "" })
 	if after == nil || !up || c.down[server] {
 		return
 	}
 	for other := range c.down {
 		since, stopped := c.stopped[other]
-		set, exists := peek(c.world, other, &appsv1.StatefulSet{})
-		if other != server && stopped && since <= known.look.start && exists && revisionOf(set) == revisionOf(after) {
-			c.report("%s gives %s, which is on its way back, a revision with which %s, begun before, is down", call, server, other)
+		set, exists := peek(c.model, other, &appsv1.StatefulSet{})
+		if other != server && stopped && since <= known.observation.start && exists && revisionOf(set) == revisionOf(after) {
+			c.report("%s gives the recovering server %s a revision on which %s is already down", call, server, other)
 		}
 	}
 }
 
-// revisionOf is the revision that a StatefulSet's template was written for.
+// revisionOf returns the configuration revision of a StatefulSet's template.
 func revisionOf(set *appsv1.StatefulSet) string {
 	return observe.Server{StatefulSet: set}.TemplateRevision()
 }

@@ -11,45 +11,44 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// held says that a finalizer holds the NatsCluster.
-func held(cluster *v1beta1.NatsCluster) bool {
+func hasFinalizer(cluster *v1beta1.NatsCluster) bool {
 	return slices.Contains(cluster.Finalizers, v1beta1.FinalizerJetStreamData)
 }
 
-// made judges the making of a server.
+// made checks that a JetStream server is created only after the finalizer was added.
 func (c *Checker) made(call *fault.Call) {
-	if cluster := c.world.Cluster(); cluster.Spec.JetStream != nil && !c.world.Gone() && !held(cluster) {
-		c.report("%s makes a server of a NatsCluster that nothing holds", call)
+	if cluster := c.model.Cluster(); cluster.Spec.JetStream != nil && !c.model.Gone() && !hasFinalizer(cluster) {
+		c.report("%s creates a server before the NatsCluster has its finalizer", call)
 	}
 }
 
-// left says that there may be a process of the server.
-func (w *World) left(server string) bool {
+// present reports whether the server has a StatefulSet or a Pod.
+func (w *Model) present(server string) bool {
 	_, set := peek(w, server, &appsv1.StatefulSet{})
 	_, object := peek(w, server+"-0", &corev1.Pod{})
 	return set || object
 }
 
-// released judges the end of a NatsCluster: nothing that is stored, or may be, is let go of without an order. What is made
-// after the controller has begun to look it cannot know of.
+// released checks that the finalizer is removed only if no stream can remain, unless the user forced it. Streams
+// created after the observation began are exempt.
 func (c *Checker) released(write apimodel.Write, call *fault.Call, known issued) {
 	c.Released = true
 	before, _ := write.Before.(*v1beta1.NatsCluster)
 	if _, ordered := before.Annotations[v1beta1.AnnotationForceDelete]; ordered {
-		c.Ordered = true
+		c.ForceDeleted = true
 		return
 	}
-	if !slices.ContainsFunc(c.world.Planned(), c.world.left) {
-		return // there is nobody left to ask
+	if !slices.ContainsFunc(c.model.Planned(), c.model.present) {
+		return // no server is left to query
 	}
-	for _, server := range c.world.Planned() {
-		if c.world.everUp[server] && !known.look.answered[server] {
-			c.report("%s lets go of %s, which has been up, and of which it had no answer", call, server)
+	for _, server := range c.model.Planned() {
+		if c.model.everUp[server] && !known.observation.answered[server] {
+			c.report("%s removes the finalizer without a response from %s, which may have data", call, server)
 		}
 	}
-	for _, stream := range c.world.streams() {
-		if stream.since < known.look.start {
-			c.report("%s lets go of stream %s on %v", call, stream.name, stream.members)
+	for _, stream := range c.model.streams() {
+		if stream.since < known.observation.start {
+			c.report("%s removes the finalizer although stream %s exists on %v", call, stream.name, stream.members)
 		}
 	}
 }

@@ -5,19 +5,19 @@ import (
 	"strings"
 )
 
-// describe is what a person wants to know of a world that does not come to rest.
-func (w *World) describe() string {
+// describe dumps the model's state for a failure message.
+func (w *Model) describe() string {
 	var out strings.Builder
 	for _, condition := range w.Cluster().Status.Conditions {
 		fmt.Fprintf(&out, "\n%s=%s %s: %s", condition.Type, condition.Status, condition.Reason, condition.Message)
 	}
 	fmt.Fprintf(&out, "\nrollout %+v", w.Cluster().Status.Rollout)
 	for _, p := range w.sorted() {
-		fmt.Fprintf(&out, "\n%s: Pod %s waiting=%q started=%t node %+v whole=%t", p.server, p.uid, p.waiting, p.started, *w.node(p.server), w.Whole(p.server))
+		fmt.Fprintf(&out, "\n%s: Pod %s waiting=%q started=%t node %+v healthy=%t", p.server, p.uid, p.waiting, p.started, *w.node(p.server), w.Healthy(p.server))
 		if p.process != nil {
 			process := *p.process
-			process.config = "" // which is long
-			fmt.Fprintf(&out, " process %+v as its ConfigMap=%t", process, w.runsItsConfig(p.server))
+			process.config = "" // too long to print
+			fmt.Fprintf(&out, " process %+v configCurrent=%t", process, w.runsItsConfig(p.server))
 		}
 	}
 	for _, g := range w.groups {

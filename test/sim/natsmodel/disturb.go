@@ -17,36 +17,36 @@ import (
 
 const user = "user"
 
-// A Disturbance is something that the world or a user does to the NATS cluster. It says whether there was anything to do it to.
+// A Disturbance is a failure or user action that affects the NATS cluster.
 type Disturbance struct {
-	// Name says what.
+	// Name describes the disturbance in traces.
 	Name string
-	do   func(w *World, server string, number int) bool
+	do   func(w *Model, server string, number int) bool
 }
 
-// Disturb does it to that server. number tells edits apart.
-func (w *World) Disturb(d Disturbance, server string, number int) bool {
+// Disturb applies d to server and reports whether it had an effect. number varies the values that edits use.
+func (w *Model) Disturb(d Disturbance, server string, number int) bool {
 	w.Tick++
 	return d.do(w, server, number)
 }
 
-// Failures are what goes wrong by itself.
+// Failures are faults of processes, Pods and Kubernetes nodes, and their recoveries.
 var Failures = []Disturbance{
-	{"kill the process", func(w *World, server string, _ int) bool {
+	{"kill the process", func(w *Model, server string, _ int) bool {
 		p := w.running(server)
 		if p != nil {
 			w.end(p)
 		}
 		return p != nil
 	}},
-	{"delete the Pod", func(w *World, server string, _ int) bool {
+	{"delete the Pod", func(w *Model, server string, _ int) bool {
 		p, exists := peek(w, server+"-0", &corev1.Pod{})
 		if exists {
 			w.deletePod(user, p)
 		}
 		return exists
 	}},
-	{"evict the Pod, with no other node for it", func(w *World, server string, _ int) bool {
+	{"evict the Pod, with no other node for it", func(w *Model, server string, _ int) bool {
 		p, exists := peek(w, server+"-0", &corev1.Pod{})
 		if exists {
 			w.node(server).closed = true
@@ -54,7 +54,7 @@ var Failures = []Disturbance{
 		}
 		return exists
 	}},
-	{"lose the node", func(w *World, server string, _ int) bool {
+	{"lose the node", func(w *Model, server string, _ int) bool {
 		if p := w.running(server); p != nil {
 			w.end(p)
 		}
@@ -62,7 +62,7 @@ var Failures = []Disturbance{
 		w.node(server).lost = true
 		return !was
 	}},
-	{"bring a node back", func(w *World, _ string, _ int) bool {
+	{"bring a node back", func(w *Model, _ string, _ int) bool {
 		for _, server := range w.all() {
 			if *w.node(server) != (node{}) {
 				*w.node(server) = node{}
@@ -71,7 +71,7 @@ var Failures = []Disturbance{
 		}
 		return false
 	}},
-	{"freeze the process", func(w *World, server string, _ int) bool {
+	{"freeze the process", func(w *Model, server string, _ int) bool {
 		p := w.running(server)
 		if p == nil || p.process.frozen {
 			return false
@@ -80,7 +80,7 @@ var Failures = []Disturbance{
 		w.lose(server)
 		return true
 	}},
-	{"thaw a process", func(w *World, _ string, _ int) bool {
+	{"thaw a process", func(w *Model, _ string, _ int) bool {
 		for _, server := range w.all() {
 			if p := w.running(server); p != nil && p.process.frozen {
 				p.process.frozen = false
@@ -89,7 +89,7 @@ var Failures = []Disturbance{
 		}
 		return false
 	}},
-	{"refuse to reload", func(w *World, server string, _ int) bool {
+	{"refuse to reload", func(w *Model, server string, _ int) bool {
 		p := w.running(server)
 		if p == nil || p.process.refuses {
 			return false
@@ -97,13 +97,13 @@ var Failures = []Disturbance{
 		p.process.refuses = true
 		return true
 	}},
-	{"bring no ConfigMap into containers that run", func(w *World, server string, _ int) bool {
+	{"stall ConfigMap updates", func(w *Model, server string, _ int) bool {
 		was := w.node(server).late
 		w.node(server).late = true
 		return !was
 	}},
-	{"fall behind in a group", func(w *World, server string, number int) bool {
-		for i := range w.groups { // the first from that number on in which it can
+	{"fall behind in a group", func(w *Model, server string, number int) bool {
+		for i := range w.groups { // the first eligible group, starting at number
 			if g := w.groups[(number+i)%len(w.groups)]; g.current[server] && g.leader != server {
 				g.current[server] = false
 				return true
@@ -111,7 +111,7 @@ var Failures = []Disturbance{
 		}
 		return false
 	}},
-	{"lose the leader of a group", func(w *World, _ string, number int) bool {
+	{"lose the leader of a group", func(w *Model, _ string, number int) bool {
 		if len(w.groups) == 0 {
 			return false
 		}
@@ -132,7 +132,7 @@ var Edits = []Disturbance{
 	}),
 	editSpec("a limit, up", func(spec *v1beta1.NatsClusterSpec, number int) { limit(spec, int64(number%3+1)) }),
 	editSpec("a version that crashes", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Version = Crashing }),
-	editSpec("a version that there is not", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Version = Absent }),
+	editSpec("a missing version", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Version = Absent }),
 	editSpec("revert the version", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Version = Good }),
 	editSpec("a limit, down", func(spec *v1beta1.NatsClusterSpec, number int) { limit(spec, -int64(number%3+1)) }),
 	editSpec("more replicas", func(spec *v1beta1.NatsClusterSpec, _ int) {
@@ -141,13 +141,13 @@ var Edits = []Disturbance{
 		}
 	}),
 	editSpec("pause", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Rollout.Paused = new(true) }),
-	editSpec("go on", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Rollout.Paused = new(false) }),
-	{"order a step", func(w *World, server string, number int) bool {
+	editSpec("resume", func(spec *v1beta1.NatsClusterSpec, _ int) { spec.Rollout.Paused = new(false) }),
+	{"force a step", func(w *Model, server string, number int) bool {
 		if w.Gone() {
 			return false
 		}
 		cluster := w.Cluster().DeepCopy()
-		if r := cluster.Status.Rollout; r != nil && len(r.Pending) > 0 && number%4 > 0 { // mostly of one that waits for it
+		if r := cluster.Status.Rollout; r != nil && len(r.Pending) > 0 && number%4 > 0 { // usually choose a pending server
 			server = r.Pending[0]
 		}
 		metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, v1beta1.AnnotationForceStep, server)
@@ -156,9 +156,9 @@ var Edits = []Disturbance{
 	}},
 }
 
-// SystemEdits are changes of what a NatsCluster with a system user refers to.
+// SystemEdits change the system credentials and the operator trust.
 var SystemEdits = []Disturbance{
-	editSpec("the system user, out or in", func(spec *v1beta1.NatsClusterSpec, _ int) {
+	editSpec("toggle the system user", func(spec *v1beta1.NatsClusterSpec, _ int) {
 		switch auth := spec.Auth; {
 		case auth == nil:
 		case auth.SystemCredentials == nil:
@@ -167,7 +167,7 @@ var SystemEdits = []Disturbance{
 			auth.SystemCredentials = nil
 		}
 	}),
-	{"edit: another JWT of the system account", func(w *World, _ string, number int) bool {
+	{"edit: another JWT of the system account", func(w *Model, _ string, number int) bool {
 		trust, exists := edit(w, trustName, &natsv1beta1.NatsOperatorTrust{})
 		if !exists {
 			return false
@@ -176,12 +176,12 @@ var SystemEdits = []Disturbance{
 		trust.Spec.SystemAccountJWT = resigned()[number%2]
 		return must(w.API.Update(user, trust)).GetResourceVersion() != before
 	}},
-	{"the Secret of the system user, away or back", func(w *World, _ string, _ int) bool {
+	{"delete or restore the credentials Secret", func(w *Model, _ string, _ int) bool {
 		return w.API.Delete(user, keyOf(systemUser()), nil, w.now()) == nil || w.restoreSystemUser()
 	}},
 }
 
-// limit moves the limit of the file store by so many gibibytes.
+// limit adds the given number of GiB to the file store limit.
 func limit(spec *v1beta1.NatsClusterSpec, by int64) {
 	if spec.JetStream == nil {
 		return
@@ -194,8 +194,8 @@ func limit(spec *v1beta1.NatsClusterSpec, by int64) {
 	spec.JetStream.Limits.MaxFileStore = resource.NewQuantity(max(now+by, 1)*gibi, resource.BinarySI)
 }
 
-// restoreSystemUser makes the Secret that the spec refers to, if it is not there.
-func (w *World) restoreSystemUser() bool {
+// restoreSystemUser recreates the credentials Secret and reports whether it was missing.
+func (w *Model) restoreSystemUser() bool {
 	if _, exists := peek(w, systemName, &corev1.Secret{}); exists || w.Cluster().Spec.Auth == nil {
 		return false
 	}
@@ -204,7 +204,7 @@ func (w *World) restoreSystemUser() bool {
 }
 
 func editSpec(name string, change func(spec *v1beta1.NatsClusterSpec, number int)) Disturbance {
-	return Disturbance{"edit: " + name, func(w *World, _ string, number int) bool {
+	return Disturbance{"edit: " + name, func(w *Model, _ string, number int) bool {
 		if w.Gone() {
 			return false
 		}
@@ -215,7 +215,7 @@ func editSpec(name string, change func(spec *v1beta1.NatsClusterSpec, number int
 	}}
 }
 
-// Tampering is what a user does to the objects that the controller has made.
+// Tampering lists user changes to objects that the controller manages.
 var Tampering = []Disturbance{
 	tamper("the ConfigMap's data", configMap, func(config *corev1.ConfigMap, number int) {
 		config.Data[render.ConfigKey] = []string{"{", `{"server_name":"demo-0"}`, config.Data[render.ConfigKey] + " "}[number%3]
@@ -226,10 +226,10 @@ var Tampering = []Disturbance{
 	tamper("the StatefulSet's replicas, to zero", statefulSet, func(set *appsv1.StatefulSet, _ int) { set.Spec.Replicas = new(int32(0)) }),
 	tamper("the StatefulSet's labels", statefulSet, func(set *appsv1.StatefulSet, _ int) { set.Labels = nil }),
 	tamper("the ConfigMap's labels", configMap, func(config *corev1.ConfigMap, _ int) { config.Labels = nil }),
-	{"delete the StatefulSet", func(w *World, server string, _ int) bool {
+	{"delete the StatefulSet", func(w *Model, server string, _ int) bool {
 		return w.API.Delete(user, keyOf(statefulSet(server)), nil, w.now()) == nil
 	}},
-	{"delete the StatefulSet, and orphan its Pod", func(w *World, server string, _ int) bool {
+	{"delete the StatefulSet, and orphan its Pod", func(w *Model, server string, _ int) bool {
 		if w.API.Delete(user, keyOf(statefulSet(server)), nil, w.now()) != nil {
 			return false
 		}
@@ -240,7 +240,7 @@ var Tampering = []Disturbance{
 		}
 		return exists
 	}},
-	{"delete the ConfigMap", func(w *World, server string, _ int) bool {
+	{"delete the ConfigMap", func(w *Model, server string, _ int) bool {
 		return w.API.Delete(user, keyOf(configMap(server)), nil, w.now()) == nil
 	}},
 }
@@ -253,9 +253,9 @@ func configMap(server string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: server + "-config"}}
 }
 
-// tamper edits an object as kubectl edit does: the user owns what has changed.
+// tamper edits an object like kubectl edit, which makes the user the owner of the changed fields.
 func tamper[T client.Object](what string, of func(server string) T, change func(object T, number int)) Disturbance {
-	return Disturbance{"tamper with " + what, func(w *World, server string, number int) bool {
+	return Disturbance{"tamper with " + what, func(w *Model, server string, number int) bool {
 		object, exists := edit(w, of(server).GetName(), of(server))
 		if !exists {
 			return false
@@ -266,12 +266,12 @@ func tamper[T client.Object](what string, of func(server string) T, change func(
 	}}
 }
 
-// Deletions are what a user does who wants to be rid of the NatsCluster.
+// Deletions are the user actions involved in deleting a NatsCluster.
 var Deletions = []Disturbance{
-	{"delete the NatsCluster", func(w *World, _ string, _ int) bool {
+	{"delete the NatsCluster", func(w *Model, _ string, _ int) bool {
 		return !w.deleting() && w.API.Delete(user, keyOf(w.Cluster()), nil, w.now()) == nil
 	}},
-	{"delete a stream", func(w *World, _ string, number int) bool {
+	{"delete a stream", func(w *Model, _ string, number int) bool {
 		streams := w.streams()
 		if meta := w.meta(); len(streams) == 0 || meta == nil || !w.led(meta) {
 			return false
@@ -279,7 +279,7 @@ var Deletions = []Disturbance{
 		w.drop(streams[number%len(streams)])
 		return true
 	}},
-	{"delete all streams", func(w *World, _ string, _ int) bool {
+	{"delete all streams", func(w *Model, _ string, _ int) bool {
 		streams, meta := w.streams(), w.meta()
 		if len(streams) == 0 || meta == nil || !w.led(meta) {
 			return false
@@ -289,7 +289,7 @@ var Deletions = []Disturbance{
 		}
 		return true
 	}},
-	{"order to let it go", func(w *World, _ string, _ int) bool {
+	{"force the deletion", func(w *Model, _ string, _ int) bool {
 		cluster := w.Cluster().DeepCopy()
 		if _, ordered := cluster.Annotations[v1beta1.AnnotationForceDelete]; ordered || w.Gone() {
 			return false
@@ -300,15 +300,15 @@ var Deletions = []Disturbance{
 	}},
 }
 
-// deleting says that the NatsCluster is to go, or has gone.
-func (w *World) deleting() bool { return w.Gone() || w.Cluster().DeletionTimestamp != nil }
+// deleting reports whether the NatsCluster is terminating or deleted.
+func (w *Model) deleting() bool { return w.Gone() || w.Cluster().DeletionTimestamp != nil }
 
-func (w *World) drop(gone *group) {
+func (w *Model) drop(gone *group) {
 	w.groups = slices.DeleteFunc(w.groups, func(g *group) bool { return g == gone })
 }
 
-// Heal undoes what goes wrong by itself, for good.
-func (w *World) Heal() {
+// Heal permanently ends all injected failures.
+func (w *Model) Heal() {
 	w.Tick++
 	w.calm = true
 	for _, n := range w.nodes {
@@ -322,8 +322,8 @@ func (w *World) Heal() {
 	}
 }
 
-// Settle gives the NatsCluster a spec that can be carried out.
-func (w *World) Settle() {
+// Settle restores a spec that can converge: a working version, no pause and valid credentials.
+func (w *Model) Settle() {
 	w.Tick++
 	if w.Gone() {
 		return

@@ -1,20 +1,21 @@
-// Package natsmodel is a model of what the cluster controller works on: the StatefulSet controller, the kubelets and the
-// garbage collector of a Kubernetes cluster, the nats-servers in its Pods, and their Raft groups. With package apimodel for
-// the API server and package fault for what may come of a call it makes histories of the real reconciler, thousands a
-// minute, and compares each step with the truth, which the controller never sees.
+// Package natsmodel simulates the environment of the NATS cluster controller: the StatefulSet controller, kubelets,
+// garbage collector, nats-server processes and their Raft groups. With apimodel as the API server and fault for call
+// failures, it runs the real reconciler through random histories and checks each write against the actual state.
 //
-// The world moves by transitions: small steps, such as "the StatefulSet controller deletes the outdated Pod", "the process
-// in lame duck ends", "demo-1 is current in the meta group". Whoever makes a history chooses among those that are possible,
-// so a Pod may take long to end and a follower long to catch up.
+// The model advances by small transitions, such as "demo-1 is current in the meta group". The test chooses among the
+// possible transitions, so a shutdown or a catch-up can take arbitrarily long.
 //
-// What is as in earnest: a Pod starts with the ConfigMap that is there then; what a kubelet reports comes later than
-// what is so; a server that has just started first reports no JetStream, then names itself leader of every copy on its
-// disk, and is up only when it knows the meta group; a group has a leader only while more than half of its members run; a
-// member that was away is not current until it has caught up; a server is Ready only when all it holds is current. A changed
-// ConfigMap comes into a container that runs at some later time; a server that is asked to reload reads what is there then,
-// and takes it over whole or refuses. A NatsCluster that is deleted stays while it has finalizers, and what it owns goes after
-// it.
+// The model reproduces these behaviours:
 //
-// What is not modelled: certificates; more than one Pod of a name; claims that are lost; clients and messages; a server's own
-// view of a split network; and of the system account the connection.
+//   - A container starts with the current ConfigMap. Later changes reach it after a delay.
+//   - Pod status lags behind the actual state.
+//   - A starting server first reports no JetStream, then claims to lead all its replicas, and then joins the meta
+//     group.
+//   - A Raft group has a leader only while a majority runs, and a returning member must catch up.
+//   - A server becomes Ready only when all its replicas are current.
+//   - A reload reads the mounted file and applies all of it or none.
+//   - A deleted NatsCluster remains while it has finalizers, and its objects are collected afterwards.
+//
+// It omits certificates, duplicate Pods, lost PVCs, clients and messages, network partitions between servers, and the
+// system account connection.
 package natsmodel

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// Clients are what an instance's reconciler is given. A test of the tests wraps them, and so makes a controller with a fault.
+// Clients are a reconciler's dependencies. Tests wrap them to inject bugs that the Checker must detect.
 type Clients struct {
 	Client  client.Client
 	Live    client.Reader
@@ -30,10 +30,10 @@ type Clients struct {
 	System  controller.System
 }
 
-// A History is one world with the controller's instances in it.
+// A History is one simulation run: a model, its controller instances and a Checker.
 type History struct {
 	fault.Controllers
-	World   *World
+	Model   *Model
 	Checker *Checker
 
 	scheme         *runtime.Scheme
@@ -41,27 +41,27 @@ type History struct {
 	wrap           func(Clients) Clients
 }
 
-// NewHistory makes one of the NatsCluster. It has to be in a bubble of testing/synctest.
+// NewHistory creates a simulation of cluster. It must be called inside a testing/synctest bubble.
 func NewHistory(cluster *v1beta1.NatsCluster, readYourWrites bool, wrap func(Clients) Clients) (*History, error) {
 	scheme, err := Scheme()
 	if err != nil {
 		return nil, err
 	}
-	world, err := NewWorld(scheme, time.Now)
+	model, err := NewModel(scheme, time.Now)
 	if err != nil {
 		return nil, err
 	}
-	objects := []client.Object{cluster} // which is the first: see controlled
+	objects := []client.Object{cluster} // must be first: see controlled
 	if cluster.Spec.Auth != nil {
 		objects = append(objects, operatorTrust(), systemUser())
 	}
 	for _, object := range objects {
-		if _, err := world.API.Create(user, user, object); err != nil {
+		if _, err := model.API.Create(user, user, object); err != nil {
 			return nil, err
 		}
 	}
 	scheduler := &fault.Scheduler{}
-	h := &History{World: world, Checker: NewChecker(world, scheduler), scheme: scheme, readYourWrites: readYourWrites, wrap: wrap}
+	h := &History{Model: model, Checker: NewChecker(model, scheduler), scheme: scheme, readYourWrites: readYourWrites, wrap: wrap}
 	h.Controllers = fault.Controllers{Scheduler: scheduler, After: func(*fault.Call) { h.Checker.Observe() }}
 	return h, nil
 }
@@ -71,7 +71,7 @@ func (h *History) Start(ctx context.Context) *fault.Instance {
 	return h.Add(ctx, InstancePrefix, h.reconcile)
 }
 
-// reconcile is one instance: pass after pass, with a rest after each.
+// reconcile runs one instance's reconcile loop, yielding to the scheduler between iterations.
 func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	cached := func(object client.Object) bool {
 		_, cluster := object.(*v1beta1.NatsCluster)
@@ -79,8 +79,8 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 		_, labelled := object.GetLabels()[v1beta1.LabelCluster]
 		return cluster || trust || labelled
 	}
-	api := fault.NewClient(h.World.API, h.scheme, instance, fault.Options{Cached: cached, ReadYourWrites: h.readYourWrites, Now: time.Now})
-	with := Clients{Client: api, Live: api.Live(), Monitor: Monitor{World: h.World, Instance: instance}, System: System{World: h.World, Instance: instance}}
+	api := fault.NewClient(h.Model.API, h.scheme, instance, fault.Options{Cached: cached, ReadYourWrites: h.readYourWrites, Now: time.Now})
+	with := Clients{Client: api, Live: api.Live(), Monitor: Monitor{Model: h.Model, Instance: instance}, System: System{Model: h.Model, Instance: instance}}
 	if h.wrap != nil {
 		with = h.wrap(with)
 	}
@@ -93,19 +93,19 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	}).ByName()
 	for {
 		request := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name}}
-		result, _ := reconciler.Reconcile(ctx, request) // an error is tried again, as controller-runtime does
+		result, _ := reconciler.Reconcile(ctx, request) // errors are retried, as in controller-runtime
 		rest := fault.Call{Verb: "rest", Class: fault.Idle, After: result.RequeueAfter}
 		_ = instance.Do(rest, func() (func(), error) { return nil, nil })
 	}
 }
 
-// Step has one transition happen, the one of that number where there are so many. It says whether there was one.
+// Step runs the possible transition at index number, modulo their count. It returns false if there is none.
 func (h *History) Step(number int) bool {
-	transitions := h.World.Transitions()
+	transitions := h.Model.Transitions()
 	if len(transitions) == 0 {
 		return false
 	}
-	h.World.Step(transitions[number%len(transitions)])
+	h.Model.Step(transitions[number%len(transitions)])
 	h.Checker.Observe()
 	return true
 }

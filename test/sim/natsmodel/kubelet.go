@@ -16,8 +16,8 @@ import (
 
 const kubelet = "kubelet"
 
-// podTransitions are what the scheduler and the kubelets may do next.
-func (w *World) podTransitions() []Transition {
+// podTransitions returns the possible steps of the scheduler and kubelets.
+func (w *Model) podTransitions() []Transition {
 	var found []Transition
 	for _, p := range w.sorted() {
 		object, exists := peek(w, p.server+"-0", &corev1.Pod{})
@@ -32,8 +32,8 @@ func (w *World) podTransitions() []Transition {
 	return found
 }
 
-// nextOf are the next steps of one Pod.
-func (w *World) nextOf(p *pod, object *corev1.Pod) []Transition {
+// nextOf returns the possible steps of one Pod.
+func (w *Model) nextOf(p *pod, object *corev1.Pod) []Transition {
 	var found []Transition
 	add := func(name string, do func()) { found = append(found, Transition{name, do}) }
 	node := w.node(p.server)
@@ -49,7 +49,7 @@ func (w *World) nextOf(p *pod, object *corev1.Pod) []Transition {
 	case node.lost:
 	case !p.scheduled:
 		if !node.closed {
-			add("it is put on a node", func() { p.scheduled = true })
+			add("the Pod is scheduled", func() { p.scheduled = true })
 		}
 	case object.DeletionTimestamp != nil:
 		found = append(found, w.ending(p, object))
@@ -60,23 +60,23 @@ func (w *World) nextOf(p *pod, object *corev1.Pod) []Transition {
 	return found
 }
 
-// ending is the next step of a Pod that is to go: lame duck, and then its end.
-func (w *World) ending(p *pod, object *corev1.Pod) Transition {
+// ending returns the next step of a terminating Pod: lame duck mode, then exit.
+func (w *Model) ending(p *pod, object *corev1.Pod) Transition {
 	if p.process != nil && !p.process.lameDuck {
-		return Transition{"it enters lame duck", func() { p.process.lameDuck = true; w.handOver(p.server) }}
+		return Transition{"the server enters lame duck", func() { p.process.lameDuck = true; w.handOver(p.server) }}
 	}
-	return Transition{"it ends", func() {
+	return Transition{"the Pod terminates", func() {
 		w.end(p)
 		w.API.Remove(kubelet, keyOf(object))
 		delete(w.pods, p.uid)
 	}}
 }
 
-// living are the next steps of a Pod's container.
-func (w *World) living(p *pod, object *corev1.Pod) []Transition {
+// living returns the possible steps of a container that is not terminating.
+func (w *Model) living(p *pod, object *corev1.Pod) []Transition {
 	switch {
 	case p.trying:
-		return []Transition{{"it crashes", func() { p.trying = false }}}
+		return []Transition{{"the container crashes", func() { p.trying = false }}}
 	case p.process == nil:
 		if state := w.state(p, object); state == "" || state != p.waiting || state == crashLoop && !w.calm {
 			return []Transition{{"the container is started", func() { w.start(p, object) }}}
@@ -87,16 +87,16 @@ func (w *World) living(p *pod, object *corev1.Pod) []Transition {
 	return nil
 }
 
-// refreshed is the arrival of a changed ConfigMap in a container that runs.
-func (w *World) refreshed(p *pod) []Transition {
+// refreshed returns the step that syncs a changed ConfigMap into a running container.
+func (w *Model) refreshed(p *pod) []Transition {
 	config, exists := peek(w, p.server+"-config", &corev1.ConfigMap{})
 	if p.process == nil || !exists || config.Data[render.ConfigKey] == p.config || w.node(p.server).late {
 		return nil
 	}
-	return []Transition{{"its ConfigMap comes into the container", func() { p.config = config.Data[render.ConfigKey] }}}
+	return []Transition{{"the ConfigMap volume is updated", func() { p.config = config.Data[render.ConfigKey] }}}
 }
 
-// shape is what the model reads of nats.conf.
+// shape has the fields of nats.conf that the model uses.
 type shape struct {
 	ServerName string            `json:"server_name"`
 	Metadata   map[string]string `json:"server_metadata"`
@@ -106,11 +106,10 @@ type shape struct {
 	JetStream *struct{} `json:"jetstream"`
 }
 
-// crashLoop is why a container is not started that has ended too often.
 const crashLoop = "CrashLoopBackOff"
 
-// state is why the container could not be started now, or would end at once; empty where it would run.
-func (w *World) state(p *pod, object *corev1.Pod) string {
+// state returns the waiting reason of a container that cannot start, or "" if it can.
+func (w *Model) state(p *pod, object *corev1.Pod) string {
 	config, exists := peek(w, p.server+"-config", &corev1.ConfigMap{})
 	version := versionOf(object.Spec)
 	var conf shape
@@ -125,9 +124,9 @@ func (w *World) state(p *pod, object *corev1.Pod) string {
 	return ""
 }
 
-// start is what a kubelet does with a container that does not run. The configuration is read now. One that crashes is seen
-// to run for a moment, unless the world is calm.
-func (w *World) start(p *pod, object *corev1.Pod) {
+// start starts a container with the current ConfigMap. Until Heal is called, a crashing container briefly appears to
+// run.
+func (w *Model) start(p *pod, object *corev1.Pod) {
 	p.waiting = w.state(p, object)
 	if p.waiting != "" {
 		p.trying = p.waiting == crashLoop && !w.calm
@@ -141,26 +140,26 @@ func (w *World) start(p *pod, object *corev1.Pod) {
 	w.names[p.process.id] = p.server
 }
 
-// load has the process run a configuration that it can read.
+// load applies a valid configuration to the process.
 func (p *process) load(config string, now time.Time) {
 	var conf shape
 	if err := json.Unmarshal([]byte(config), &conf); err != nil {
-		panic(err) // it was read before
+		panic(err) // the caller has validated it
 	}
 	p.config, p.revision, p.loaded = config, conf.Metadata["config_revision"], now
-	p.routes, p.refused, p.askers = 0, false, map[string]bool{}
+	p.routes, p.refused, p.requesters = 0, false, map[string]bool{}
 	if conf.Cluster != nil {
 		p.routes = len(conf.Cluster.Routes)
 	}
 }
 
-// versionOf is the tag of the image that a Pod's nats-server runs.
+// versionOf returns the nats-server image tag.
 func versionOf(spec corev1.PodSpec) string {
 	return observe.ImageTag(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}})
 }
 
-// podStatus is what the kubelet, or without one the node controller, has to report.
-func (w *World) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
+// podStatus returns the status that the kubelet would report, or the node controller for a lost node.
+func (w *Model) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 	if w.node(p.server).lost {
 		status := *object.Status.DeepCopy()
 		for i := range status.Conditions {
@@ -180,7 +179,7 @@ func (w *World) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 	container := corev1.ContainerStatus{Name: observe.Container, Started: &p.started}
 	switch {
 	case p.process != nil:
-		// As it is read again: DeepEqual tells time zones apart.
+		// Match the decoded form, because DeepEqual compares time zones.
 		container.State.Running = &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(p.process.start.Truncate(time.Second).Local())}
 	case p.trying:
 		container.State.Running = &corev1.ContainerStateRunning{}
@@ -200,7 +199,7 @@ func (w *World) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 	}
 }
 
-// ready is what the probes find.
+// ready reports whether the Pod's probes pass.
 func (p *pod) ready() bool {
 	return p.process != nil && p.started && !p.process.frozen && !p.process.lameDuck
 }

@@ -10,24 +10,24 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// Monitor is the servers' monitoring ports as an instance of the controller reaches them.
+// Monitor simulates one controller instance's access to the monitoring ports.
 type Monitor struct {
-	World    *World
+	Model    *Model
 	Instance *fault.Instance
 }
 
 // Varz implements settled.MonitorAPI.
 func (m Monitor) Varz(_ context.Context, at string) (monitorapi.Varz, error) {
-	return ask(m.Instance, "varz", m.World.serverAt(at), func() *pod { return m.World.answering(at) }, m.World.varz)
+	return query(m.Instance, "varz", m.Model.serverAt(at), func() *pod { return m.Model.answering(at) }, m.Model.varz)
 }
 
 // Jsz implements settled.MonitorAPI. There is one account, and so one page.
 func (m Monitor) Jsz(_ context.Context, at string, _, _ int) (monitorapi.Jsz, error) {
-	return ask(m.Instance, "jsz", m.World.serverAt(at), func() *pod { return m.World.answering(at) }, m.World.jsz)
+	return query(m.Instance, "jsz", m.Model.serverAt(at), func() *pod { return m.Model.answering(at) }, m.Model.jsz)
 }
 
-// ask puts one question to a server, if its process answers when the question arrives.
-func ask[T any](instance *fault.Instance, what, server string, answering func() *pod, read func(*pod) T) (answer T, err error) {
+// query schedules a request, which times out unless the server is responsive when it arrives.
+func query[T any](instance *fault.Instance, what, server string, answering func() *pod, read func(*pod) T) (answer T, err error) {
 	call := fault.Call{Verb: what, Kind: "Server", Name: server, Class: fault.Service}
 	err = instance.Do(call, func() (func(), error) {
 		p := answering()
@@ -40,14 +40,13 @@ func ask[T any](instance *fault.Instance, what, server string, answering func() 
 	return answer, err
 }
 
-// hostOf is the address in a URL.
 func hostOf(at string) string {
 	address, _, _ := strings.Cut(strings.TrimPrefix(at, "http://"), ":")
 	return address
 }
 
-// serverAt is whose Pod has, or had, the address of that URL.
-func (w *World) serverAt(at string) string {
+// serverAt returns the server whose Pod has the URL's address, or the URL if there is none.
+func (w *Model) serverAt(at string) string {
 	for _, p := range w.pods {
 		if p.ip == hostOf(at) {
 			return p.server
@@ -56,8 +55,8 @@ func (w *World) serverAt(at string) string {
 	return at
 }
 
-// answering is the Pod at the address of that URL, if its process answers.
-func (w *World) answering(at string) *pod {
+// answering returns the Pod at the URL's address if its process is responsive, or nil.
+func (w *Model) answering(at string) *pod {
 	for _, p := range w.pods {
 		if p.ip == hostOf(at) && p.process != nil && !p.process.frozen {
 			return p
@@ -66,7 +65,7 @@ func (w *World) answering(at string) *pod {
 	return nil
 }
 
-func (w *World) varz(p *pod) monitorapi.Varz {
+func (w *Model) varz(p *pod) monitorapi.Varz {
 	answer := monitorapi.Varz{
 		ID: p.process.id, Name: p.server, Version: p.process.version, Start: p.process.start, Now: w.now(),
 		Metadata: map[string]string{"config_revision": p.process.revision}, ConfigDigest: p.process.digest(), Loaded: p.process.loaded,
@@ -81,7 +80,7 @@ func (w *World) varz(p *pod) monitorapi.Varz {
 	return answer
 }
 
-func (w *World) jsz(p *pod) monitorapi.Jsz {
+func (w *Model) jsz(p *pod) monitorapi.Jsz {
 	answer := monitorapi.Jsz{ServerID: p.process.id, Disabled: p.process.phase == begun}
 	if p.process.phase <= reading {
 		return answer
@@ -99,7 +98,7 @@ func (w *World) jsz(p *pod) monitorapi.Jsz {
 			})
 		}
 	}
-	if answer.Meta == nil && p.process.phase == up && p.process.routes > 0 { // it has not joined yet, and knows nobody
+	if answer.Meta == nil && p.process.phase == up && p.process.routes > 0 { // not in the meta group yet
 		answer.Meta = &monitorapi.Meta{}
 	}
 	if len(streams.Streams) > 0 {
@@ -108,9 +107,9 @@ func (w *World) jsz(p *pod) monitorapi.Jsz {
 	return answer
 }
 
-// seen is a group as one of its members sees it.
-func (w *World) seen(g *group, p *pod) *monitorapi.Group {
-	if p.process.phase == recovering || len(g.members) == 1 { // no Raft node: it names itself
+// seen returns one member's view of a group.
+func (w *Model) seen(g *group, p *pod) *monitorapi.Group {
+	if p.process.phase == recovering || len(g.members) == 1 { // without a Raft node it reports itself as leader
 		return &monitorapi.Group{Leader: p.server}
 	}
 	view := &monitorapi.Group{RaftGroup: "R"}

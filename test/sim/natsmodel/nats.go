@@ -9,21 +9,21 @@ import (
 type group struct {
 	name    string
 	members []string
-	since   int64 // when it was made
+	since   int64 // creation tick
 	leader  string
 	current map[string]bool
 }
 
-// led says that the group has a leader that more than half of its members follow.
-func (w *World) led(g *group) bool {
+// led reports whether the group has a live leader and a quorum.
+func (w *Model) led(g *group) bool {
 	if !w.alive(g.leader) || !slices.Contains(g.members, g.leader) {
 		return false
 	}
 	return 2*w.members(g) > len(g.members)
 }
 
-// members is how many of a group's members are alive.
-func (w *World) members(g *group) int {
+// members returns the number of live members.
+func (w *Model) members(g *group) int {
 	count := 0
 	for _, member := range g.members {
 		if w.alive(member) {
@@ -33,8 +33,8 @@ func (w *World) members(g *group) int {
 	return count
 }
 
-// meta is the meta group; nil before it is founded.
-func (w *World) meta() *group {
+// meta returns the meta group, or nil before it is formed.
+func (w *Model) meta() *group {
 	for _, g := range w.groups {
 		if g.name == "" {
 			return g
@@ -43,16 +43,16 @@ func (w *World) meta() *group {
 	return nil
 }
 
-// lose has the server's copies fall behind.
-func (w *World) lose(server string) {
+// lose marks all the server's replicas as lagging and ends its leaderships.
+func (w *Model) lose(server string) {
 	for _, g := range w.groups {
 		g.current[server] = false
 	}
 	w.handOver(server)
 }
 
-// handOver has the server lead nothing any more. A group of one has nobody else.
-func (w *World) handOver(server string) {
+// handOver makes the server step down in all groups with more than one member.
+func (w *Model) handOver(server string) {
 	for _, g := range w.groups {
 		if g.leader == server && len(g.members) > 1 {
 			g.leader = ""
@@ -60,8 +60,8 @@ func (w *World) handOver(server string) {
 	}
 }
 
-// natsTransitions are what the servers may do next.
-func (w *World) natsTransitions() []Transition {
+// natsTransitions returns the possible steps of the servers and Raft groups.
+func (w *Model) natsTransitions() []Transition {
 	found := w.serverTransitions()
 	if w.Cluster().Spec.JetStream == nil {
 		return found
@@ -70,12 +70,12 @@ func (w *World) natsTransitions() []Transition {
 		found = append(found, w.groupTransitions(g)...)
 	}
 	if meta := w.meta(); meta != nil && !w.placed && w.led(meta) && w.members(meta) == len(meta.members) {
-		found = append(found, Transition{"the streams are made", w.place})
+		found = append(found, Transition{"the streams are created", w.place})
 	}
 	return found
 }
 
-func (w *World) serverTransitions() []Transition {
+func (w *Model) serverTransitions() []Transition {
 	var found []Transition
 	add := func(name string, do func()) { found = append(found, Transition{name, do}) }
 	for _, p := range w.sorted() {
@@ -84,11 +84,11 @@ func (w *World) serverTransitions() []Transition {
 		}
 		switch process := p.process; process.phase {
 		case begun:
-			add(p.server+" finds the others", func() { process.phase = reading })
+			add(p.server+" connects its routes", func() { process.phase = reading })
 		case reading:
 			add(p.server+" has read its disk", func() { process.phase = recovering })
 		case recovering:
-			add(p.server+" takes part", func() { w.found(p); process.phase = up; w.everUp[p.server] = true })
+			add(p.server+" starts Raft", func() { w.found(p); process.phase = up; w.everUp[p.server] = true })
 		case up:
 			meta := w.meta()
 			if meta != nil && process.routes > 0 && !slices.Contains(meta.members, p.server) && w.led(meta) {
@@ -99,8 +99,8 @@ func (w *World) serverTransitions() []Transition {
 	return found
 }
 
-// found founds the meta group, as large as the first server has routes.
-func (w *World) found(p *pod) {
+// found forms the meta group, with one member per route of the first server.
+func (w *Model) found(p *pod) {
 	if w.meta() != nil || p.process.routes == 0 || w.Cluster().Spec.JetStream == nil {
 		return
 	}
@@ -111,8 +111,8 @@ func (w *World) found(p *pod) {
 	w.groups = append(w.groups, g)
 }
 
-// place makes a few streams: one copy on each server, and one that three servers have.
-func (w *World) place() {
+// place creates one R1 stream per server, and R3 streams if there are enough servers.
+func (w *Model) place() {
 	w.placed = true
 	members := slices.Clone(w.meta().members)
 	for _, member := range members {
@@ -123,12 +123,12 @@ func (w *World) place() {
 	}
 }
 
-// streams are the groups of streams.
-func (w *World) streams() []*group {
+// streams returns all groups except the meta group.
+func (w *Model) streams() []*group {
 	return slices.DeleteFunc(slices.Clone(w.groups), func(g *group) bool { return g.name == "" })
 }
 
-func (w *World) groupTransitions(g *group) []Transition {
+func (w *Model) groupTransitions(g *group) []Transition {
 	var found []Transition
 	if !w.led(g) {
 		return w.elections(g)
@@ -141,8 +141,8 @@ func (w *World) groupTransitions(g *group) []Transition {
 	return found
 }
 
-// elections are who may lead the group next: one that is current, where there is one.
-func (w *World) elections(g *group) []Transition {
+// elections returns the possible elections, preferring members that are current.
+func (w *Model) elections(g *group) []Transition {
 	if 2*w.members(g) <= len(g.members) {
 		return nil
 	}
@@ -164,8 +164,8 @@ func (w *World) elections(g *group) []Transition {
 	return all
 }
 
-// caughtUp is what the startup probe asks: is all that the server holds current?
-func (w *World) caughtUp(p *pod) bool {
+// caughtUp models the startup probe, which requires all the server's replicas to be current.
+func (w *Model) caughtUp(p *pod) bool {
 	process := p.process
 	if process.frozen || process.phase != up {
 		return false
@@ -180,8 +180,8 @@ func (w *World) caughtUp(p *pod) bool {
 	return w.currentEverywhere(p.server)
 }
 
-// currentEverywhere says that the server is current in each of its groups, and that these are led.
-func (w *World) currentEverywhere(server string) bool {
+// currentEverywhere reports whether all the server's groups have a leader and the server is current in each.
+func (w *Model) currentEverywhere(server string) bool {
 	for _, g := range w.groups {
 		if slices.Contains(g.members, server) && (!g.current[server] || !w.led(g)) {
 			return false

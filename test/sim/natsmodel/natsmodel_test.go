@@ -37,11 +37,10 @@ func natsCluster(replicas int32, jetstream bool) *v1beta1.NatsCluster {
 	return cluster
 }
 
-// defaults are what a run is unless the command line says otherwise: as many histories as a minute has room for, and the same
-// each time. A search for new ones is one with -rapid.seed and a larger -rapid.checks.
-var defaults = map[string]string{checksFlag: strconv.Itoa(tier.Scale(enough/10, enough)), "rapid.seed": "1"}
+// defaults make the search short and repeatable. To explore new histories, pass -rapid.seed and a larger -rapid.checks.
+var defaults = map[string]string{checksFlag: strconv.Itoa(tier.Scale(fullChecks/10, fullChecks)), "rapid.seed": "1"}
 
-const enough = 50
+const fullChecks = 50
 
 // TestMain sets the defaults.
 func TestMain(m *testing.M) {
@@ -60,46 +59,46 @@ func TestMain(m *testing.M) {
 
 const checksFlag = "rapid.checks"
 
-// TestRollouts: whatever happens to a NATS cluster and its controllers, never are two servers down by their hand, and none
-// is taken down on what is not known; and when nothing disturbs any more, all comes to what the spec says, and to rest.
+// Under any faults, the controllers never have two servers down and never restart one based on unknown state. Once the
+// faults stop, the cluster converges to its spec.
 func TestRollouts(t *testing.T) {
 	t.Parallel()
 	rollouts.check(t, map[string]int{touched: 100, forced: 1, last: 30}, Failures, Edits, Tampering)
 }
 
-// What can seldom happen is drawn more often.
-var rollouts = plot{failures: slices.Concat(Failures, pick(Failures, "thaw a process", "lose the leader of a group")), edits: Edits, tampering: Tampering, end: settle}
+// Disturbances that rarely apply are listed twice.
+var rollouts = scenario{failures: slices.Concat(Failures, pick(Failures, "thaw a process", "lose the leader of a group")), edits: Edits, tampering: Tampering, end: settle}
 
-// TestReloads: a change that running servers take over restarts none of them while that goes well; one that fails is followed
-// by a restart as any other; and in the end every process runs what its ConfigMap says.
+// A reloadable change restarts no server unless the reload fails. In the end, every server runs the configuration in
+// its ConfigMap.
 func TestReloads(t *testing.T) {
 	t.Parallel()
-	reloads.check(t, map[string]int{given: 150, reloaded: 100, fallen: 5, shared: 5}, reloads.failures, reloads.edits, reloads.tampering)
+	reloads.check(t, map[string]int{given: 150, reloaded: 100, fallbacks: 5, shared: 5}, reloads.failures, reloads.edits, reloads.tampering)
 }
 
-var reloads = plot{
+var reloads = scenario{
 	system: true,
-	failures: pick(slices.Concat(Failures, Edits), "edit: server tags", "bring no ConfigMap into containers that run", "refuse to reload", "edit: a limit, up", "bring a node back", "kill the process",
+	failures: pick(slices.Concat(Failures, Edits), "edit: server tags", "stall ConfigMap updates", "refuse to reload", "edit: a limit, up", "bring a node back", "kill the process",
 		"freeze the process"),
-	edits:     slices.Concat(pick(Edits, "edit: server tags", "edit: a limit, up", "edit: memory", "edit: a limit, down", "edit: more replicas", "order a step"), SystemEdits),
+	edits:     slices.Concat(pick(Edits, "edit: server tags", "edit: a limit, up", "edit: memory", "edit: a limit, down", "edit: more replicas", "force a step"), SystemEdits),
 	tampering: pick(Tampering, "tamper with the ConfigMap's data", "tamper with the ConfigMap's labels", "delete the ConfigMap"),
 	end:       settle,
 }
 
-// TestVersions: however often the spec goes to another minor version, no server starts on what one two minors away has written.
+// No sequence of version edits may make a server skip a minor version.
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	versions.check(t, map[string]int{touched: 100}, versions.failures, versions.edits, versions.tampering)
 }
 
-var versions = plot{
+var versions = scenario{
 	failures:  pick(Failures, "delete the Pod", "freeze the process", "kill the process", "thaw a process", "lose the node", "bring a node back"),
-	edits:     slices.Concat(Minors, pick(Edits, "edit: memory", "order a step")),
+	edits:     slices.Concat(Minors, pick(Edits, "edit: memory", "force a step")),
 	tampering: pick(Tampering, "delete the StatefulSet", "tamper with the StatefulSet's labels"),
 	end:       settle,
 }
 
-// pick are some of a list, in another order.
+// pick returns the named disturbances in the given order.
 func pick(of []Disturbance, names ...string) []Disturbance {
 	found := make([]Disturbance, 0, len(names))
 	for _, name := range names {
@@ -108,61 +107,60 @@ func pick(of []Disturbance, names ...string) []Disturbance {
 	return found
 }
 
-// check makes histories of the plot. What is counted has to happen so often in a hundred of them, and each of the
-// disturbances once.
-func (p plot) check(t *testing.T, inAHundred map[string]int, disturbances ...[]Disturbance) {
+// check runs random histories of the scenario. inAHundred gives the minimum count of each event per 100 histories, and
+// each listed disturbance must occur at least once.
+func (p scenario) check(t *testing.T, inAHundred map[string]int, disturbances ...[]Disturbance) {
 	t.Helper()
 	seen := counts{}
 	rapid.Check(t, func(rt *rapid.T) {
 		seen[histories]++
-		if found := fault.InBubble(t, func(ctx context.Context) { p.tell(ctx, rt, seen) }); found != nil {
+		if found := fault.InBubble(t, func(ctx context.Context) { p.runHistory(ctx, rt, seen) }); found != nil {
 			fail(rt, found)
 		}
 	})
 	seen.report(t, inAHundred, slices.Concat(disturbances...))
 }
 
-// Counts that are about whole histories and controllers, and not about one fate or disturbance.
+// Names of the coverage counters, besides those for fates and disturbances.
 const (
 	histories = "histories"
 	last      = "histories with a last server"
 	touched   = "servers taken down"
-	forced    = "servers taken down by an order"
-	given     = "configurations given to be reloaded"
-	reloaded  = "reloads that went through"
-	fallen    = "servers restarted for a reload that failed"
+	forced    = "servers taken down by force-step"
+	given     = "configurations written for reload"
+	reloaded  = "successful reloads"
+	fallbacks = "servers restarted for a reload that failed"
 	shared    = "processes asked to reload by two instances"
-	released  = "NatsClusters let go"
-	ordered   = "NatsClusters let go by an order"
+	released  = "NatsClusters finalized"
+	ordered   = "NatsClusters force-deleted"
 	leaders   = "second leaders"
 	duels     = "leaders that stall at a step"
 	late      = "late writes"
 	stale     = "stale caches"
 )
 
-// add counts what a history came to.
+// add adds the counters of one history.
 func (c counts) add(checker *Checker) {
 	c[touched] += checker.Touched
 	c[forced] += checker.Forced
 	c[given] += checker.Given
 	c[reloaded] += checker.Reloaded
-	c[fallen] += checker.Fallen
+	c[fallbacks] += checker.Fallbacks
 	c[shared] += checker.Shared
-	for what, happened := range map[string]bool{last: checker.Last, released: checker.Released, ordered: checker.Ordered} {
+	for what, happened := range map[string]bool{last: checker.Last, released: checker.Released, ordered: checker.ForceDeleted} {
 		if happened {
 			c[what]++
 		}
 	}
 }
 
-// report tells what has happened, and wants it to have happened often enough. A run of few histories proves nothing, and is
-// not asked.
+// report logs the counters and checks their minimums, unless the run was too short for that to be meaningful.
 func (c counts) report(t *testing.T, inAHundred map[string]int, disturbances []Disturbance) {
 	t.Helper()
 	for _, what := range slices.Sorted(maps.Keys(c)) {
 		t.Logf("%5d  %s", c[what], what)
 	}
-	if c[histories] < enough {
+	if c[histories] < fullChecks {
 		return
 	}
 	least := map[string]int{}

@@ -12,49 +12,49 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// patience is how long a server has for a reload before it may be restarted for it.
-const patience = 3 * time.Minute
+// reloadTimeout is how long a reload may take before a restart is justified.
+const reloadTimeout = 3 * time.Minute
 
-// A way is what a server's process has to come by to what it is to run.
-type way struct {
+// configTrack follows one process from its loaded configuration to the desired one.
+type configTrack struct {
 	id, runs string
-	// past are the configurations that its ConfigMap has had since the process loaded what it runs; empty is none at all.
+	// past has every ConfigMap content since the last load. "" stands for a missing ConfigMap.
 	past map[string]bool
-	// since is when it was last given one to reload.
+	// since is when the last reload was requested.
 	since time.Time
-	// begun says that it was given one for a restart that has not followed, fit that there was cause for that, and cut that it
-	// was given another one since, so that nobody can tell any more what the restart is for.
-	begun, fit, cut bool
-	// edited says that somebody else has written the StatefulSet. Its template may be that of before a reload, and to put the
-	// StatefulSet back restarts the server then. Known, and let pass.
+	// begun is true if a configuration was written for a restart that is still pending. justified is true if that
+	// restart was necessary. superseded is true if the configuration changed again, which hides the original cause.
+	begun, justified, superseded bool
+	// edited is true if the user wrote the StatefulSet. Known exception: its template may predate a reload, so
+	// reverting the edit restarts the server.
 	edited bool
-	// shared says that two instances have asked for the reload.
+	// shared is true if two instances requested the reload.
 	shared bool
 }
 
-// observeWays keeps account of what the servers' processes run, and of what they have been given.
-func (c *Checker) observeWays() {
-	if !c.world.hasSystemUser() {
-		c.without = c.world.Tick
+// observeConfigs records each server's loaded and desired configuration.
+func (c *Checker) observeConfigs() {
+	if !c.model.hasSystemUser() {
+		c.noSystemUserAt = c.model.Tick
 	}
-	for _, server := range c.world.Planned() {
-		p := c.world.running(server)
+	for _, server := range c.model.Planned() {
+		p := c.model.running(server)
 		if p == nil {
 			continue
 		}
-		at := c.wayOf(server, p.process)
-		if len(p.process.askers) > 1 && !at.shared {
+		at := c.trackOf(server, p.process)
+		if len(p.process.requesters) > 1 && !at.shared {
 			at.shared = true
 			c.Shared++
 		}
-		config, exists := peek(c.world, server+"-config", &corev1.ConfigMap{})
+		config, exists := peek(c.model, server+"-config", &corev1.ConfigMap{})
 		if !exists {
 			at.past[""] = true
 			continue
 		}
 		at.past[config.Data[render.ConfigKey]] = true
 		if applies(config) == v1beta1.ApplyRestart {
-			at.begun, at.fit = true, true // a reload of it has failed before
+			at.begun, at.justified = true, true // an earlier reload failed
 		}
 		if since, err := time.Parse(time.RFC3339, config.Annotations[v1beta1.AnnotationReloadSince]); err == nil {
 			at.since = since
@@ -62,92 +62,93 @@ func (c *Checker) observeWays() {
 	}
 }
 
-// wayOf is the way of that process, a new one where it has loaded something. What was begun with another process goes on.
-func (c *Checker) wayOf(server string, p *process) *way {
-	before := c.ways[server]
+// trackOf returns the process's track, starting a new one after each load. A pending restart carries over to a new
+// process.
+func (c *Checker) trackOf(server string, p *process) *configTrack {
+	before := c.configs[server]
 	if before != nil && before.id == p.id && before.runs == p.config {
 		return before
 	}
-	next := &way{id: p.id, runs: p.config, past: map[string]bool{p.config: true}}
+	next := &configTrack{id: p.id, runs: p.config, past: map[string]bool{p.config: true}}
 	switch {
 	case before == nil:
 	case before.id == p.id:
 		c.Reloaded++
 	default:
-		next.begun, next.fit, next.cut = before.begun, before.fit, before.cut
+		next.begun, next.justified, next.superseded = before.begun, before.justified, before.superseded
 	}
 	next.edited = before != nil && before.edited
-	c.ways[server] = next
+	c.configs[server] = next
 	return next
 }
 
-// failed says that the process was to come to its configuration by a reload, and did not.
+// failed reports whether the server's reload was rejected or timed out.
 func (c *Checker) failed(server string) bool {
-	p, at := c.world.running(server), c.ways[server]
-	return p.process.refused || !at.since.IsZero() && c.world.now().Sub(at.since) > patience
+	p, at := c.model.running(server), c.configs[server]
+	return p.process.refused || !at.since.IsZero() && c.model.now().Sub(at.since) > reloadTimeout
 }
 
-// cause says why a server that runs may be restarted for a configuration; empty where a reload would do.
+// cause returns why config justifies restarting a running server, or "" if a reload is enough.
 func (c *Checker) cause(server, config string, known issued) string {
-	for before := range c.ways[server].past {
-		if !takesOver(before, config) {
+	for before := range c.configs[server].past {
+		if !reloadable(before, config) {
 			return "restart-only"
 		}
 	}
 	switch {
-	case c.without >= known.look.start:
-		return "nobody to ask as"
+	case c.noSystemUserAt >= known.observation.start:
+		return "no system user"
 	case c.failed(server):
 		return "failed"
 	}
 	return ""
 }
 
-// wroteConfig judges a write of a ConfigMap.
+// wroteConfig checks a ConfigMap write.
 func (c *Checker) wroteConfig(write apimodel.Write, call *fault.Call, known issued) {
 	after, _ := write.After.(*corev1.ConfigMap)
 	before, _ := write.Before.(*corev1.ConfigMap)
 	server := serverOfConfig(write.Key.Name)
-	at := c.ways[server]
+	at := c.configs[server]
 	if after == nil || at == nil {
 		return
 	}
-	if before == nil { // it was gone, and with it how the process was to come by what it is to run
-		at.begun, at.fit = true, true
+	if before == nil { // the apply method was lost with the deleted ConfigMap
+		at.begun, at.justified = true, true
 		return
 	}
 	if applies(after) == v1beta1.ApplyRestart && applies(before) != v1beta1.ApplyRestart {
-		c.gaveUp(server, call)
+		c.checkFallback(server, call)
 	}
 	from, to := before.Data[render.ConfigKey], after.Data[render.ConfigKey]
 	if from == to {
-		c.gaveAgain(server, applies(before), applies(after))
+		c.recordFallback(server, applies(before), applies(after))
 		return
 	}
 	if applies(after) == v1beta1.ApplyReload {
 		c.Given++
-		if !takesOver(from, to) {
-			c.report("%s has %s reload what a reload does not bring", call, server)
+		if !reloadable(from, to) {
+			c.report("%s requests that %s reload a restart-only change", call, server)
 		}
 		return
 	}
 	if runs(at.runs, to) {
 		return
 	}
-	at.cut = at.begun
-	at.begun, at.fit = true, c.world.running(server) == nil || c.cause(server, to, known) != ""
+	at.superseded = at.begun
+	at.begun, at.justified = true, c.model.running(server) == nil || c.cause(server, to, known) != ""
 }
 
-// gaveAgain notes the first write of a restart that follows a reload which has failed.
-func (c *Checker) gaveAgain(server string, before, after v1beta1.ApplyMethod) {
+// recordFallback records the first write of a restart that follows a failed reload.
+func (c *Checker) recordFallback(server string, before, after v1beta1.ApplyMethod) {
 	if before == v1beta1.ApplyReload && after == "" {
-		c.ways[server].begun, c.ways[server].fit = true, c.world.running(server) == nil || c.failed(server)
+		c.configs[server].begun, c.configs[server].justified = true, c.model.running(server) == nil || c.failed(server)
 	}
 }
 
-// gaveUp judges that a reload is to be followed by a restart.
-func (c *Checker) gaveUp(server string, call *fault.Call) {
-	if p := c.world.running(server); p != nil && !p.process.stood {
+// checkFallback checks that the controller abandons a reload only after the server rejected one.
+func (c *Checker) checkFallback(server string, call *fault.Call) {
+	if p := c.model.running(server); p != nil && !p.process.everRefused {
 		c.report("%s gives up the reload of %s, which has not refused", call, server)
 	}
 }
@@ -158,33 +159,33 @@ func applies(config *corev1.ConfigMap) v1beta1.ApplyMethod {
 
 func serverOfConfig(name string) string { return name[:len(name)-len("-config")] }
 
-// wroteTemplate judges the restart of a server that runs: a reload that would do, and goes well, is left to go on.
+// wroteTemplate checks that a running server is not restarted while a reload would be enough.
 func (c *Checker) wroteTemplate(server string, write apimodel.Write, call *fault.Call, known issued) {
-	at := c.ways[server]
+	at := c.configs[server]
 	after, _ := write.After.(*appsv1.StatefulSet)
 	before, _ := write.Before.(*appsv1.StatefulSet)
 	if at == nil || before == nil || after == nil {
 		return
 	}
-	decided := at.fit || at.cut || at.edited
-	at.begun, at.fit, at.cut, at.edited = false, false, false, false
-	if c.world.running(server) == nil || !sameButRevision(before, after) {
+	decided := at.justified || at.superseded || at.edited
+	at.begun, at.justified, at.superseded, at.edited = false, false, false, false
+	if c.model.running(server) == nil || !sameButRevision(before, after) {
 		return
 	}
-	config, exists := peek(c.world, server+"-config", &corev1.ConfigMap{})
+	config, exists := peek(c.model, server+"-config", &corev1.ConfigMap{})
 	if !exists {
 		return
 	}
 	why := c.cause(server, config.Data[render.ConfigKey], known)
 	if why == "failed" {
-		c.Fallen++
+		c.Fallbacks++
 	}
 	if why == "" && !decided {
-		c.report("%s restarts %s, for what a reload would bring to it", call, server)
+		c.report("%s restarts %s for a reloadable change", call, server)
 	}
 }
 
-// sameButRevision says that two templates differ in nothing that asks for a restart by itself.
+// sameButRevision reports whether two templates differ only in their revision and fence annotations.
 func sameButRevision(a, b *appsv1.StatefulSet) bool {
 	bare := func(set *appsv1.StatefulSet) string {
 		set = set.DeepCopy()

@@ -22,35 +22,36 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// TestTheTests puts faults into the controller, from outside, and wants random histories to find each.
-func TestTheTests(t *testing.T) {
+// TestSearchFindsInjectedBugs validates the checker: the random search must find each bug injected into the
+// controller's clients.
+func TestSearchFindsInjectedBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	for name, bug := range map[string]struct {
-		plot plot
-		wrap func(Clients) Clients
-		kind string // of the finding, which says that
-		says string
+		scenario scenario
+		wrap     func(Clients) Clients
+		kind     string // expected kind of finding
+		wantText string
 	}{
-		"nothing is fenced":                   {duelling, unfenced, unsafe, " down"},
-		"the gate answers from a cache":       {rollouts, remembered(seeded.GateFromCache), unsafe, " down"},
-		"what does not answer is well":        {rollouts, remembered(seeded.UnknownIsOpen), unsafe, " down"},
-		"every reload counts as refused":      {reloads, deafened, unsafe, "gives up"},
-		"what was given counts as loaded":     {reloads, believing, restless, "as its ConfigMap=false"},
-		"who does not answer holds no stream": {silences, obliging, unsafe, "lets go"},
+		"nothing is fenced":                        {duelling, unfenced, unsafe, " down"},
+		"the gate answers from a cache":            {rollouts, remembered(seeded.GateFromCache), unsafe, " down"},
+		"an unresponsive server counts as healthy": {rollouts, remembered(seeded.UnknownIsOpen), unsafe, " down"},
+		"every reload counts as refused":           {reloads, withRefusedReloads, unsafe, "gives up"},
+		"a written configuration counts as loaded": {reloads, withAssumedConfig, notConverged, "configCurrent=false"},
+		"an unresponsive server counts as empty":   {silences, withAssumedEmpty, unsafe, "removes the finalizer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			plot := bug.plot
-			plot.wrap = bug.wrap
+			scenario := bug.scenario
+			scenario.wrap = bug.wrap
 			histories := rapid.Custom(func(rt *rapid.T) *fault.Finding {
-				return fault.InBubble(t, func(ctx context.Context) { plot.tell(ctx, rt, counts{}) })
+				return fault.InBubble(t, func(ctx context.Context) { scenario.runHistory(ctx, rt, counts{}) })
 			})
 			const budget = 200
 			for seed := range budget {
-				if found := histories.Example(seed); found != nil && found.Kind == bug.kind && strings.Contains(found.Err.Error(), bug.says) {
+				if found := histories.Example(seed); found != nil && found.Kind == bug.kind && strings.Contains(found.Err.Error(), bug.wantText) {
 					first, _, _ := strings.Cut(found.Err.Error(), "\n")
-					t.Logf("proof: %s, found after %d histories: %s %s", name, seed+1, found.Kind, first)
+					t.Logf("%s: found after %d histories: %s %s", name, seed+1, found.Kind, first)
 					return
 				}
 			}
@@ -59,24 +60,24 @@ func TestTheTests(t *testing.T) {
 	}
 }
 
-// duelling is about two leaders that stall at their steps, and little else.
-var duelling = plot{
+// duelling focuses on two leaders that stall at their writes.
+var duelling = scenario{
 	duels:     true,
 	failures:  pick(Failures, "kill the process"),
 	edits:     pick(Edits, "edit: memory", "edit: another version"),
 	tampering: pick(Tampering, "tamper with the ConfigMap's labels"),
 }
 
-// silences is about servers of a NatsCluster that is to go, which fall silent while the streams are deleted.
-var silences = plot{
+// silences makes the servers of a terminating cluster unresponsive while streams are deleted.
+var silences = scenario{
 	system: true, deletion: true,
 	failures:  pick(slices.Concat(Failures, Deletions), "freeze the process", "delete all streams", "lose the node", "kill the process"),
 	edits:     pick(Deletions, "delete all streams", "delete a stream"),
 	tampering: pick(Tampering, "tamper with the ConfigMap's labels"),
 }
 
-// TestUnfenced: a leader stalls at its write of a StatefulSet until its successor has another server down. The write fails;
-// and without preconditions it is found.
+// A leader stalls at a StatefulSet write until its successor has taken another server down. The late write must fail.
+// Without preconditions, the checker must report it.
 func TestUnfenced(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -97,11 +98,11 @@ func lateWrite(ctx context.Context, wrap func(Clients) Clients) {
 		panic(err)
 	}
 	defer history.Stop()
-	h := &teller{History: history, counts: counts{}}
+	h := &driver{History: history, counts: counts{}}
 	deposed := h.Start(ctx)
-	h.rest(60)
+	h.converge(60)
 	memory := named(Edits, "edit: memory")
-	h.World.Disturb(memory, "", 1)
+	h.Model.Disturb(memory, "", 1)
 	server := ""
 	for range 300 {
 		next := h.Scheduler.Next(deposed)
@@ -112,12 +113,12 @@ func lateWrite(ctx context.Context, wrap func(Clients) Clients) {
 		h.Resume(deposed, fault.Fate{Kind: fault.GoOn})
 	}
 	leader := h.Start(ctx)
-	h.World.Disturb(memory, "", 2)
+	h.Model.Disturb(memory, "", 2)
 	for range 60 {
-		if r := h.World.Cluster().Status.Rollout; r != nil && r.Current != server && h.Checker.down[r.Current] {
+		if r := h.Model.Cluster().Status.Rollout; r != nil && r.Current != server && h.Checker.down[r.Current] {
 			break
 		}
-		h.pass(leader, 150)
+		h.runReconcile(leader, 150)
 		for i := range 4 {
 			h.Step(i)
 		}
@@ -132,7 +133,7 @@ func unfenced(c Clients) Clients {
 	return c
 }
 
-// remembered has each instance ask the servers through a memory of its own.
+// remembered puts a per-instance response cache in front of the servers.
 func remembered(memory func() *seeded.Memory) func(Clients) Clients {
 	return func(c Clients) Clients {
 		m := memory()
@@ -150,33 +151,33 @@ func (o overMemory) Reload(ctx context.Context, id string) error { return o.syst
 func (o overMemory) Denied() string                              { return o.system.Denied() }
 func (o overMemory) Doubt()                                      { o.system.Doubt() }
 
-// deafened takes every answer to a reload for a refusal.
-func deafened(c Clients) Clients {
-	c.System = deaf{c.System}
+// withRefusedReloads reports every successful reload as refused.
+func withRefusedReloads(c Clients) Clients {
+	c.System = refusingSystem{c.System}
 	return c
 }
 
-type deaf struct{ controller.System }
+type refusingSystem struct{ controller.System }
 
-func (d deaf) Reload(ctx context.Context, id string) error {
+func (d refusingSystem) Reload(ctx context.Context, id string) error {
 	if err := d.System.Reload(ctx, id); err != nil {
 		return err
 	}
 	return sysapi.ErrRefused
 }
 
-// believing takes it that a process which answers runs what its ConfigMap says.
-func believing(c Clients) Clients {
-	c.System = credulous{c.System, c.Live}
+// withAssumedConfig reports the ConfigMap's digest as loaded, whatever the server runs.
+func withAssumedConfig(c Clients) Clients {
+	c.System = assumingSystem{c.System, c.Live}
 	return c
 }
 
-type credulous struct {
+type assumingSystem struct {
 	controller.System
 	live client.Reader
 }
 
-func (b credulous) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
+func (b assumingSystem) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	varz, err := b.System.Varz(ctx, server)
 	if err != nil {
 		return varz, err
@@ -188,8 +189,8 @@ func (b credulous) Varz(ctx context.Context, server string) (monitorapi.Varz, er
 	return varz, nil
 }
 
-// obliging has a server that does not answer be as it was, but for its streams: it has none.
-func obliging(c Clients) Clients {
+// withAssumedEmpty replaces a failed response with the last successful one, minus its streams.
+func withAssumedEmpty(c Clients) Clients {
 	with := remembered(seeded.UnknownIsOpen)(c)
 	with.Monitor, with.System = streamless{with.Monitor, c.Monitor}, overMemory{streamless{with.System, c.System}, c.System}
 	return with

@@ -25,8 +25,8 @@ const (
 	collector     = "garbage-collector"
 )
 
-// setTransitions are what the StatefulSet controller may do next.
-func (w *World) setTransitions() []Transition {
+// setTransitions returns the possible steps of the StatefulSet controller.
+func (w *Model) setTransitions() []Transition {
 	var found []Transition
 	add := func(name string, do func()) { found = append(found, Transition{name, do}) }
 	for _, name := range w.all() {
@@ -35,7 +35,7 @@ func (w *World) setTransitions() []Transition {
 			continue
 		}
 		if step := w.setStep(set); step != nil {
-			add("the StatefulSet controller sees to "+set.Name, step)
+			add("the StatefulSet controller reconciles "+set.Name, step)
 		}
 		if status := w.setStatus(set); !equality.Semantic.DeepEqual(status, set.Status) {
 			add("the StatefulSet controller reports "+set.Name, func() {
@@ -48,8 +48,8 @@ func (w *World) setTransitions() []Transition {
 	return found
 }
 
-// collectorTransitions are what the garbage collector may do next.
-func (w *World) collectorTransitions() []Transition {
+// collectorTransitions returns the possible steps of the garbage collector.
+func (w *Model) collectorTransitions() []Transition {
 	var found []Transition
 	add := func(name string, do func()) { found = append(found, Transition{name, do}) }
 	for _, name := range w.all() {
@@ -71,8 +71,8 @@ func (w *World) collectorTransitions() []Transition {
 	return found
 }
 
-// owned are the objects that the NatsCluster controls.
-func (w *World) owned() []client.Object {
+// owned returns the objects that the NatsCluster controls.
+func (w *Model) owned() []client.Object {
 	var found []client.Object
 	for _, like := range []client.Object{
 		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}, &networkingv1.NetworkPolicy{},
@@ -83,8 +83,8 @@ func (w *World) owned() []client.Object {
 	return found
 }
 
-// setStep is what a StatefulSet's one replica needs; nil for nothing.
-func (w *World) setStep(set *appsv1.StatefulSet) func() {
+// setStep returns the action that creates, adopts or deletes the StatefulSet's Pod, or nil.
+func (w *Model) setStep(set *appsv1.StatefulSet) func() {
 	p, exists := peek(w, set.Name+"-0", &corev1.Pod{})
 	wanted := ptr.Deref(set.Spec.Replicas, 1) > 0
 	switch {
@@ -113,7 +113,7 @@ func selects(set *appsv1.StatefulSet, p *corev1.Pod) bool {
 	return true
 }
 
-func (w *World) createPod(set *appsv1.StatefulSet) {
+func (w *Model) createPod(set *appsv1.StatefulSet) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		w.ensureClaim(set, template)
 	}
@@ -131,7 +131,7 @@ func (w *World) createPod(set *appsv1.StatefulSet) {
 	w.pods[created.GetUID()] = &pod{server: set.Name, uid: created.GetUID(), ip: fmt.Sprintf("10.0.%d.%d", w.made/250, w.made%250+1)}
 }
 
-func (w *World) ensureClaim(set *appsv1.StatefulSet, template corev1.PersistentVolumeClaim) {
+func (w *Model) ensureClaim(set *appsv1.StatefulSet, template corev1.PersistentVolumeClaim) {
 	name := template.Name + "-" + set.Name + "-0"
 	if _, exists := peek(w, name, &corev1.PersistentVolumeClaim{}); exists {
 		return
@@ -147,8 +147,8 @@ func (w *World) ensureClaim(set *appsv1.StatefulSet, template corev1.PersistentV
 	}))
 }
 
-// deletePod asks for a Pod's end. One that was never put on a node is gone at once.
-func (w *World) deletePod(by string, p *corev1.Pod) {
+// deletePod starts a graceful deletion. An unscheduled Pod is removed immediately.
+func (w *Model) deletePod(by string, p *corev1.Pod) {
 	_ = w.API.Delete(by, keyOf(p), nil, w.now())
 	if known := w.pods[p.UID]; known == nil || !known.scheduled {
 		w.API.Remove(by, keyOf(p))
@@ -160,8 +160,8 @@ func keyOf(object client.Object) apimodel.Key {
 	return apimodel.Key{Kind: kindOf(object), Namespace: object.GetNamespace(), Name: object.GetName()}
 }
 
-// hashOf names the content of a StatefulSet's template, as a ControllerRevision does.
-func (w *World) hashOf(set *appsv1.StatefulSet) string {
+// hashOf returns the ControllerRevision name for the StatefulSet's template.
+func (w *Model) hashOf(set *appsv1.StatefulSet) string {
 	version := string(set.UID) + "/" + set.ResourceVersion
 	if w.hashes[version] == "" {
 		w.hashes[version] = set.Name + "-" + sumOf(set.Spec.Template)
@@ -174,8 +174,8 @@ func sumOf(template corev1.PodTemplateSpec) string {
 	return hex.EncodeToString(sum[:5])
 }
 
-// setStatus is what the StatefulSet controller has to report.
-func (w *World) setStatus(set *appsv1.StatefulSet) appsv1.StatefulSetStatus {
+// setStatus returns the status that the StatefulSet controller would report.
+func (w *Model) setStatus(set *appsv1.StatefulSet) appsv1.StatefulSetStatus {
 	status := appsv1.StatefulSetStatus{ObservedGeneration: set.Generation, UpdateRevision: w.hashOf(set), CurrentRevision: w.hashOf(set)}
 	if p, exists := peek(w, set.Name+"-0", &corev1.Pod{}); exists && metav1.IsControlledBy(p, set) {
 		status.Replicas = 1

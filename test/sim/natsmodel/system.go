@@ -13,29 +13,29 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// System is the servers' system account as an instance of the controller reaches it.
+// System simulates one controller instance's access to the system account.
 type System struct {
-	World    *World
+	Model    *Model
 	Instance *fault.Instance
 }
 
 // Varz implements settled.MonitorAPI.
 func (s System) Varz(_ context.Context, server string) (monitorapi.Varz, error) {
-	return ask(s.Instance, "varz", server, func() *pod { return s.World.onSystem(server) }, s.World.varz)
+	return query(s.Instance, "varz", server, func() *pod { return s.Model.onSystem(server) }, s.Model.varz)
 }
 
 // Jsz implements settled.MonitorAPI. There is one account, and so one page.
 func (s System) Jsz(_ context.Context, server string, _, _ int) (monitorapi.Jsz, error) {
-	return ask(s.Instance, "jsz", server, func() *pod { return s.World.onSystem(server) }, s.World.jsz)
+	return query(s.Instance, "jsz", server, func() *pod { return s.Model.onSystem(server) }, s.Model.jsz)
 }
 
-// Reloading is the verb of the call that asks a process to reload. Its kind is the process.
+// Reloading is the verb of a reload call. The call's Kind is the process ID.
 const Reloading = "reload"
 
 // Reload implements reload.Reloader.
 func (s System) Reload(_ context.Context, id string) error {
-	call := fault.Call{Verb: Reloading, Kind: id, Name: s.World.names[id], Class: fault.Service}
-	return s.Instance.Do(call, func() (func(), error) { return nil, s.World.reload(s.Instance.Name, id) })
+	call := fault.Call{Verb: Reloading, Kind: id, Name: s.Model.names[id], Class: fault.Service}
+	return s.Instance.Do(call, func() (func(), error) { return nil, s.Model.reload(s.Instance.Name, id) })
 }
 
 // Denied implements controller.System.
@@ -44,8 +44,9 @@ func (s System) Denied() string { return "" }
 // Doubt implements controller.System: there is one connection for all.
 func (s System) Doubt() {}
 
-// onSystem is the server's Pod, if its process answers to its name: one without routes is alone.
-func (w *World) onSystem(server string) *pod {
+// onSystem returns the server's Pod if it is reachable over the system account. A clustered server needs its routes for
+// that.
+func (w *Model) onSystem(server string) *pod {
 	p := w.running(server)
 	if p == nil || p.process.frozen || p.process.phase == begun && p.process.routes > 0 {
 		return nil
@@ -53,8 +54,8 @@ func (w *World) onSystem(server string) *pod {
 	return p
 }
 
-// withProcess is the Pod whose process has that ID; nil where it has ended.
-func (w *World) withProcess(id string) *pod {
+// withProcess returns the Pod that runs process id, or nil.
+func (w *Model) withProcess(id string) *pod {
 	for _, p := range w.pods {
 		if p.process != nil && p.process.id == id {
 			return p
@@ -63,19 +64,18 @@ func (w *World) withProcess(id string) *pod {
 	return nil
 }
 
-// reload has the process of that ID read the configuration that is in its container: it takes it over as a whole, or not
-// at all.
-func (w *World) reload(by, id string) error {
+// reload makes process id apply the configuration mounted in its container, completely or not at all.
+func (w *Model) reload(by, id string) error {
 	p := w.withProcess(id)
 	if p == nil || w.onSystem(p.server) != p {
 		return fmt.Errorf("%s does not answer: %w", id, context.DeadlineExceeded)
 	}
 	process := p.process
-	process.askers[by] = true
+	process.requesters[by] = true
 	switch {
-	case process.refuses || !takesOver(process.config, p.config):
-		process.refused, process.stood = true, true
-		return fmt.Errorf("%w: drawn, or restart-only", sysapi.ErrRefused)
+	case process.refuses || !reloadable(process.config, p.config):
+		process.refused, process.everRefused = true, true
+		return fmt.Errorf("%w: injected failure or restart-only change", sysapi.ErrRefused)
 	case process.config == p.config:
 		process.loaded = w.now()
 	default:
@@ -84,9 +84,9 @@ func (w *World) reload(by, id string) error {
 	return nil
 }
 
-// takesOver says whether a nats-server that runs one configuration takes the other over by a reload. It is the model's own
-// account of that, kept apart from the controller's.
-func takesOver(from, to string) bool {
+// reloadable reports whether nats-server can reload from one configuration to the other. It is deliberately independent
+// of the controller's implementation.
+func reloadable(from, to string) bool {
 	old, next := parse(from), parse(to)
 	if old == nil || next == nil {
 		return false
@@ -102,7 +102,7 @@ func takesOver(from, to string) bool {
 	return raised(old, next) && reflect.DeepEqual(old, next)
 }
 
-// raised says that both have JetStream's limits, and that none is lower in the second. It takes them away.
+// raised reports whether no JetStream limit was added, removed or lowered. It deletes the limits from both maps.
 func raised(old, next map[string]any) bool {
 	from, _ := old["jetstream"].(map[string]any)
 	to, _ := next["jetstream"].(map[string]any)
@@ -118,7 +118,7 @@ func raised(old, next map[string]any) bool {
 	return true
 }
 
-// parse is a configuration as a map; nil where it cannot be read.
+// parse decodes a configuration, or returns nil if it is invalid.
 func parse(config string) map[string]any {
 	var out map[string]any
 	if json.Unmarshal([]byte(config), &out) != nil {
@@ -127,8 +127,8 @@ func parse(config string) map[string]any {
 	return out
 }
 
-// runs says that a process that has loaded the first configuration runs the second: of its preloaded JWTs a server takes no
-// notice after its start.
+// runs reports whether loaded is equivalent to config. It ignores resolver_preload, which a server reads only at
+// startup.
 func runs(loaded, config string) bool {
 	a, b := parse(loaded), parse(config)
 	for _, conf := range []map[string]any{a, b} {
@@ -137,5 +137,5 @@ func runs(loaded, config string) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// digest is what a process reports of the configuration that it has loaded.
+// digest returns the digest of the loaded configuration.
 func (p *process) digest() string { return reload.Digest(p.config) }

@@ -11,23 +11,23 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
-// Names of what a NatsCluster with a system user refers to.
+// Names of the trust object and the credentials Secret.
 const (
 	trustName  = "main"
 	systemName = "system"
 	systemKey  = "user.creds"
 )
 
-// operator is one for all histories. Nothing in a history follows from its keys.
+// operator is shared by all histories, none of which depends on its random keys.
 var operator = sync.OnceValue(func() *testjwt.Operator { return testjwt.NewOperator(trustName) })
 
-// resigned are JWTs of the system account.
+// resigned returns two different JWTs for the system account.
 var resigned = sync.OnceValue(func() []string {
 	limited := testjwt.WithJetStream()
 	return []string{operator().System.JWT, operator().Resign(operator().System, limited).JWT}
 })
 
-// Trusting has a NatsCluster trust the operator, and the controller be a system user.
+// Trusting adds operator trust and system credentials to cluster.
 func Trusting(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
 	cluster.Spec.Auth = &v1beta1.Auth{TrustRef: natsv1beta1.ObjectReference{Name: trustName}, SystemCredentials: systemCredentials()}
 	return cluster
@@ -44,13 +44,13 @@ func operatorTrust() *natsv1beta1.NatsOperatorTrust {
 	}
 }
 
-// systemUser is the Secret with the system user's credentials. The model's servers do not look at them.
+// systemUser returns the credentials Secret. The model ignores its contents.
 func systemUser() *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: systemName}, Data: map[string][]byte{systemKey: []byte("credentials")}}
 }
 
-// hasSystemUser says that the spec names credentials.
-func (w *World) hasSystemUser() bool {
+// hasSystemUser reports whether the spec has system credentials.
+func (w *Model) hasSystemUser() bool {
 	auth := w.Cluster().Spec.Auth
 	return auth != nil && auth.SystemCredentials != nil
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// The minor versions that there are.
+// The range of minor versions in the model.
 const (
 	oldestMinor = 15
 	newestMinor = 18
 )
 
-// Minors are edits that go to another minor version, by as much as the API server admits.
+// Minors are edits that change the version by one minor release, the most that the API server allows.
 var Minors = []Disturbance{
 	editSpec("a minor version up", func(spec *v1beta1.NatsClusterSpec, _ int) { move(spec, 1) }),
 	editSpec("a minor version down", func(spec *v1beta1.NatsClusterSpec, _ int) { move(spec, -1) }),
@@ -29,8 +29,8 @@ func move(spec *v1beta1.NatsClusterSpec, by int) {
 
 func minorOf(of string) int { return int(version.MustParseSemantic(of).Minor()) }
 
-// reachable is a version that runs, of a minor version that every server can go to: one that some server has, or had.
-func (w *World) reachable() string {
+// reachable returns a working version that all servers can move to, based on one that a server has or had.
+func (w *Model) reachable() string {
 	had := Good
 	for _, server := range w.Cluster().Status.Servers {
 		if server.Version != "" {
@@ -48,10 +48,10 @@ func (w *World) reachable() string {
 	return had
 }
 
-// observeVersions wants each process to be of a version that can read what the one before it has written.
+// observeVersions checks that each process is within one minor version of its predecessor.
 func (c *Checker) observeVersions() {
-	for _, server := range c.world.Planned() {
-		p := c.world.running(server)
+	for _, server := range c.model.Planned() {
+		p := c.model.running(server)
 		if p == nil {
 			continue
 		}

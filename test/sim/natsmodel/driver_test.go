@@ -16,58 +16,58 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// counts is what has happened over all histories of a run.
+// counts has the coverage counters of all histories in a run.
 type counts map[string]int
 
-// a teller draws one history and tells it.
-type teller struct {
+// A driver generates and executes one random history.
+type driver struct {
 	*rapid.T
 	*History
 	counts counts
 	trace  []string
 	number int // of disturbances so far
-	plot
+	scenario
 }
 
-// A plot is what histories are about.
-type plot struct {
-	// failures, edits and tampering are what is drawn from.
+// A scenario defines the kind of histories to generate.
+type scenario struct {
+	// failures, edits and tampering are the disturbances to draw from.
 	failures, edits, tampering []Disturbance
-	// system has all of them be of a NatsCluster with a system user.
+	// system gives every cluster system credentials.
 	system bool
-	// deletion has the NatsCluster deleted at some time.
+	// deletion deletes the NatsCluster in a random round.
 	deletion bool
-	// duels has two leaders at work often, which stall at their writes.
+	// duels makes concurrent leaders and stalled writes more frequent.
 	duels bool
-	// wrap puts a fault into the controller.
+	// wrap injects a bug into the controller.
 	wrap func(Clients) Clients
-	// end is how a history ends.
-	end func(context.Context, *teller)
+	// end runs the final checks of a history.
+	end func(context.Context, *driver)
 }
 
-// What a history may end with.
+// The kinds of finding.
 const (
-	unsafe   = "an invariant is broken"
-	restless = "it does not come to rest"
-	busy     = "at rest it writes"
+	unsafe           = "an invariant is broken"
+	notConverged     = "the cluster does not converge"
+	steadyStateWrite = "the controller writes in steady state"
 )
 
-// fail ends a check with what was found. rapid tells failures apart by the line at which they happen, so each kind has its
-// own.
+// fail reports a finding. Each kind has its own line, because rapid distinguishes failures by source line when
+// shrinking.
 func fail(rt *rapid.T, found *fault.Finding) {
 	rt.Log(strings.Join(found.Trace, "\n"))
 	switch found.Kind {
 	case unsafe:
 		rt.Fatal(found.Kind, ": ", found.Err)
-	case restless:
+	case notConverged:
 		rt.Fatal(found.Kind, ": ", found.Err)
-	case busy:
+	case steadyStateWrite:
 		rt.Fatal(found.Kind, ": ", found.Err)
 	}
 }
 
-// tell makes one history.
-func (p plot) tell(ctx context.Context, rt *rapid.T, seen counts) {
+// runHistory generates and runs one history.
+func (p scenario) runHistory(ctx context.Context, rt *rapid.T, seen counts) {
 	replicas := rapid.SampledFrom([]int32{3, 3, 3, 5, 2, 1}).Draw(rt, "replicas")
 	jetstream := rapid.IntRange(0, 7).Draw(rt, "without JetStream") != 7
 	cluster := natsCluster(replicas, jetstream)
@@ -79,22 +79,22 @@ func (p plot) tell(ctx context.Context, rt *rapid.T, seen counts) {
 		rt.Fatal(err)
 	}
 	defer history.Stop()
-	h := &teller{T: rt, History: history, counts: seen, plot: p}
+	h := &driver{T: rt, History: history, counts: seen, scenario: p}
 	h.Start(ctx)
 	if rapid.IntRange(0, 3).Draw(rt, "from the creation on") != 3 {
-		h.rest(60)
+		h.converge(60)
 		h.disturb(h.edits, rapid.IntRange(0, 3).Draw(rt, "first edit"))
 		if h.duels {
 			h.second(ctx)
 		}
 	}
 	rounds := rapid.IntRange(10, 90).Draw(rt, "rounds")
-	goes := -1
+	deleteRound := -1
 	if h.deletion {
-		goes = rapid.IntRange(0, rounds-1).Draw(rt, "is deleted in round")
+		deleteRound = rapid.IntRange(0, rounds-1).Draw(rt, "is deleted in round")
 	}
 	for round := range rounds {
-		if round == goes {
+		if round == deleteRound {
 			h.disturb(Deletions, 0)
 		}
 		h.round(ctx)
@@ -106,22 +106,22 @@ func (p plot) tell(ctx context.Context, rt *rapid.T, seen counts) {
 	seen.add(h.Checker)
 }
 
-func (h *teller) say(format string, args ...any) {
-	h.trace = append(h.trace, fmt.Sprintf("%5d ", h.World.Tick)+fmt.Sprintf(format, args...))
+func (h *driver) tracef(format string, args ...any) {
+	h.trace = append(h.trace, fmt.Sprintf("%5d ", h.Model.Tick)+fmt.Sprintf(format, args...))
 }
 
-func (h *teller) ends(kind string, err error) {
+func (h *driver) abort(kind string, err error) {
 	panic(&fault.Finding{Kind: kind, Err: err, Trace: h.trace})
 }
 
-func (h *teller) check() {
+func (h *driver) check() {
 	if err := h.Checker.Err(); err != nil {
-		h.ends(unsafe, err)
+		h.abort(unsafe, err)
 	}
 }
 
-// round is one thing that happens, or a few of a kind.
-func (h *teller) round(ctx context.Context) {
+// round performs one weighted random action.
+func (h *driver) round(ctx context.Context) {
 	kinds := []struct {
 		often int
 		do    func()
@@ -157,35 +157,35 @@ func (h *teller) round(ctx context.Context) {
 	}
 }
 
-func (h *teller) minutes() {
+func (h *driver) minutes() {
 	minutes := rapid.IntRange(1, 4).Draw(h.T, "minutes")
-	h.say("%d minutes pass", minutes)
+	h.tracef("%d minutes pass", minutes)
 	h.Pass(time.Duration(minutes) * time.Minute)
 }
 
-func (h *teller) transitions() {
+func (h *driver) transitions() {
 	for range rapid.IntRange(1, 15).Draw(h.T, "transitions") {
 		h.transition()
 	}
 }
 
-// progress is a few passes of one instance, with what the world does meanwhile.
-func (h *teller) progress() {
+// progress runs a few reconciles of one instance, with model steps in between.
+func (h *driver) progress() {
 	instance := h.instance()
-	for range rapid.IntRange(1, 6).Draw(h.T, "passes") {
-		h.pass(instance, 150)
+	for range rapid.IntRange(1, 6).Draw(h.T, "reconciles") {
+		h.runReconcile(instance, 150)
 		for i := range 15 {
 			h.Step(i * 7)
 		}
 	}
 }
 
-// pass has an instance go on undisturbed to the end of its pass, or for so many calls.
-func (h *teller) pass(instance *fault.Instance, calls int) {
+// runReconcile runs an instance without faults until its reconcile ends or it has made the given number of calls.
+func (h *driver) runReconcile(instance *fault.Instance, calls int) {
 	for range calls {
 		call := h.Resume(instance, fault.Fate{Kind: fault.GoOn})
 		if call != nil && call.Class == fault.Write {
-			h.say("%s", call)
+			h.tracef("%s", call)
 		}
 		if call != nil && call.Class == fault.Idle {
 			return
@@ -193,24 +193,24 @@ func (h *teller) pass(instance *fault.Instance, calls int) {
 	}
 }
 
-func (h *teller) transition() {
-	transitions := h.World.Transitions()
+func (h *driver) transition() {
+	transitions := h.Model.Transitions()
 	if len(transitions) == 0 {
 		return
 	}
 	number := rapid.IntRange(0, 63).Draw(h.T, "transition") % len(transitions)
-	h.say("%s", transitions[number].Name)
+	h.tracef("%s", transitions[number].Name)
 	h.Step(number)
 }
 
-// instance draws one that runs.
-func (h *teller) instance() *fault.Instance {
+// instance draws a running instance.
+func (h *driver) instance() *fault.Instance {
 	alive := h.Alive()
 	return alive[rapid.IntRange(0, 1).Draw(h.T, "instance")%len(alive)]
 }
 
-// run has an instance make a number of calls undisturbed, and then one with a fate that is drawn.
-func (h *teller) run() {
+// run lets an instance make some calls without faults, and then draws a fate for the next one.
+func (h *driver) run() {
 	instance := h.instance()
 	writes := 3
 	if h.duels {
@@ -222,20 +222,20 @@ func (h *teller) run() {
 			break
 		}
 		if call := h.Resume(instance, fault.Fate{Kind: fault.GoOn}); call != nil && call.Class == fault.Write {
-			h.say("%s", call)
+			h.tracef("%s", call)
 		}
 	}
 	if rapid.IntRange(0, 3).Draw(h.T, "stalls") == 3 {
-		return // at this very call, for as long as it is not drawn again
+		return // the instance stalls here until it is drawn again
 	}
 	fate := h.fate(h.Scheduler.Next(instance))
 	if call := h.Resume(instance, fate); call != nil && fate.Kind != fault.GoOn {
-		h.say("%s: %s", call, fate.Kind)
+		h.tracef("%s: %s", call, fate.Kind)
 		h.counts["fate: "+string(fate.Kind)]++
 	}
 }
 
-// fates are what may come of a call of each class.
+// fates lists the possible outcomes for each class of call.
 var fates = map[fault.Class][]fault.Kind{
 	fault.Cached:  {fault.GoOn, fault.CrashBefore, fault.CrashAfter},
 	fault.Live:    {fault.GoOn, fault.CrashBefore, fault.CrashAfter, fault.LoseReply, fault.Refuse},
@@ -244,13 +244,13 @@ var fates = map[fault.Class][]fault.Kind{
 	fault.Idle:    {fault.GoOn},
 }
 
-// fate draws what comes of a call.
-func (h *teller) fate(call *fault.Call) fault.Fate {
+// fate draws the outcome of a call.
+func (h *driver) fate(call *fault.Call) fault.Fate {
 	if call == nil {
 		return fault.Fate{Kind: fault.GoOn}
 	}
 	class := call.Class
-	if call.Verb == Reloading { // it has an effect, and may have it later
+	if call.Verb == Reloading { // like a write, a reload can take effect late
 		class = fault.Write
 	}
 	fate := fault.Fate{Kind: rapid.SampledFrom(fates[class]).Draw(h.T, "fate")}
@@ -258,22 +258,22 @@ func (h *teller) fate(call *fault.Call) fault.Fate {
 	case fault.LoseReply, fault.Delay:
 		fate.Err = fmt.Errorf("no reply: %w", context.DeadlineExceeded)
 	case fault.Refuse:
-		fate.Err = apierrors.NewInternalError(errors.New("drawn"))
+		fate.Err = apierrors.NewInternalError(errors.New("injected"))
 		if call.Class == fault.Write && rapid.Bool().Draw(h.T, "conflict") {
-			fate.Err = apierrors.NewConflict(schema.GroupResource{Resource: call.Kind}, call.Name, errors.New("drawn"))
+			fate.Err = apierrors.NewConflict(schema.GroupResource{Resource: call.Kind}, call.Name, errors.New("injected"))
 		}
 	default:
 	}
 	return fate
 }
 
-// duel has an instance stall at a step's write, and another one lead meanwhile, which the user gives something else to do.
-func (h *teller) duel(ctx context.Context) {
+// duel stalls one instance at a StatefulSet write while a second leader handles a new spec change.
+func (h *driver) duel(ctx context.Context) {
 	stalled := h.instance()
 	if !h.untilStep(stalled) {
 		return
 	}
-	h.say("%s stalls at %s", stalled.Name, h.Scheduler.Next(stalled))
+	h.tracef("%s stalls at %s", stalled.Name, h.Scheduler.Next(stalled))
 	h.counts[duels]++
 	if len(h.Alive()) < 2 {
 		h.second(ctx)
@@ -283,19 +283,19 @@ func (h *teller) duel(ctx context.Context) {
 		leader = h.Alive()[1]
 	}
 	h.disturb(h.edits, -1)
-	for range rapid.IntRange(1, 15).Draw(h.T, "passes of the other") {
-		h.pass(leader, 150)
+	for range rapid.IntRange(1, 15).Draw(h.T, "reconciles of the other") {
+		h.runReconcile(leader, 150)
 		for i := range 10 {
 			h.Step(i * 7)
 		}
 	}
 	if call := h.Resume(stalled, fault.Fate{Kind: fault.GoOn}); call != nil {
-		h.say("%s", call)
+		h.tracef("%s", call)
 	}
 }
 
-// untilStep has an instance go on until it is about to write a StatefulSet. It says whether it came to that.
-func (h *teller) untilStep(instance *fault.Instance) bool {
+// untilStep runs an instance until it is about to write a StatefulSet, and reports whether it got there.
+func (h *driver) untilStep(instance *fault.Instance) bool {
 	for range 300 {
 		next := h.Scheduler.Next(instance)
 		if next != nil && next.Verb == "apply" && next.Kind == "StatefulSet" && !next.DryRun {
@@ -306,50 +306,50 @@ func (h *teller) untilStep(instance *fault.Instance) bool {
 	return false
 }
 
-// disturb does one of a list; number, unless negative, says which. Where there is nothing to do it to, it does the one after.
-func (h *teller) disturb(of []Disturbance, number int) {
+// disturb applies the first effective disturbance from index number on. A negative number draws the index.
+func (h *driver) disturb(of []Disturbance, number int) {
 	if number < 0 {
-		number = 7*h.number + rapid.IntRange(0, len(of)-1).Draw(h.T, "which") // rapid draws the first much more often than the last
+		number = 7*h.number + rapid.IntRange(0, len(of)-1).Draw(h.T, "which") // offset rapid's bias towards small values
 	}
-	planned := h.World.Planned()
+	planned := h.Model.Planned()
 	server := planned[rapid.IntRange(0, 4).Draw(h.T, "server")%len(planned)]
 	h.number++
 	for i := range of {
-		if one := of[(number+i)%len(of)]; h.World.Disturb(one, server, h.number) {
+		if one := of[(number+i)%len(of)]; h.Model.Disturb(one, server, h.number) {
 			h.counts[one.Name]++
-			h.say("%s of %s", one.Name, server)
+			h.tracef("%s of %s", one.Name, server)
 			break
 		}
 	}
 	h.Checker.Observe()
 }
 
-// second starts a second leader. Where there are two, one of them ends.
-func (h *teller) second(ctx context.Context) {
+// second starts a second leader, or kills one if there are already two.
+func (h *driver) second(ctx context.Context) {
 	if alive := h.Alive(); len(alive) > 1 {
 		h.Scheduler.Kill(alive[rapid.IntRange(0, 1).Draw(h.T, "ends")])
-		h.say("one of two leaders ends")
+		h.tracef("one of two leaders ends")
 		return
 	}
 	h.Start(ctx)
-	h.say("a second leader")
+	h.tracef("a second leader")
 	h.counts[leaders]++
 }
 
-func (h *teller) arrive() {
+func (h *driver) arrive() {
 	if sent := h.Scheduler.Late(); sent > 0 {
 		call, err := h.Scheduler.Arrive(rapid.IntRange(0, 3).Draw(h.T, "late write") % sent)
-		h.World.Tick++
+		h.Model.Tick++
 		h.Checker.Observe()
-		h.say("arrives: %s (%v)", call, err)
+		h.tracef("arrives: %s (%v)", call, err)
 		h.counts[late]++
 	}
 }
 
-func (h *teller) lag() {
+func (h *driver) lag() {
 	lag := rapid.SampledFrom([]fault.Lag{{}, {Writes: 2}, {Writes: 10}, {Writes: 40}, {Frozen: true}}).Draw(h.T, "lag")
 	if lag != (fault.Lag{}) {
-		lag.Except = rapid.SampledFrom([]string{"", v1beta1.KindNatsCluster, "StatefulSet", "Pod"}).Draw(h.T, "but not of")
+		lag.Except = rapid.SampledFrom([]string{"", v1beta1.KindNatsCluster, "StatefulSet", "Pod"}).Draw(h.T, "kind without lag")
 	}
 	h.instance().SetLag(lag)
 	if lag != (fault.Lag{}) {
@@ -357,44 +357,44 @@ func (h *teller) lag() {
 	}
 }
 
-// rest has the only instance make passes undisturbed, and the world move on between them, until nothing is left to do. It
-// says whether that was so within so many passes.
-func (h *teller) rest(passes int) bool {
+// converge alternates reconciles and model steps without faults, and reports whether steady state was reached within
+// the limit.
+func (h *driver) converge(reconciles int) bool {
 	instance := h.Alive()[0]
-	for range passes {
-		before := h.World.API.Revision()
-		for range 4 { // the world moves while the instance is at it
-			h.pass(instance, 25)
+	for range reconciles {
+		before := h.Model.API.Revision()
+		for range 4 { // the model advances during the reconcile
+			h.runReconcile(instance, 25)
 			for i := range 12 {
 				h.Step(i * 7)
 			}
 		}
 		h.check()
-		if h.atRest() && h.World.API.Revision() == before {
+		if h.converged() && h.Model.API.Revision() == before {
 			return true
 		}
 	}
 	return false
 }
 
-// atRest says that nothing is left to do for anybody.
-func (h *teller) atRest() bool {
-	cluster := h.World.Cluster()
+// converged reports whether all servers are healthy and up to date, and no transition is possible.
+func (h *driver) converged() bool {
+	cluster := h.Model.Cluster()
 	progressing := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing)
 	if progressing == nil || progressing.Reason != v1beta1.ReasonUpToDate || cluster.Status.ObservedGeneration != cluster.Generation {
 		return false
 	}
-	for _, server := range h.World.Planned() {
-		p := h.World.running(server)
-		if p == nil || p.process.revision != cluster.Status.Config.Revision || !h.World.runsItsConfig(server) || !h.World.Whole(server) || !h.World.back(server) {
+	for _, server := range h.Model.Planned() {
+		p := h.Model.running(server)
+		if p == nil || p.process.revision != cluster.Status.Config.Revision || !h.Model.runsItsConfig(server) || !h.Model.Healthy(server) || !h.Model.back(server) {
 			return false
 		}
 	}
-	return len(h.World.Transitions()) == 0 && meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta1.ConditionReady)
+	return len(h.Model.Transitions()) == 0 && meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta1.ConditionReady)
 }
 
-// calm ends all that disturbs, and leaves one new instance.
-func (h *teller) calm(ctx context.Context) {
+// calm ends all faults and replaces the running instances with a new one.
+func (h *driver) calm(ctx context.Context) {
 	for _, instance := range h.Alive() {
 		h.Scheduler.Kill(instance)
 	}
@@ -402,24 +402,24 @@ func (h *teller) calm(ctx context.Context) {
 		_, _ = h.Scheduler.Arrive(0)
 		h.Checker.Observe()
 	}
-	h.World.Heal()
-	h.World.Settle()
+	h.Model.Heal()
+	h.Model.Settle()
 	h.Checker.Observe()
 	h.Start(ctx)
-	h.say("nothing disturbs any more")
+	h.tracef("fault injection ends")
 }
 
-// settle ends all that disturbs, and wants the last spec carried out, and then silence.
-func settle(ctx context.Context, h *teller) {
+// settle ends all faults and checks that the cluster converges and the controller then stops writing.
+func settle(ctx context.Context, h *driver) {
 	h.calm(ctx)
-	if !h.rest(120) {
-		h.ends(restless, errors.New(h.World.describe()))
+	if !h.converge(120) {
+		h.abort(notConverged, errors.New(h.Model.describe()))
 	}
-	revision := h.World.API.Revision()
-	h.rest(1)
-	h.rest(1)
+	revision := h.Model.API.Revision()
+	h.converge(1)
+	h.converge(1)
 	h.check()
-	if now := h.World.API.Revision(); now != revision {
-		h.ends(busy, fmt.Errorf("there were %d writes", now-revision))
+	if now := h.Model.API.Revision(); now != revision {
+		h.abort(steadyStateWrite, fmt.Errorf("there were %d writes", now-revision))
 	}
 }

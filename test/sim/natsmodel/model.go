@@ -22,53 +22,53 @@ import (
 )
 
 const (
-	// Namespace is that of the one NatsCluster.
+	// Namespace is the namespace of the simulated NatsCluster.
 	Namespace = "default"
-	// Name is its name.
+	// Name is the name of the simulated NatsCluster.
 	Name = "demo"
 )
 
 // Versions of nats-server.
 const (
-	// Good runs.
+	// Good is the default working version.
 	Good = "2.15.3"
-	// Other runs too.
+	// Other is a second working version.
 	Other = "2.15.2"
-	// Crashing ends at once.
+	// Crashing exits immediately.
 	Crashing = "2.15.98"
 	// Absent has no image.
 	Absent = "2.15.97"
 )
 
-// World is everything that the controller acts on, and the truth about it.
-type World struct {
+// Model is the actual state of the simulated Kubernetes and NATS clusters.
+type Model struct {
 	// API is the API server.
 	API *apimodel.Server
-	// Tick counts whatever happened.
+	// Tick is a logical clock that advances on every event.
 	Tick int64
 
 	scheme *runtime.Scheme
 	now    func() time.Time
 	pods   map[types.UID]*pod
-	nodes  map[string]*node // of the server of that name: each server has one of its own
+	nodes  map[string]*node // one Kubernetes node per server, by server name
 	groups []*group
-	placed bool            // the streams have been made
+	placed bool            // the streams have been created
 	everUp map[string]bool // the servers whose JetStream has been up
 	last   *v1beta1.NatsCluster
-	calm   bool              // nothing goes wrong any more
-	made   int               // processes and addresses so far
-	names  map[string]string // of the servers of all processes so far, by ID
-	hashes map[string]string // of the templates of StatefulSets, by version
+	calm   bool              // Heal has been called
+	made   int               // counter for process IDs and Pod IPs
+	names  map[string]string // server name by process ID
+	hashes map[string]string // template hash by StatefulSet UID and resourceVersion
 }
 
 // node is where a server's Pods run.
 type node struct {
-	lost   bool // nothing runs there, and nothing is reported from there
-	closed bool // no new Pod is put there
-	late   bool // what changes in a ConfigMap does not come into a container that runs there
+	lost   bool // powered off
+	closed bool // unschedulable
+	late   bool // ConfigMap updates do not reach running containers
 }
 
-// pod is what a kubelet knows of a Pod.
+// pod is the kubelet's state for a Pod.
 type pod struct {
 	server    string
 	uid       types.UID
@@ -81,35 +81,35 @@ type pod struct {
 	process   *process
 }
 
-// process is one nats-server that runs.
+// process is a running nats-server.
 type process struct {
 	id, version      string
 	start            time.Time
 	phase            phase
 	frozen, lameDuck bool
 
-	// What it has loaded, at its start or by a reload since.
+	// The configuration loaded at startup or by the last reload.
 	config, revision string
 	routes           int
 	loaded           time.Time
 
-	refuses bool            // every reload
-	refused bool            // one, since it loaded what it runs
-	stood   bool            // up to one, ever
-	askers  map[string]bool // the instances that have asked for one, since then
+	refuses     bool            // rejects all reloads
+	refused     bool            // rejected a reload since the last load
+	everRefused bool            // rejected a reload at any time
+	requesters  map[string]bool // instances that requested a reload since the last load
 }
 
-// phase is how far a process has come.
+// phase is a stage of server startup.
 type phase int
 
 const (
-	begun      phase = iota // it answers, and no more
-	reading                 // it has routes, and tells of nothing that is on its disk
-	recovering              // it has read its disk, and runs no Raft node yet
-	up                      // it takes part
+	begun      phase = iota // serves only the monitoring port
+	reading                 // has routes, but reports no streams yet
+	recovering              // has loaded its streams, but runs no Raft nodes
+	up                      // participates in Raft
 )
 
-// Scheme knows every kind that the model has.
+// Scheme returns a scheme with all kinds that the model uses.
 func Scheme() (*runtime.Scheme, error) {
 	s := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme} {
@@ -120,14 +120,14 @@ func Scheme() (*runtime.Scheme, error) {
 	return s, nil
 }
 
-// NewWorld makes an empty one.
-func NewWorld(scheme *runtime.Scheme, now func() time.Time) (*World, error) {
+// NewModel returns an empty model.
+func NewModel(scheme *runtime.Scheme, now func() time.Time) (*Model, error) {
 	api, err := apimodel.New(scheme, &appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.Secret{},
 		&policyv1.PodDisruptionBudget{}, &networkingv1.NetworkPolicy{})
 	if err != nil {
 		return nil, err
 	}
-	return &World{
+	return &Model{
 		API: api, scheme: scheme, now: now, pods: map[types.UID]*pod{}, nodes: map[string]*node{}, hashes: map[string]string{}, names: map[string]string{}, everUp: map[string]bool{},
 	}, nil
 }
@@ -156,37 +156,37 @@ func kindOf(object client.Object) schema.GroupVersionKind {
 	return corev1.SchemeGroupVersion.WithKind("Pod")
 }
 
-// peek is the object of that name and type, which must not be changed.
-func peek[T client.Object](w *World, name string, like T) (T, bool) {
+// peek returns the stored object, which must not be modified.
+func peek[T client.Object](w *Model, name string, like T) (T, bool) {
 	found, is := w.API.Peek(apimodel.Key{Kind: kindOf(like), Namespace: Namespace, Name: name}).(T)
 	return found, is
 }
 
-// edit is a copy of the object of that name and type.
-func edit[T client.Object](w *World, name string, like T) (T, bool) {
+// edit returns a copy of the stored object.
+func edit[T client.Object](w *Model, name string, like T) (T, bool) {
 	found, is := w.API.Get(apimodel.Key{Kind: kindOf(like), Namespace: Namespace, Name: name}, apimodel.Newest).(T)
 	return found, is
 }
 
-// Cluster is the NatsCluster, which must not be changed; as it was last, where it is gone.
-func (w *World) Cluster() *v1beta1.NatsCluster {
+// Cluster returns the NatsCluster, or its last state after deletion. It must not be modified.
+func (w *Model) Cluster() *v1beta1.NatsCluster {
 	if cluster, exists := peek(w, Name, &v1beta1.NatsCluster{}); exists {
 		w.last = cluster
 	}
 	return w.last
 }
 
-// Gone says that the NatsCluster has been deleted.
-func (w *World) Gone() bool {
+// Gone reports whether the NatsCluster no longer exists.
+func (w *Model) Gone() bool {
 	_, exists := peek(w, Name, &v1beta1.NatsCluster{})
 	return !exists
 }
 
-// all are the names of all servers that there may be. There are never fewer replicas than before.
-func (w *World) all() []string { return w.Planned() }
+// all returns every server that can exist. The model never scales down.
+func (w *Model) all() []string { return w.Planned() }
 
-// Planned are the servers that the spec asks for.
-func (w *World) Planned() []string {
+// Planned returns the names of the servers in the spec.
+func (w *Model) Planned() []string {
 	names := []string{}
 	for i := range int(w.Cluster().Spec.Replicas) {
 		names = append(names, fmt.Sprintf("%s-%d", Name, i))
@@ -194,15 +194,15 @@ func (w *World) Planned() []string {
 	return names
 }
 
-func (w *World) node(server string) *node {
+func (w *Model) node(server string) *node {
 	if w.nodes[server] == nil {
 		w.nodes[server] = &node{}
 	}
 	return w.nodes[server]
 }
 
-// sorted are the Pods by server.
-func (w *World) sorted() []*pod {
+// sorted returns the Pods in server order.
+func (w *Model) sorted() []*pod {
 	found := make([]*pod, 0, len(w.pods))
 	for _, p := range w.pods {
 		found = append(found, p)
@@ -213,8 +213,8 @@ func (w *World) sorted() []*pod {
 	return found
 }
 
-// running is the server's Pod with a process; nil where it has none.
-func (w *World) running(server string) *pod {
+// running returns the server's Pod if it has a process, or nil.
+func (w *Model) running(server string) *pod {
 	for _, p := range w.pods {
 		if p.server == server && p.process != nil {
 			return p
@@ -223,14 +223,14 @@ func (w *World) running(server string) *pod {
 	return nil
 }
 
-// alive says that the server's process takes part in its groups.
-func (w *World) alive(server string) bool {
+// alive reports whether the server participates in Raft.
+func (w *Model) alive(server string) bool {
 	p := w.running(server)
 	return p != nil && p.process.phase == up && !p.process.frozen
 }
 
-// end is the end of a Pod's process: its memberships are behind from then on.
-func (w *World) end(p *pod) {
+// end stops a Pod's process and marks its replicas as lagging.
+func (w *Model) end(p *pod) {
 	if p.process == nil {
 		return
 	}
@@ -238,25 +238,25 @@ func (w *World) end(p *pod) {
 	w.lose(p.server)
 }
 
-// A Transition is something that may happen next by itself.
+// A Transition is a step that Kubernetes or NATS can take without the controller.
 type Transition struct {
-	// Name says what.
+	// Name describes the transition in traces.
 	Name string
 	do   func()
 }
 
-// Transitions are what may happen now, always in the same order.
-func (w *World) Transitions() []Transition {
+// Transitions returns the currently possible transitions in a deterministic order.
+func (w *Model) Transitions() []Transition {
 	return slices.Concat(w.setTransitions(), w.collectorTransitions(), w.podTransitions(), w.natsTransitions())
 }
 
-// Step has one of them happen.
-func (w *World) Step(t Transition) {
+// Step runs a transition.
+func (w *Model) Step(t Transition) {
 	w.Tick++
 	t.do()
 }
 
-// must is for writes of the world itself, which nothing can refuse.
+// must panics if one of the model's own writes fails.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
