@@ -1,8 +1,7 @@
-// Command nats-cluster-controller runs NATS clusters on Kubernetes: it reconciles NatsClusters
-// (nats-operator v1 design, 4 Cluster controller).
+// Command nats-cluster-controller reconciles NatsCluster resources.
 //
 //	nats-cluster-controller [flags]     run the controller
-//	nats-cluster-controller check URL   ask a URL once: exit code 0 if it answers 200
+//	nats-cluster-controller check URL   request URL once and exit 0 if it returns HTTP 200
 package main
 
 import (
@@ -32,8 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// The exporter's image where neither the NatsCluster nor the installation names one. Its digest is the
-// installer's to set: none can be verified where this is built.
+// The default exporter image. Pin it at installation with --exporter-digest.
 const (
 	exporterRepository = "natsio/prometheus-nats-exporter"
 	exporterTag        = "0.20.2"
@@ -52,7 +50,7 @@ func run(ctx context.Context, args []string) error {
 		reconciler := &clustercontroller.Reconciler{
 			Client: mgr.GetClient(),
 			Live:   mgr.GetAPIReader(),
-			// Pods are asked at their own addresses, never through a proxy that the environment names.
+			// Connect to Pod IPs directly, ignoring any proxy in the environment.
 			Monitor:   &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}}},
 			System:    clustercontroller.Pooled(pool),
 			Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},

@@ -1,5 +1,5 @@
-// Package grants says which references from one namespace to another are admitted (nats-operator v1 design, 7 Tenancy).
-// It is asked each time that a reference is followed, so a grant that is deleted withdraws what it admitted.
+// Package grants authorizes cross-namespace references with NatsReferenceGrants. Callers check on every use, so
+// deleting a grant revokes access.
 package grants
 
 import (
@@ -11,14 +11,14 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
-// A Referrer is the object that has the reference.
+// Referrer identifies the source of a reference.
 type Referrer struct{ Group, Kind, Namespace string }
 
-// A Referent is the object that it names.
+// Referent identifies the target of a reference.
 type Referent struct{ Group, Kind, Namespace, Name string }
 
-// Admitted says whether the referrer may name the referent: in its own namespace always, in another where a
-// NatsReferenceGrant there admits it. The error is the reader's.
+// Admitted reports whether from may reference to. References within a namespace are always allowed; others need a
+// NatsReferenceGrant in the target namespace. It returns an error if the grants cannot be listed.
 func Admitted(ctx context.Context, reader client.Reader, from Referrer, to Referent) (bool, error) {
 	if from.Namespace == to.Namespace {
 		return true, nil
@@ -49,7 +49,7 @@ func admits(grant natsv1beta1.NatsReferenceGrantSpec, from Referrer, to Referent
 	return false
 }
 
-// Refusal is what a condition says of a reference that is not admitted.
+// Refusal returns the condition message for a reference that no grant allows.
 func Refusal(from Referrer, to Referent) string {
 	return fmt.Sprintf("no NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s: create one there, or copy the object into namespace %s",
 		to.Namespace, from.Kind, from.Namespace, to.Kind, to.Name, from.Namespace)

@@ -74,7 +74,7 @@ func TestAdmitted(t *testing.T) {
 	}
 }
 
-// A grant that is being deleted is already withdrawn: what holds it up is a finalizer of somebody else.
+// A terminating grant is already revoked, even if a finalizer delays its removal.
 func TestADeletedGrantAdmitsNothing(t *testing.T) {
 	g := grant("nats-system", nil)
 	g.Finalizers = []string{"example.com/hold"}
@@ -86,7 +86,7 @@ func TestADeletedGrantAdmitsNothing(t *testing.T) {
 }
 
 func TestAFailedListIsAnError(t *testing.T) {
-	broken := errors.New("the API server is away")
+	broken := errors.New("API server unavailable")
 	reader := fake.NewClientBuilder().WithScheme(scheme(t)).WithInterceptorFuncs(interceptor.Funcs{
 		List: func(context.Context, client.WithWatch, client.ObjectList, ...client.ListOption) error { return broken },
 	}).Build()

@@ -15,28 +15,25 @@ import (
 )
 
 const (
-	// requestTimeout covers one request from dialling to the last byte (nats-operator v1 design, 4.4 Rollout: a server
-	// that does not answer must not hold up the judgement of the others).
+	// requestTimeout bounds a /varz request, so that an unresponsive server delays an observation only briefly.
 	requestTimeout = 2 * time.Second
-	// GroupsTimeout covers one page of a server's groups. It is asked for when the server has just answered, and one with many thousands of
-	// streams takes seconds to write them all down.
+	// GroupsTimeout bounds the request for one /jsz page. A server with thousands of streams needs several seconds.
 	GroupsTimeout = 10 * time.Second
 	// maxReply bounds the memory one reply may take. A server with 20,000 streams of three consumers each stays below.
 	maxReply = 128 << 20
-	// idleFor keeps a connection between the requests of one observation and drops it before the next one, by which
-	// time the pod may have moved to another address.
+	// idleTimeout keeps a connection open within one observation. By the next one the Pod's IP may have changed.
 	idleFor = 5 * time.Second
 )
 
 // ErrTooLarge is what a reply beyond 128 MiB reads as.
 var ErrTooLarge = errors.New("the reply is too large to be read")
 
-// direct dials the servers themselves: a proxy from the environment has no business between a controller and its pods.
+// direct ignores any proxy in the environment.
 var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: idleFor}}
 
-// Client asks nats-servers over HTTP. The zero value is ready to use.
+// Client queries nats-server monitoring ports over HTTP. The zero value is ready to use.
 type Client struct {
-	// HTTP carries the requests; nil means connections of the package's own, which use no proxy.
+	// HTTP sends the requests. If it is nil, a client without a proxy is used.
 	HTTP *http.Client
 
 	timeout  time.Duration // 0: requestTimeout or GroupsTimeout
@@ -55,8 +52,8 @@ func (c Client) Varz(ctx context.Context, base string) (Varz, error) {
 	return reply, nil
 }
 
-// Jsz reads one page of /jsz of the server at base: the meta group, and the streams and consumers of at most limit
-// accounts from offset on, in the order of their IDs. nats-server takes a limit of 0 for 1024.
+// Jsz reads one page of /jsz from the server at base: the meta group, and the streams and consumers of up to limit
+// accounts starting at offset, sorted by ID. A limit of 0 means 1024.
 func (c Client) Jsz(ctx context.Context, base string, offset, limit int) (Jsz, error) {
 	query := url.Values{
 		"accounts":  {"true"},
@@ -86,7 +83,7 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return fmt.Errorf("ask nats-server at %q: %w", base, err)
+		return fmt.Errorf("query nats-server at %q: %w", base, err)
 	}
 	client := c.HTTP
 	if client == nil {
@@ -94,17 +91,17 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 	}
 	response, err := client.Do(request)
 	if err != nil {
-		return fmt.Errorf("ask nats-server at %s: %w", base, err)
+		return fmt.Errorf("query nats-server at %s: %w", base, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		// The body is nats-server's own sentence; the first line of it is enough to act on.
+		// The start of the body has the server's error message.
 		said, _ := io.ReadAll(io.LimitReader(response.Body, 200))
-		return fmt.Errorf("ask nats-server at %s: %s answered %s: %q", base, path, response.Status, said)
+		return fmt.Errorf("query nats-server at %s: %s returned %s: %q", base, path, response.Status, said)
 	}
 	body := &bounded{from: response.Body, left: cmp.Or(c.maxReply, maxReply)}
 	if err := json.NewDecoder(body).Decode(reply); err != nil {
-		return fmt.Errorf("ask nats-server at %s: read the reply of %s: %w", base, path, err)
+		return fmt.Errorf("query nats-server at %s: read the reply of %s: %w", base, path, err)
 	}
 	return nil
 }

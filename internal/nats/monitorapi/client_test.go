@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// answering serves one status and body to every request and records what was asked.
+// answering serves a fixed status and body and records the requested URLs.
 func answering(t *testing.T, status int, body string) (base string, asked *[]url.URL) {
 	t.Helper()
 	asked = &[]url.URL{}
@@ -122,11 +122,11 @@ func TestOnDiskAlone(t *testing.T) {
 		config *StreamConfig
 		want   bool
 	}{
-		"one copy in files":        {&StreamConfig{Storage: "file", Replicas: 1}, true},
-		"on a standalone server":   {&StreamConfig{Storage: "file"}, true},
-		"more copies":              {&StreamConfig{Storage: "file", Replicas: 2}, false},
-		"in memory":                {&StreamConfig{Storage: "memory", Replicas: 1}, false},
-		"nobody knows where it is": {nil, true},
+		"one replica in files":   {&StreamConfig{Storage: "file", Replicas: 1}, true},
+		"on a standalone server": {&StreamConfig{Storage: "file"}, true},
+		"more replicas":          {&StreamConfig{Storage: "file", Replicas: 2}, false},
+		"in memory":              {&StreamConfig{Storage: "memory", Replicas: 1}, false},
+		"unknown configuration":  {nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := (Stream{Config: tc.config}).OnDiskAlone(); got != tc.want {

@@ -1,7 +1,5 @@
-// Package monitorapi reads the monitoring port of a nats-server: /varz and /jsz.
+// Package monitorapi reads /varz and /jsz from the unauthenticated HTTP monitoring port of a nats-server.
 //
-// The port answers over HTTP without authentication, so it can be asked before anything else about a server works.
-// The types hold only the fields that Holdfast uses, under the names that nats-server 2.15 gives them; unknown fields
-// are ignored, so a newer server is read too. Nothing is retried and nothing is cached: one call is one request, and a
-// reply that is late, too large, not JSON or not 200 is an error that names the server.
+// The types contain only the nats-server 2.15 fields that Holdfast uses, and unknown fields are ignored. Each call
+// sends one request, without retries or caching. A late, oversized, malformed or non-200 reply is an error.
 package monitorapi

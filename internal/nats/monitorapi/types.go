@@ -2,9 +2,9 @@ package monitorapi
 
 import "time"
 
-// Varz is what /varz says about one server process.
+// Varz is the /varz reply, which describes one server process.
 type Varz struct {
-	// ID is drawn anew at every start of the process.
+	// ID changes on every start of the process.
 	ID string `json:"server_id"`
 	// Name is server_name of the configuration; nats-server puts the ID here when none is configured.
 	Name string `json:"server_name"`
@@ -14,32 +14,32 @@ type Varz struct {
 	Start time.Time `json:"start"`
 	// Now is the time of the server's own clock.
 	Now time.Time `json:"now"`
-	// ConfigDigest is the SHA-256 of the loaded configuration as nats-server parsed it, and Loaded when that was.
+	// ConfigDigest is the SHA-256 of the parsed configuration, and Loaded is when it was loaded.
 	ConfigDigest string    `json:"config_digest,omitempty"`
 	Loaded       time.Time `json:"config_load_time,omitzero"`
 	// Remotes is the number of other servers that this one has routes to.
 	Remotes int `json:"remotes"`
 	// Metadata is server_metadata of the loaded configuration.
 	Metadata map[string]string `json:"metadata,omitempty"`
-	// CertificateEnds is when the certificate that the client listener shows now ends; zero without one.
+	// CertificateNotAfter is the expiry time of the client listener's certificate, or zero without TLS.
 	CertificateEnds time.Time `json:"tls_cert_not_after,omitzero"`
-	// Cluster is about the route listener.
+	// Cluster describes the route listener.
 	Cluster ClusterVarz `json:"cluster"`
 }
 
-// ClusterVarz is what /varz says about the route listener.
+// ClusterVarz is the route listener section of /varz.
 type ClusterVarz struct {
-	// CertificateEnds is Varz.CertificateEnds of this listener.
+	// CertificateNotAfter is the expiry time of the route certificate, or zero without TLS.
 	CertificateEnds time.Time `json:"tls_cert_not_after,omitzero"`
 }
 
-// Jsz is one page of /jsz: what one server knows of JetStream.
+// Jsz is one page of /jsz, a server's view of JetStream.
 type Jsz struct {
 	// ServerID equals Varz.ID of the same process.
 	ServerID string `json:"server_id"`
 	// Disabled is true while JetStream is not up: not configured, still starting, or turned off after a disk error.
 	Disabled bool `json:"disabled,omitempty"`
-	// Meta is nil on a standalone server, and on a clustered one until its disk has been read.
+	// Meta is nil on a standalone server, and on a clustered server that is still recovering its data.
 	Meta *Meta `json:"meta_cluster,omitempty"`
 	// Accounts are the accounts of this page, sorted by ID.
 	Accounts []Account `json:"account_details,omitempty"`
@@ -49,10 +49,10 @@ type Jsz struct {
 
 // Meta is the meta group, which decides where streams and consumers are placed, as one server sees it.
 type Meta struct {
-	// Leader is the name of the server that this one takes for the leader; empty when it knows none.
+	// Leader is the leader's name according to this server, or "" if it knows none.
 	Leader string `json:"leader,omitempty"`
-	// Replicas are the other members; the server itself is among them only when it knows no leader. Only the leader's
-	// own list says who is current.
+	// Replicas lists the other members, and this server too if it knows no leader. Only the leader's list reliably
+	// shows which members are current.
 	Replicas []Peer `json:"replicas,omitempty"`
 }
 
@@ -60,33 +60,33 @@ type Meta struct {
 type Account struct {
 	// ID is the account's name, or its public key where a NATS operator signed it.
 	ID string `json:"id"`
-	// Name is what people call it: the name in its JWT, or the ID. Two accounts may share it.
+	// Name is the display name from the account's JWT, or the ID. It need not be unique.
 	Name string `json:"name"`
-	// Streams are those of which this server holds a copy.
+	// Streams lists the streams with a replica on this server.
 	Streams []Stream `json:"stream_detail,omitempty"`
 }
 
-// Stream is one copy of a stream.
+// Stream is one replica of a stream.
 type Stream struct {
 	Name string `json:"name"`
-	// Config is nil when the configuration was not asked for; Client.Jsz always asks.
+	// Config is nil unless it was requested. Client.Jsz always requests it.
 	Config *StreamConfig `json:"config,omitempty"`
-	// State is how much is in it.
+	// State holds the replica's message counters.
 	State StreamState `json:"state"`
-	// Cluster is who leads and who takes part.
+	// Cluster is the stream's Raft group.
 	Cluster *Group `json:"cluster,omitempty"`
-	// Consumers are those whose state this server holds.
+	// Consumers lists the consumers with a replica on this server.
 	Consumers []Consumer `json:"consumer_detail,omitempty"`
 }
 
-// StreamState is how much is in a stream.
+// StreamState holds the message counters of a stream replica.
 type StreamState struct {
 	Messages uint64 `json:"messages"`
-	// LastSeq is the sequence number of the last message that this copy has, or had; 0 before the first.
+	// LastSeq is the sequence number of the last message that the replica stored, or 0.
 	LastSeq uint64 `json:"last_seq"`
 }
 
-// StreamConfig is the part of a stream's configuration that says how many copies are wanted, and where.
+// StreamConfig holds a stream's storage and replication settings.
 type StreamConfig struct {
 	// Storage is file or memory.
 	Storage   string `json:"storage,omitempty"`
@@ -94,55 +94,53 @@ type StreamConfig struct {
 	Retention string `json:"retention"`
 }
 
-// Consumer is one copy of a consumer's state.
+// Consumer is one replica of a consumer.
 type Consumer struct {
 	Name   string          `json:"name"`
 	Config *ConsumerConfig `json:"config,omitempty"`
-	// Cluster is nil on a standalone server, and on a clustered one that has read the consumer from its disk but has
-	// not heard from the meta group yet.
+	// Cluster is nil on a standalone server, and on a starting server that has not yet heard from the meta group.
 	Cluster *Group `json:"cluster,omitempty"`
 }
 
-// ConsumerConfig is the part of a consumer's configuration that says how many copies are wanted.
+// ConsumerConfig holds the settings that determine a consumer's replica count.
 type ConsumerConfig struct {
 	Durable string `json:"durable_name,omitempty"`
-	// Replicas 0 leaves it to the stream: see Consumer.WantedReplicas.
+	// Replicas is 0 to use the default; see Consumer.WantedReplicas.
 	Replicas int `json:"num_replicas"`
 }
 
 // Group is the Raft group of a stream or consumer as one of its members sees it.
 type Group struct {
-	// RaftGroup is the group's name, or empty while this server runs no Raft node for it: because there is one copy
-	// only, or because the server is still starting. In both cases the server names itself as Leader.
+	// RaftGroup is the group's name. It is empty if the server runs no Raft node, because there is only one replica or
+	// the server is starting. In both cases the server reports itself as Leader.
 	RaftGroup string `json:"raft_group,omitempty"`
-	// Leader is the name of the server that this one takes for the leader; empty when it knows none.
+	// Leader is the leader's name according to this server, or "" if it knows none.
 	Leader string `json:"leader,omitempty"`
 	// Replicas are the other members, with this server among them only when it knows no leader.
 	Replicas []Peer `json:"replicas,omitempty"`
 }
 
-// Peer is one member of a group in somebody else's list.
+// Peer is a Raft group member as seen by another member.
 type Peer struct {
 	Name string `json:"name"`
-	// Current: heard of lately and caught up. Only a leader knows.
+	// Current is true if the peer was recently active and has caught up. It is reliable only from the leader.
 	Current bool `json:"current"`
-	// Offline: no connection to that server.
+	// Offline is true if there is no connection to the peer.
 	Offline bool `json:"offline,omitempty"`
 }
 
-// retentionLimits is nats-server's name for the retention policy that keeps messages no matter who has read them.
+// retentionLimits is the retention policy that keeps messages regardless of consumers.
 const retentionLimits = "limits"
 
-// storageMemory is nats-server's name for streams that end with the process.
 const storageMemory = "memory"
 
-// OnDiskAlone says that no other server has the stream, and that it is in files: a process that starts on the same disk has it again, and
-// nobody else does. An empty one counts too: its consumers and its numbers are there alone. It is so as long as nothing says otherwise.
+// IsUnreplicatedFile reports whether the stream uses file storage and has one replica, or its configuration is unknown.
+// An empty stream counts too, because it still has consumers and sequence numbers.
 func (s Stream) OnDiskAlone() bool {
 	return s.WantedReplicas() <= 1 && (s.Config == nil || s.Config.Storage != storageMemory)
 }
 
-// WantedReplicas is how many copies the configuration asks for, 0 when the configuration was not read.
+// WantedReplicas returns the configured replica count, or 0 if the configuration is unknown.
 func (s Stream) WantedReplicas() int {
 	if s.Config == nil {
 		return 0
@@ -150,9 +148,8 @@ func (s Stream) WantedReplicas() int {
 	return max(s.Config.Replicas, 1)
 }
 
-// WantedReplicas is how many copies of the consumer's state are asked for on that stream, 0 when either configuration
-// was not read. It follows nats-server: a consumer that sets no number has as many copies as its stream, but for an
-// ephemeral one on a stream with limits retention, which has one.
+// WantedReplicas returns the consumer's effective replica count, or 0 if either configuration is unknown. As in
+// nats-server, the default is the stream's count, or 1 for an ephemeral consumer on a stream with limits retention.
 func (c Consumer) WantedReplicas(on Stream) int {
 	stream := on.WantedReplicas()
 	if stream == 0 || c.Config == nil {

@@ -17,16 +17,16 @@ func TestSettledApart(t *testing.T) {
 		apart   string
 		want    bool
 	}{
-		"settled":                       {Verdict{Known: true, Settled: true}, "demo-1", true},
-		"settled, apart from none":      {Verdict{Known: true, Settled: true}, "", true},
-		"nothing known":                 {Verdict{}, "demo-1", false},
-		"it is silent":                  {Verdict{Known: true, Silent: []string{"demo-1"}}, "demo-1", true},
-		"it is silent, apart from none": {Verdict{Known: true, Silent: []string{"demo-1"}}, "", false},
-		"another is silent too":         {Verdict{Known: true, Silent: []string{"demo-1", "demo-2"}}, "demo-1", false},
-		"its JetStream is down":         {Verdict{Known: true, Down: []string{"demo-1"}}, "demo-1", true},
-		"another's JetStream is down":   {Verdict{Known: true, Down: []string{"demo-0"}}, "demo-1", false},
-		"it is behind":                  {Verdict{Known: true, Groups: behind("demo-1")}, "demo-1", true},
-		"another is behind too":         {Verdict{Known: true, Groups: behind("demo-1", "demo-2")}, "demo-1", false},
+		"settled":                     {Verdict{Known: true, Settled: true}, "demo-1", true},
+		"settled, none exempt":        {Verdict{Known: true, Settled: true}, "", true},
+		"nothing known":               {Verdict{}, "demo-1", false},
+		"exempt server is silent":     {Verdict{Known: true, Silent: []string{"demo-1"}}, "demo-1", true},
+		"silent server, none exempt":  {Verdict{Known: true, Silent: []string{"demo-1"}}, "", false},
+		"another is silent too":       {Verdict{Known: true, Silent: []string{"demo-1", "demo-2"}}, "demo-1", false},
+		"its JetStream is down":       {Verdict{Known: true, Down: []string{"demo-1"}}, "demo-1", true},
+		"another's JetStream is down": {Verdict{Known: true, Down: []string{"demo-0"}}, "demo-1", false},
+		"it is behind":                {Verdict{Known: true, Groups: behind("demo-1")}, "demo-1", true},
+		"another is behind too":       {Verdict{Known: true, Groups: behind("demo-1", "demo-2")}, "demo-1", false},
 		"a group that only it holds has no leader": {
 			Verdict{Known: true, Groups: []Unsettled{{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-1"}}}}, "demo-1", false},
 	}
@@ -45,10 +45,10 @@ func TestApart(t *testing.T) {
 		except string
 		want   []string
 	}{
-		"all know each other":                 {routes: [3]int{2, 2, 2}},
-		"one misses another":                  {routes: [3]int{2, 1, 2}, want: []string{"b has routes to 1 of 2 other servers"}},
-		"that is the cause":                   {routes: [3]int{2, 1, 0}, except: "c"},
-		"it is not, and one misses the other": {routes: [3]int{0, 0, 2}, except: "a", want: []string{"b has routes to 0 of 1 other servers"}},
+		"full mesh":                                {routes: [3]int{2, 2, 2}},
+		"one route missing":                        {routes: [3]int{2, 1, 2}, want: []string{"b has routes to 1 of 2 other servers"}},
+		"the isolated server is excluded":          {routes: [3]int{2, 1, 0}, except: "c"},
+		"a route is missing despite the exclusion": {routes: [3]int{0, 0, 2}, except: "a", want: []string{"b has routes to 0 of 1 other servers"}},
 	} {
 		verdict := Verdict{Servers: map[string]ServerFacts{"a": {Remotes: c.routes[0]}, "b": {Remotes: c.routes[1]}, "c": {Remotes: c.routes[2]}}}
 		if diff := cmp.Diff(c.want, verdict.Apart(c.except)); diff != "" {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
 )
 
-// kept is a MonitorAPI that decodes replies kept in memory.
+// storedReplies is a MonitorAPI that decodes replies from memory.
 type kept map[string]struct{ varz, jsz []byte }
 
 func (k kept) Varz(_ context.Context, base string) (reply monitorapi.Varz, err error) {
@@ -26,7 +26,7 @@ func (k kept) Jsz(_ context.Context, base string, _, _ int) (reply monitorapi.Js
 	return reply, json.Unmarshal(k[base].jsz, &reply)
 }
 
-// large is what 100 servers answer that hold 10,000 streams of three copies, each with a consumer, in ten accounts.
+// large returns the replies of 100 servers with 10,000 R3 streams, each with a consumer, in ten accounts.
 func large(b *testing.B) (replies kept, targets []Target, size int) {
 	b.Helper()
 	var cluster monitorfake.Cluster
@@ -55,7 +55,6 @@ func large(b *testing.B) (replies kept, targets []Target, size int) {
 	return replies, targets, size
 }
 
-// fetch is what a fake server answers at that address.
 func fetch(tb testing.TB, transport *monitorfake.Transport, address string) []byte {
 	tb.Helper()
 	request, err := http.NewRequestWithContext(tb.Context(), http.MethodGet, address, nil)
@@ -77,8 +76,8 @@ func fetch(tb testing.TB, transport *monitorfake.Transport, address string) []by
 // rounds is how often a verdict is measured.
 const rounds = 9
 
-// BenchmarkVerdict compares a verdict with its part that no judgement can be had without: the decoding of the replies. The
-// two take turns, each on a heap without rubbish, so that what else the machine does is in both. Its figures are medians.
+// BenchmarkVerdict compares the time for a verdict with the time to decode the replies alone. The two alternate, each
+// after a garbage collection, so that background load affects both. It reports medians.
 func BenchmarkVerdict(b *testing.B) {
 	replies, targets, size := large(b)
 	var decoding, judging, ratios []float64
@@ -112,7 +111,7 @@ func (k kept) decode(b *testing.B, targets []Target) {
 	}
 }
 
-// judge decodes the same one after the other, and judges.
+// judge decodes the replies sequentially and evaluates them.
 func (k kept) judge(b *testing.B, targets []Target) {
 	b.Helper()
 	r := reader{api: k, jetstream: true, page: accountsPerPage}

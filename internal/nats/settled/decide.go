@@ -11,48 +11,47 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// Verdict is the judgement of one observation.
+// Verdict is the cluster health derived from an Observation.
 type Verdict struct {
-	// Known is false when no server answered; nothing else is to be read into the verdict then.
+	// Known is false if no server responded, so health could not be evaluated.
 	Known bool
-	// Settled is true when no server is silent, JetStream is up on every server, and no group is unsettled.
+	// Settled is true if every server responded, JetStream is up on each, and every Raft group is healthy.
 	Settled bool
-	// Reason is a reason of the condition Settled (v1beta1), the worst that holds.
+	// Reason is the most severe reason that applies, for the Settled condition.
 	Reason string
-	// Message says it in a sentence of bounded length that changes only when the facts do.
+	// Message explains Reason. Its length is bounded, and it changes only when the state does.
 	Message string
 	// Silent names the servers that did not answer, in the order of the targets.
 	Silent []string
-	// Lasting is Server.Lasting of the first of them that has one, after its name.
+	// Cause is a message suffix with the first non-empty Server.Cause and that server's name.
 	Lasting string
 	// Down names the servers that answer and on which JetStream is not up, in the order of the targets.
 	Down []string
-	// Groups holds every group that is not as it should be, worst first, then by kind and name.
+	// Groups lists the unhealthy Raft groups, sorted by severity, kind and name.
 	Groups []Unsettled
 	// MetaLeader names the server that leads the meta group, empty when no target does.
 	MetaLeader string
-	// OutsideMeta names the servers that answer but that the meta leader does not list as members, in the order of the
-	// targets. It is empty while the meta group has no leader. It does not bear on Settled, which speaks of the members
-	// of groups; the gate of a rollout asks for both (nats-operator v1 design, 4.4 Rollout).
+	// OutsideMeta lists the responding servers that are not members of the meta group, in target order. It is empty
+	// without a meta leader. It does not affect Settled, but it does block a rollout.
 	OutsideMeta []string
 	// Servers holds what each answering server reported, by name.
 	Servers map[string]ServerFacts
 }
 
-// Unsettled is one group that is not as it should be.
+// Unsettled describes an unhealthy Raft group.
 type Unsettled struct {
 	// Group is "meta", "stream ACCOUNT/STREAM" or "consumer ACCOUNT/STREAM/CONSUMER".
 	Group string
 	// Reason is GroupsLeaderless, MembersOffline or GroupsCatchingUp (v1beta1).
 	Reason string
-	// Servers names the members that are offline or not current, or of a group without a leader those that hold it.
+	// Servers lists the offline or lagging members or, for a leaderless group, every server with a replica.
 	Servers []string
 }
 
 // severity orders the reasons of a group, worst first.
 var severity = []string{v1beta1.ReasonGroupsLeaderless, v1beta1.ReasonMembersOffline, v1beta1.ReasonGroupsCatchingUp}
 
-// Judge says whether the cluster was Settled when it was observed.
+// Judge evaluates whether the observed cluster is Settled.
 func Judge(o Observation) Verdict {
 	v := Verdict{Servers: make(map[string]ServerFacts, len(o.Servers))}
 	answers := v.hear(o.Servers)
@@ -66,7 +65,7 @@ func Judge(o Observation) Verdict {
 		v.conclude(order, "every server answers")
 		return v
 	}
-	// A target alone, without a meta group, is a standalone server: there is no Raft that could be unsettled.
+	// A single target without a meta group is standalone and has no Raft groups.
 	clustered := len(o.Servers) > 1 || answers[0].clustered()
 	for _, answer := range answers {
 		if !answer.JetStreamUp || (clustered && !answer.clustered()) {
@@ -82,7 +81,7 @@ func Judge(o Observation) Verdict {
 	return v
 }
 
-// hear fills in who answers and who does not, and returns those that do.
+// collectAnswers fills Servers, Silent and Cause, and returns the servers that responded.
 func (v *Verdict) hear(servers []Server) []answering {
 	answers := make([]answering, 0, len(servers))
 	for _, server := range servers {
@@ -100,13 +99,13 @@ func (v *Verdict) hear(servers []Server) []answering {
 	return answers
 }
 
-// NotObserved is the verdict where nobody could be asked, and why.
+// NotObserved returns the unknown verdict for a cluster that could not be queried, with why as its message.
 func NotObserved(why string) Verdict {
 	return Verdict{Reason: v1beta1.ReasonObservationFailed, Message: why}
 }
 
-// SettledApart says whether all is well apart from some servers: their silence, their JetStream and their own memberships are
-// forgiven. A group without a leader never is, nor an observation that failed. Apart from none it is Settled.
+// SettledExcept reports whether the cluster is Settled when the health of exempt servers is ignored. A leaderless group
+// or a failed observation always yields false.
 func (v *Verdict) SettledApart(forgiven func(server string) bool) bool {
 	other := func(server string) bool { return !forgiven(server) }
 	if !v.Known || slices.ContainsFunc(v.Silent, other) || slices.ContainsFunc(v.Down, other) {
@@ -117,8 +116,8 @@ func (v *Verdict) SettledApart(forgiven func(server string) bool) bool {
 	})
 }
 
-// Apart says which servers have no route to some other that answers, the one called except aside: it may be the cause. Where there are Raft groups
-// these tell as much; without JetStream nothing else does.
+// MissingRoutes returns a message for each responding server with too few routes, ignoring the server named except.
+// Without JetStream this is the only sign of a partition.
 func (v *Verdict) Apart(except string) []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(v.Servers)) {
@@ -135,18 +134,18 @@ func (v *Verdict) Apart(except string) []string {
 	return why
 }
 
-// answering is a server that is not silent.
+// answering is a server that responded.
 type answering struct {
 	name string
 	Answer
 }
 
-// clustered says whether the server takes part in a meta group, of which it reports even when it knows no leader.
+// clustered reports whether the server has a meta group, with or without a leader.
 func (a Answer) clustered() bool {
 	return slices.ContainsFunc(a.Reports, func(r Report) bool { return r.Group == Group{} })
 }
 
-// conclude fills in what the verdict comes to: the worst of what was found, or else the sentence for a settled cluster.
+// conclude sets Settled, Reason and Message. settled is the message for a healthy cluster.
 func (v *Verdict) conclude(order roster, settled string) {
 	v.Reason, v.Message = v.worst(order)
 	if v.Reason == "" {
@@ -154,7 +153,7 @@ func (v *Verdict) conclude(order roster, settled string) {
 	}
 }
 
-// worst is the worst of what was found, or no reason.
+// worst returns the most severe problem, or empty strings if there is none.
 func (v *Verdict) worst(order roster) (reason, message string) {
 	if len(v.Silent) == 1 {
 		return v1beta1.ReasonServersSilent, v.Silent[0] + " does not answer" + v.Lasting
@@ -175,7 +174,7 @@ func (v *Verdict) worst(order roster) (reason, message string) {
 	return "", ""
 }
 
-// sentence speaks of all groups that have the worst reason.
+// summarizeGroups describes the groups that share the most severe reason.
 func (v *Verdict) sentence(order roster) string {
 	reason := v.Groups[0].Reason
 	count := 0
@@ -203,7 +202,7 @@ func (v *Verdict) sentence(order roster) string {
 	}
 }
 
-// roster maps the name of each target to its place among them.
+// roster maps each target's name to its index.
 type roster map[string]int
 
 func newRoster(servers []Server) roster {
@@ -214,7 +213,7 @@ func newRoster(servers []Server) roster {
 	return r
 }
 
-// sorted puts names into the order of the targets, and others behind them by name. It sorts in place.
+// sorted sorts names in place: targets by index, then other names alphabetically.
 func (r roster) sorted(names []string) []string {
 	place := func(name string) int {
 		if i, ok := r[name]; ok {
@@ -228,21 +227,20 @@ func (r roster) sorted(names []string) []string {
 	return names
 }
 
-// merged is one group after all servers have been heard.
+// merged combines all servers' reports of one group.
 type merged struct {
-	Report           // the leader's; a holder's while nobody leads
+	Report           // from the leader, or from any replica if there is none
 	leader  string   // the server that claims to lead, if there is just one
 	claims  int      // how many servers claim to lead
-	holders []holder // the servers that hold a copy, in the order of the targets
+	holders []holder // the servers with a replica, in target order
 }
 
-// holder is a server that holds a copy.
+// holder is a server with a replica of the group.
 type holder struct {
 	name string
-	last uint64 // Report.Last of it
+	last uint64 // the replica's Report.LastSeq
 }
 
-// merge brings together what the servers say about the same groups.
 func merge(answers []answering) []merged {
 	var groups []merged
 	at := map[Group]int{}
@@ -265,17 +263,17 @@ func merge(answers []answering) []merged {
 	return groups
 }
 
-// claimedBy says whether the server whose report this is leads the group. One that has just started names itself for
-// every copy on its disk, before it runs a Raft node; without a node that is true of a group of one only.
+// claimedBy reports whether the reporting server, name, leads the group. A starting server reports itself as leader
+// before it runs a Raft node, which is correct only for a single replica.
 func (r Report) claimedBy(name string) bool {
 	return r.Leader == name && (r.Raft || r.Copies == 1)
 }
 
-// judgeGroups fills in what is unsettled among the groups, and what the meta group says about the servers.
+// judgeGroups fills Groups, MetaLeader and OutsideMeta.
 func (v *Verdict) judgeGroups(order roster, answers []answering) {
 	for _, group := range merge(answers) {
 		if group.Group == (Group{}) {
-			// A supercluster has one meta group. The members that are not targets are another NATS cluster's to judge.
+			// A supercluster shares one meta group. Ignore members from other clusters.
 			group.Members = slices.DeleteFunc(slices.Clone(group.Members), func(m Member) bool {
 				_, ours := order[m.Name]
 				return !ours
@@ -295,7 +293,6 @@ func (v *Verdict) judgeGroups(order roster, answers []answering) {
 	})
 }
 
-// readMeta fills in who leads the meta group and who answers without being a member of it.
 func (v *Verdict) readMeta(meta merged, answers []answering) {
 	if meta.claims != 1 {
 		return
@@ -309,8 +306,8 @@ func (v *Verdict) readMeta(meta merged, answers []answering) {
 	}
 }
 
-// judge returns the worst that holds of a group, with the servers concerned, or no reason. Two servers that claim a group
-// leave it without a leader: which of them has lost it cannot be told from outside.
+// judge returns the group's most severe problem and the affected servers, or "". A group with two self-reported leaders
+// counts as leaderless, because an observer cannot tell which is stale.
 func (g merged) judge(answers []answering) (reason string, servers []string) {
 	if g.claims != 1 {
 		for _, holder := range g.holders {
@@ -341,7 +338,8 @@ func (g merged) judge(answers []answering) (reason string, servers []string) {
 	return "", nil
 }
 
-// others are the servers that a group may get as members. It has just been told to have more, and which these are is not known yet.
+// candidates returns every server but the leader. It is used for a scaled-up group whose new members are not listed
+// yet.
 func (g merged) others(answers []answering) []string {
 	var names []string
 	for _, answer := range answers {
@@ -352,9 +350,9 @@ func (g merged) others(answers []answering) []string {
 	return names
 }
 
-// lacks says that the server answers and that its copy of the stream ends before the leader's. A new member counts as current in the
-// leader's list while it still gets the messages there were before it: they do not come by way of Raft. Where there are none it lacks
-// nothing: the leader of an empty mirror counts on by itself.
+// missesMessages reports whether a responding server's replica ends before the leader's. A new member copies existing
+// messages outside Raft, and the leader lists it as current meanwhile. Empty streams are exempt, because the leader of
+// an empty mirror advances its sequence alone.
 func (g merged) lacks(name string, answers []answering) bool {
 	if g.Last == 0 || g.Empty {
 		return false
@@ -367,16 +365,16 @@ func (g merged) lacks(name string, answers []answering) bool {
 	return slices.ContainsFunc(answers, func(a answering) bool { return a.name == name })
 }
 
-// kinds are the first words of titles, in the order in which groups of one reason are listed.
+// kinds lists the title prefixes in sort order.
 var kinds = []string{"meta", "stream", "consumer"}
 
-// kind is the place of a title's first word among kinds.
+// kind returns the index of the title's prefix in kinds.
 func kind(title string) int {
 	word, _, _ := strings.Cut(title, " ")
 	return slices.Index(kinds, word)
 }
 
-// title is how a verdict names the group.
+// title returns the group's name for Unsettled.Group.
 func (r Report) title() string {
 	if r.Group == (Group{}) {
 		return kinds[0]

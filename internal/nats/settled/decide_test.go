@@ -16,17 +16,17 @@ var (
 	auditConsumer = Group{Account: "A1", Stream: "ORDERS", Consumer: "audit"}
 )
 
-// says is what one member says of a group of three: who leads, and what the others are.
+// groupReport returns one member's report of an R3 group.
 func says(group Group, leader string, members ...Member) Report {
 	return Report{Group: group, AccountName: "shop", Copies: 3, Raft: true, Leader: leader, Members: members}
 }
 
-// alone is what the holder of a group of one says.
+// singleReport returns the report of an R1 group.
 func alone(group Group, leader string) Report {
 	return Report{Group: group, AccountName: "shop", Copies: 1, Leader: leader}
 }
 
-// with is the report of a server whose copy ends with that message.
+// withLastSeq sets the replica's last sequence.
 func (r Report) with(last uint64) Report {
 	r.Last = last
 	return r
@@ -46,10 +46,10 @@ func down(name string) Server {
 
 func silent(name string) Server { return Server{Name: name} }
 
-// follows is what a follower says of a group: it calls everybody but the leader not current, which means nothing.
+// follows returns a follower's report. Its member list is unreliable and must be ignored.
 func follows(group Group, leader string) Report { return says(group, leader, behind("a"), behind("c")) }
 
-// three is a cluster of a, b and c in which a leads the meta group, with more reports for each server.
+// three returns servers a, b and c with additional reports. a is the meta leader.
 func three(a, b, c []Report) []Server {
 	return []Server{
 		up("a", append([]Report{says(metaGroup, "a", good("b"), good("c"))}, a...)...),
@@ -79,11 +79,11 @@ func TestJudge(t *testing.T) {
 			notKnown: true,
 			want:     Verdict{Reason: v1beta1.ReasonObservationFailed, Message: "no server answers"},
 		},
-		"one server is silent, its groups being whole": {
+		"one silent server, healthy groups": {
 			servers: []Server{up("a", says(metaGroup, "a", good("b"), good("c"))), silent("b"), up("c", follows(metaGroup, "a"))},
 			want:    Verdict{Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}, MetaLeader: "a"},
 		},
-		"one is silent for good": {
+		"silent server with a persistent cause": {
 			servers: []Server{up("a", says(metaGroup, "a")), silent("b"), {Name: "c", Lasting: "too much"}, {Name: "d", Lasting: "that too"}},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d do not answer; c: too much",
@@ -111,7 +111,7 @@ func TestJudge(t *testing.T) {
 				Silent: []string{"b", "c", "d", "e", "f", "g"}, MetaLeader: "a",
 			},
 		},
-		"nobody leads the meta group": {
+		"no server leads the meta group": {
 			servers: []Server{up("a", says(metaGroup, "")), up("b", says(metaGroup, "")), up("c", says(metaGroup, ""))},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
@@ -146,22 +146,22 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
-		"so it does beside the leader": {
+		"a starting server's claim does not displace the leader": {
 			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Copies: 3, Leader: "a"}}, []Report{says(ordersStream, "b", good("a"), good("c"))}, nil),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
-		"it is not known how many copies there should be": {
+		"replica count unknown": {
 			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Leader: "a"}}, nil, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
-		"groups of one, also on a stream of three": {
+		"R1 groups, including a consumer on an R3 stream": {
 			servers: three([]Report{follows(ordersStream, "b"), alone(auditConsumer, "a")}, []Report{says(ordersStream, "b", good("a"))}, []Report{alone(Group{Account: "A1", Stream: "NOTES"}, "c")}),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
-		"the holder of a group of one has not heard that it leads": {
+		"R1 group without a leader": {
 			servers: three(nil, nil, []Report{alone(auditConsumer, "")}),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
@@ -186,7 +186,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"x", "y"}}},
 			},
 		},
-		"members counted as current lack messages, or have no copy yet": {
+		"members counted as current lack messages, or have no replica yet": {
 			servers: three(
 				[]Report{says(ordersStream, "a", good("b"), good("c")).with(9), says(auditConsumer, "a", good("b"), good("c"))},
 				[]Report{follows(ordersStream, "a").with(8)}, nil,
@@ -200,15 +200,15 @@ func TestJudge(t *testing.T) {
 			servers: three([]Report{says(ordersStream, "a", good("b"), good("c")).with(9)}, []Report{follows(ordersStream, "a").with(9)}, []Report{follows(ordersStream, "a").with(10)}),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
-		"a member that is no target is taken at the leader's word": {
+		"the leader's view of a non-target member is trusted": {
 			servers: three([]Report{says(ordersStream, "a", good("x")).with(9)}, nil, nil),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
-		"an empty mirror counts on": {
+		"empty mirror with an advanced sequence": {
 			servers: three([]Report{func() Report { r := says(ordersStream, "a", good("b"), good("c")).with(9); r.Empty = true; return r }()}, []Report{follows(ordersStream, "a")}, nil),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
-		"a stream is to have more copies, and its leader knows of none yet": {
+		"scaled-up stream without members yet": {
 			servers: three([]Report{says(ordersStream, "a")}, []Report{follows(ordersStream, "a")}, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
@@ -242,7 +242,7 @@ func TestJudge(t *testing.T) {
 				},
 			},
 		},
-		"a sentence speaks of the worst only, each server once": {
+		"the message covers only the worst reason and lists each server once": {
 			servers: three([]Report{says(ordersStream, "a", behind("b"), behind("c"))}, []Report{
 				says(Group{Account: "A1", Stream: "NOTES"}, "b", offline("x"), offline("c")),
 				says(auditConsumer, "b", offline("a"), offline("c")),
@@ -267,7 +267,7 @@ func TestJudge(t *testing.T) {
 			servers: []Server{up("a", says(metaGroup, "a", good("b"))), up("b")},
 			want:    Verdict{Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on b", Down: []string{"b"}, MetaLeader: "a"},
 		},
-		"a group without a leader is worse than that": {
+		"a leaderless group outranks JetStream being down": {
 			servers: []Server{up("a", says(metaGroup, "a", good("b")), says(ordersStream, "b")), down("b")},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", Down: []string{"b"}, MetaLeader: "a",

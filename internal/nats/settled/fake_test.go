@@ -12,8 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi/monitorfake"
 )
 
-// TestGeneratedReplies: what the fake says of an account has the fields that a server's reply has. The benchmark's figure is the decoding of
-// generated replies, so they have to be as long.
+// The fake's account replies have the same fields as recorded ones, so the benchmark decodes realistic data.
 func TestGeneratedReplies(t *testing.T) {
 	cluster := monitorfake.Cluster{Streams: []monitorfake.Stream{{Account: "A", Name: "S", Replicas: 3, Consumers: 1}}}
 	names := []string{"demo-0", "demo-1", "demo-2"}
@@ -38,7 +37,7 @@ func TestGeneratedReplies(t *testing.T) {
 	}
 }
 
-// accounts adds the paths of all fields that a reply has of accounts.
+// accounts adds the path of every field under account_details to fields.
 func accounts(t *testing.T, reply []byte, fields map[string]bool) {
 	t.Helper()
 	var decoded map[string]any

@@ -17,28 +17,27 @@ import (
 const (
 	// accountsPerPage is how many accounts one request for groups covers.
 	accountsPerPage = 1024
-	// atOnce bounds how many servers are asked at the same time.
+	// maxConcurrent limits how many servers one observation queries at a time.
 	atOnce = 8
 	// revisionKey is the server_metadata key under which a server reports the revision of its configuration.
 	revisionKey = "config_revision"
 )
 
-// MonitorAPI is what Observe asks of a server: monitorapi.Client over HTTP, sysapi.Client over $SYS, or a fake of
-// either.
+// MonitorAPI queries a server. monitorapi.Client implements it over HTTP and sysapi.Client over the system account.
 type MonitorAPI interface {
-	// Varz reads what the server says about its process; at is Target.At.
+	// Varz returns information about the server process. at is Target.At.
 	Varz(ctx context.Context, at string) (monitorapi.Varz, error)
-	// Jsz reads the page of its groups that starts at account number offset and holds at most limit accounts.
+	// Jsz returns the Raft groups of up to limit accounts, starting at offset.
 	Jsz(ctx context.Context, at string, offset, limit int) (monitorapi.Jsz, error)
 }
 
-// Observe asks every target, several at the same time, and returns when each has answered or failed. With jetstream it
-// reads every page of their groups too. It returns no error: a target that could not be read is one that is silent.
+// Observe queries the targets concurrently, including their Raft groups if jetstream is true. A target that cannot be
+// read has an unknown Answer.
 func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Observation {
 	return reader{api: api, jetstream: jetstream, page: accountsPerPage}.observe(ctx, targets)
 }
 
-// reader is one observation on its way.
+// reader holds the parameters of one observation.
 type reader struct {
 	api       MonitorAPI
 	jetstream bool
@@ -60,7 +59,7 @@ func (r reader) observe(ctx context.Context, targets []Target) Observation {
 	return o
 }
 
-// look reads one server whole, or nothing of it.
+// observeServer returns a complete answer or an unknown one, never a partial result.
 func (r reader) look(ctx context.Context, target Target) Server {
 	server := Server{Name: target.Name, Began: target.Began}
 	answer, err := r.ask(ctx, target)
@@ -72,14 +71,14 @@ func (r reader) look(ctx context.Context, target Target) Server {
 	var other otherNameError
 	switch {
 	case errors.Is(err, monitorapi.ErrTooLarge):
-		server.Lasting = "what it says of its streams is more than can be read"
+		server.Lasting = "its JetStream report exceeds the controller's size limit"
 	case errors.As(err, &other):
-		server.Lasting = fmt.Sprintf("who answers in its place is called %q", string(other))
+		server.Lasting = fmt.Sprintf("a different server, %q, responds at its address", string(other))
 	}
 	return server
 }
 
-// otherNameError is the name of the server that answers in another one's place.
+// otherNameError holds the unexpected name that a server reported.
 type otherNameError string
 
 func (e otherNameError) Error() string { return fmt.Sprintf("it answers as %q", string(e)) }
@@ -115,11 +114,11 @@ var (
 	errMoved        = errors.New("the accounts changed while they were read")
 )
 
-// readGroups reads all pages of a server's groups. Pages that do not fit together are an error: an account that slipped from one
-// page to another between two requests would be missing, and its groups with it.
+// readGroups reads all pages of a server's groups. Inconsistent pages are an error, because an account that moved
+// between pages could be missed.
 func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 	var total int
-	var last string // the ID of the account read last: they come in that order
+	var last string // the previous account ID; accounts are sorted by ID
 	for offset := 0; offset == 0 || offset < total; offset += r.page {
 		page, err := r.api.Jsz(ctx, at, offset, r.page)
 		if err != nil {
@@ -179,13 +178,13 @@ func (a *Answer) addGroup(group Group, accountName string, copies int, seen *mon
 }
 
 const (
-	// looks and between bound how long Look goes on while members are behind: about a second.
+	// maxPolls and pollInterval limit Check to about one second of waiting.
 	looks   = 6
 	between = 200 * time.Millisecond
 )
 
-// Look observes and judges. Where the worst is that a group has no leader, as one that was just made, or that members are not current, it
-// looks again, a few times within about a second, and counts a member as current that was so at any of these looks (see Within).
+// Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, it
+// polls for about a second and merges the observations; see Observation.Merge.
 func Look(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
 	observed := Observe(ctx, api, targets, jetstream)
 	verdict := Judge(observed)
@@ -204,16 +203,17 @@ func Look(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool)
 	return verdict
 }
 
-// late is by how much a process may begin after its container at the most, on a machine that has far too much to do.
+// maxStartDelay is the longest expected time between container start and process start on an overloaded node.
 const late = 10 * time.Second
 
-// hasRead says that the process that began then has read its disk. What is known of the container may be of the process before.
+// hasRecovered reports whether the process that started at start has recovered its data. Comparing start times rejects
+// a stale container status that describes the previous process.
 func (s Server) hasRead(start time.Time) bool {
 	return !s.Began.IsZero() && start.Before(s.Began.Add(late))
 }
 
-// Streams are the streams of which any server holds a copy, as account/stream and sorted. It is unknown unless every server
-// has answered and has read its disk: one that has not may hold the only copy of another.
+// Streams returns all streams as account/stream, sorted. The result is unknown unless every server responded and has
+// recovered its data, because any server may have the only replica of a stream.
 func (o Observation) Streams() fact.Fact[[]string] {
 	found := map[string]bool{}
 	for _, server := range o.Servers {

@@ -46,7 +46,7 @@ func (s scripted) Jsz(_ context.Context, base string, offset, limit int) (monito
 	return script.pages[len(script.asked)-1], nil
 }
 
-// page is a page of a server whose ID is "id", with empty accounts of the IDs named.
+// page returns a /jsz page with the given accounts from the server with ID "id".
 func page(total int, accounts ...string) monitorapi.Jsz {
 	reply := monitorapi.Jsz{ServerID: "id", Total: total, Meta: &monitorapi.Meta{Leader: "a"}}
 	for _, id := range accounts {
@@ -63,19 +63,19 @@ func TestServersThatAreSilent(t *testing.T) {
 		why    string // empty: it is not silent
 		asked  []string
 	}{
-		"one page of accounts":   {script: script{varz: itself, pages: []monitorapi.Jsz{page(2, "A", "B")}}, asked: []string{"0+2"}},
-		"no account":             {script: script{varz: itself, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}},
-		"one account more":       {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3, "C")}}, asked: []string{"0+2", "2+2"}},
-		"no address":             {noURL: true, why: "no address"},
-		"/varz fails":            {script: script{fails: 1}, why: "connection refused"},
-		"it is another server":   {script: script{varz: monitorapi.Varz{ID: "id", Name: "b"}}, why: `answers as "b"`},
-		"the first page fails":   {script: script{varz: itself, fails: 2}, asked: []string{"0+2"}, why: "connection refused"},
-		"the second page fails":  {script: script{varz: itself, fails: 3, pages: []monitorapi.Jsz{page(3, "A", "B")}}, asked: []string{"0+2", "2+2"}, why: "connection refused"},
-		"it is another process":  {script: script{varz: monitorapi.Varz{ID: "other", Name: "a"}, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}, why: "replaced"},
-		"an account came":        {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(4, "C")}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
-		"an account is missing":  {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A")}}, asked: []string{"0+2"}, why: "accounts changed"},
-		"accounts were pushed":   {script: script{varz: itself, pages: []monitorapi.Jsz{page(4, "A", "B"), page(4, "B", "C")}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
-		"the last page is short": {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3)}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
+		"one page of accounts":           {script: script{varz: itself, pages: []monitorapi.Jsz{page(2, "A", "B")}}, asked: []string{"0+2"}},
+		"no account":                     {script: script{varz: itself, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}},
+		"one account more":               {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3, "C")}}, asked: []string{"0+2", "2+2"}},
+		"no address":                     {noURL: true, why: "no address"},
+		"/varz fails":                    {script: script{fails: 1}, why: "connection refused"},
+		"it is another server":           {script: script{varz: monitorapi.Varz{ID: "id", Name: "b"}}, why: `answers as "b"`},
+		"the first page fails":           {script: script{varz: itself, fails: 2}, asked: []string{"0+2"}, why: "connection refused"},
+		"the second page fails":          {script: script{varz: itself, fails: 3, pages: []monitorapi.Jsz{page(3, "A", "B")}}, asked: []string{"0+2", "2+2"}, why: "connection refused"},
+		"it is another process":          {script: script{varz: monitorapi.Varz{ID: "other", Name: "a"}, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}, why: "replaced"},
+		"account added between pages":    {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(4, "C")}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
+		"an account is missing":          {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A")}}, asked: []string{"0+2"}, why: "accounts changed"},
+		"accounts shifted between pages": {script: script{varz: itself, pages: []monitorapi.Jsz{page(4, "A", "B"), page(4, "B", "C")}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
+		"the last page is short":         {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3)}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			api := scripted{"a": tc.script}
@@ -89,7 +89,7 @@ func TestServersThatAreSilent(t *testing.T) {
 				t.Errorf("known %v, because %q; want %q", known, why, tc.why)
 			}
 			if diff := cmp.Diff(tc.asked, api["a"].asked); diff != "" {
-				t.Errorf("pages asked for: -want +got\n%s", diff)
+				t.Errorf("pages requested: -want +got\n%s", diff)
 			}
 		})
 	}
@@ -131,7 +131,7 @@ func TestWhatIsTakenFromTheReplies(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	if diff := cmp.Diff([]string{"0+1024"}, api["http://a"].asked); diff != "" {
-		t.Errorf("pages asked for: -want +got\n%s", diff)
+		t.Errorf("pages requested: -want +got\n%s", diff)
 	}
 }
 
@@ -147,11 +147,11 @@ func TestWithoutJetStreamGroupsAreNotAskedFor(t *testing.T) {
 	api := scripted{"a": {varz: monitorapi.Varz{ID: "id", Name: "a"}}}
 	o := Observe(t.Context(), api, []Target{{Name: "a", At: "a"}}, false)
 	if v := Judge(o); !v.Settled || len(api["a"].asked) > 0 {
-		t.Errorf("asked for %v, verdict %+v", api["a"].asked, v)
+		t.Errorf("requested %v, verdict %+v", api["a"].asked, v)
 	}
 }
 
-// hanging is a MonitorAPI that answers nobody until released, and counts those who wait.
+// hanging is a MonitorAPI that blocks until released and counts the blocked calls.
 type hanging struct {
 	waiting atomic.Int32
 	release chan struct{}
@@ -195,7 +195,7 @@ func TestStreams(t *testing.T) {
 	alone := func(name string, reports ...Report) Server {
 		return Server{Name: name, Answer: fact.Known(Answer{JetStreamUp: true, Reports: reports, ServerFacts: ServerFacts{Start: began.Add(time.Second)}}), Began: began}
 	}
-	up := func(name string, reports ...Report) Server { // its place in the meta group says so
+	up := func(name string, reports ...Report) Server { // the meta group shows that it has recovered
 		server := alone(name, append(reports, Report{Raft: true})...)
 		server.Began = time.Time{}
 		return server
@@ -213,17 +213,17 @@ func TestStreams(t *testing.T) {
 		want    []string
 		unknown string
 	}{
-		"none":                              {servers: []Server{up("a"), up("b")}, want: nil},
-		"each once, sorted":                 {servers: []Server{up("a", stream("b", "s"), stream("a", "s"), consumer), up("b", stream("a", "s"), stream("a", "r"))}, want: []string{"a/r", "a/s", "b/s"}},
-		"a consumer alone":                  {servers: []Server{up("a", consumer)}, want: []string{"a/s"}},
-		"a silent server":                   {servers: []Server{up("a", stream("a", "s")), {Name: "b", Answer: fact.Unknown[Answer]("no")}}, unknown: "b does not answer"},
-		"JetStream is down":                 {servers: []Server{up("a"), {Name: "b", Answer: fact.Known(Answer{})}}, unknown: "JetStream is not up on b"},
-		"one reads its disk":                {servers: []Server{up("a"), alone("b")}, unknown: "JetStream is not up on b"},
-		"a server alone":                    {servers: []Server{alone("a", stream("a", "s"))}, want: []string{"a/s"}},
-		"alone in its meta group":           {servers: []Server{up("a")}, want: nil},
-		"alone, and not found ready":        {servers: []Server{since(alone("a"), time.Time{})}, unknown: "JetStream is not up on a"},
-		"alone, and it has begun anew":      {servers: []Server{since(alone("a"), began.Add(-9*time.Second))}, unknown: "JetStream is not up on a"},
-		"alone, and it began a little late": {servers: []Server{since(alone("a"), began.Add(-8*time.Second))}, want: nil},
+		"none":                                     {servers: []Server{up("a"), up("b")}, want: nil},
+		"each once, sorted":                        {servers: []Server{up("a", stream("b", "s"), stream("a", "s"), consumer), up("b", stream("a", "s"), stream("a", "r"))}, want: []string{"a/r", "a/s", "b/s"}},
+		"a consumer alone":                         {servers: []Server{up("a", consumer)}, want: []string{"a/s"}},
+		"a silent server":                          {servers: []Server{up("a", stream("a", "s")), {Name: "b", Answer: fact.Unknown[Answer]("no")}}, unknown: "b does not answer"},
+		"JetStream is down":                        {servers: []Server{up("a"), {Name: "b", Answer: fact.Known(Answer{})}}, unknown: "JetStream is not up on b"},
+		"one server is recovering":                 {servers: []Server{up("a"), alone("b")}, unknown: "JetStream is not up on b"},
+		"standalone":                               {servers: []Server{alone("a", stream("a", "s"))}, want: []string{"a/s"}},
+		"alone in its meta group":                  {servers: []Server{up("a")}, want: nil},
+		"standalone, not ready":                    {servers: []Server{since(alone("a"), time.Time{})}, unknown: "JetStream is not up on a"},
+		"standalone, restarted since it was ready": {servers: []Server{since(alone("a"), began.Add(-9*time.Second))}, unknown: "JetStream is not up on a"},
+		"standalone, slow process start":           {servers: []Server{since(alone("a"), began.Add(-8*time.Second))}, want: nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Observation{JetStream: true, Servers: tc.servers}.Streams()
@@ -235,7 +235,7 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// full is a server that says more of its streams than can be read.
+// oversized is a server whose JetStream report exceeds the size limit.
 type full struct{ name string }
 
 func (f full) Varz(context.Context, string) (monitorapi.Varz, error) {
@@ -246,15 +246,15 @@ func (full) Jsz(context.Context, string, int, int) (monitorapi.Jsz, error) {
 	return monitorapi.Jsz{}, fmt.Errorf("reading: %w", monitorapi.ErrTooLarge)
 }
 
-// Who is silent for good says why, and who may be back at the next look does not: the message is to stay the same.
+// Only persistent failures have a Cause, which keeps the condition message stable.
 func TestWhySilenceLasts(t *testing.T) {
 	for name, tc := range map[string]struct {
 		api  MonitorAPI
 		want string
 	}{
-		"more than can be read": {full{"a"}, "what it says of its streams is more than can be read"},
-		"another server":        {full{"b"}, `who answers in its place is called "b"`},
-		"no connection":         {scripted{"a": {fails: 1}}, ""},
+		"oversized reply": {full{"a"}, "its JetStream report exceeds the controller's size limit"},
+		"another server":  {full{"b"}, `a different server, "b", responds at its address`},
+		"no connection":   {scripted{"a": {fails: 1}}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := Observe(t.Context(), tc.api, []Target{{Name: "a", At: "a"}}, true)

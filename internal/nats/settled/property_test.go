@@ -14,14 +14,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-// model is a NATS cluster of several servers and what each of them answers. It starts whole, and then gets its faults.
+// model generates the replies of a cluster that starts healthy and then has faults injected.
 type model struct {
 	servers []string
 	groups  []modelGroup
-	views   map[Group]map[string]*monitorapi.Group // what each holder says of each group; the zero Group is the meta group
+	views   map[Group]map[string]*monitorapi.Group // each replica's view of each group
 	silent  map[string]int                         // the request that fails: 1 is /varz, then the pages
 	noMeta  map[string]bool
-	lacks   map[seat]bool // the copies that lack a message
+	lacks   map[seat]bool // replicas that are missing a message
 }
 
 type modelGroup struct {
@@ -51,10 +51,10 @@ func drawModel(t *rapid.T) *model {
 
 // draw picks one or more of the servers.
 func (m *model) draw(t *rapid.T, of []string) []string {
-	return rapid.Permutation(of).Draw(t, "order")[:rapid.IntRange(1, len(of)).Draw(t, "copies")]
+	return rapid.Permutation(of).Draw(t, "order")[:rapid.IntRange(1, len(of)).Draw(t, "replicas")]
 }
 
-// add makes a whole group. What its followers say is arbitrary, but that they do not claim to lead: it must not matter.
+// add creates a healthy group. Follower reports are random, except that none makes a valid leadership claim.
 func (m *model) add(t *rapid.T, group Group, holders []string) {
 	holders = rapid.Permutation(holders).Draw(t, "leader first")
 	m.groups = append(m.groups, modelGroup{Group: group, holders: holders})
@@ -86,8 +86,7 @@ func (m *model) add(t *rapid.T, group Group, holders []string) {
 	}
 }
 
-// spoil does one thing to the cluster after which it must not read as settled, and says which reason must be named at
-// least.
+// injectFault makes the cluster unsettled and returns the least severe acceptable reason.
 func (m *model) spoil(t *rapid.T, group modelGroup) string {
 	if m.cut(t, group) {
 		return v1beta1.ReasonGroupsCatchingUp
@@ -95,8 +94,7 @@ func (m *model) spoil(t *rapid.T, group modelGroup) string {
 	return m.upset(t, group)
 }
 
-// upset does one thing to a server, or to what a leader says. A fault that needs more members than the group has makes its leader step
-// down instead.
+// breakServerOrGroup injects one server or leader fault. If the group is too small for it, the leader steps down.
 func (m *model) upset(t *rapid.T, group modelGroup) string {
 	server := rapid.SampledFrom(m.servers).Draw(t, "server")
 	leader := m.views[group.Group][group.holders[0]]
@@ -118,19 +116,19 @@ func (m *model) upset(t *rapid.T, group modelGroup) string {
 		second := m.views[group.Group][group.holders[1]]
 		second.Leader, second.RaftGroup = group.holders[1], "G"
 	case len(group.holders) > 1 && fault == 5 && group.Group != Group{}:
-		leader.RaftGroup = "" // it was restarted and speaks from its disk
+		leader.RaftGroup = "" // restarted and not yet running Raft
 	default:
-		leader.Leader = rapid.SampledFrom([]string{"", "somebody else"}).Draw(t, "names")
+		leader.Leader = rapid.SampledFrom([]string{"", "another server"}).Draw(t, "names")
 	}
 	return v1beta1.ReasonGroupsLeaderless
 }
 
-// cut may take messages away from a copy of a stream that its leader takes for current.
+// dropMessages may truncate a replica that the leader lists as current, and reports whether it did.
 func (m *model) cut(t *rapid.T, group modelGroup) bool {
 	if group.Stream == "" || group.Consumer != "" || len(group.holders) == 1 || !rapid.Bool().Draw(t, "lacks messages") {
 		return false
 	}
-	m.lacks[seat{group: group.Group, server: rapid.SampledFrom(group.holders[1:]).Draw(t, "copy")}] = true
+	m.lacks[seat{group: group.Group, server: rapid.SampledFrom(group.holders[1:]).Draw(t, "replica")}] = true
 	return true
 }
 
@@ -157,7 +155,7 @@ func (m *model) Jsz(_ context.Context, base string, offset, limit int) (monitora
 	return reply, nil
 }
 
-// accounts are those of which the server holds anything.
+// accounts returns the accounts with a replica on the server.
 func (m *model) accounts(server string) (accounts []monitorapi.Account) {
 	groups := slices.SortedFunc(slices.Values(m.groups), func(a, b modelGroup) int {
 		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Consumer, b.Consumer))
@@ -187,8 +185,7 @@ func (m *model) accounts(server string) (accounts []monitorapi.Account) {
 	return accounts
 }
 
-// TestSettledOnlyWithoutAnyFault: a cluster reads as settled if and only if nothing is wrong with it, whatever its followers
-// say and however many accounts a page has.
+// A cluster is Settled exactly if it has no fault, regardless of follower reports and page size.
 func TestSettledOnlyWithoutAnyFault(t *testing.T) {
 	severity := []string{
 		v1beta1.ReasonObservationFailed, v1beta1.ReasonServersSilent, v1beta1.ReasonGroupsLeaderless,

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-// recorded is a MonitorAPI that replies with the files of one folder of testdata. They were recorded by testdata/record
-// from three nats-servers 2.15.3 with one stream of three copies and one of a single copy in each of two accounts. Each
-// stream has a consumer "all", of as many copies as it, and a consumer "one" of a single copy.
+// recorded is a MonitorAPI that replays one testdata directory. testdata/record captured the files from three
+// nats-servers 2.15.3 with an R3 and an R1 stream in each of two accounts. Each stream has a consumer "all" with the
+// stream's replica count and an R1 consumer "one".
 type recorded string
 
 func (r recorded) Varz(_ context.Context, base string) (monitorapi.Varz, error) {
@@ -37,7 +37,7 @@ func load[T any](state, file string) (reply T, err error) {
 
 func TestRecordedReplies(t *testing.T) {
 	all, last := []string{"demo-0", "demo-1", "demo-2"}, []string{"demo-2"}
-	// each is the verdict on the groups named, all for the same reason and with the same servers.
+	// each returns the named groups with a common reason and servers.
 	each := func(reason string, servers []string, names ...string) (groups []Unsettled) {
 		for _, name := range names {
 			groups = append(groups, Unsettled{Group: name, Reason: reason, Servers: servers})
@@ -49,12 +49,12 @@ func TestRecordedReplies(t *testing.T) {
 		"settled": {
 			Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "every Raft group has a leader and every member is current",
 		},
-		// demo-2 was killed. For minutes its neighbours call it not current, but not offline.
+		// demo-2 was killed. For minutes its peers report it as not current, but not as offline.
 		"killed": {
 			Reason: v1beta1.ReasonServersSilent, Message: "demo-2 does not answer", Silent: last,
 			Groups: each(v1beta1.ReasonGroupsCatchingUp, last, replicated...),
 		},
-		// demo-2 was stopped cleanly, and said good-bye.
+		// demo-2 shut down cleanly and notified its peers.
 		"stopped": {
 			Reason: v1beta1.ReasonServersSilent, Message: "demo-2 does not answer", Silent: last,
 			Groups: each(v1beta1.ReasonMembersOffline, last, replicated...),
@@ -64,7 +64,7 @@ func TestRecordedReplies(t *testing.T) {
 			Reason: v1beta1.ReasonGroupsCatchingUp, Message: "2 Raft groups have a member on demo-2 that is not current",
 			Groups: each(v1beta1.ReasonGroupsCatchingUp, last, "stream ALPHA/ORDERS", "stream BRAVO/ORDERS"),
 		},
-		// All were killed and have just been started; none has read its disk to the end.
+		// All servers were killed and restarted, and are still recovering.
 		"starting": {
 			Reason: v1beta1.ReasonGroupsLeaderless, Message: "2 Raft groups have no leader", Down: all,
 			Groups: each(v1beta1.ReasonGroupsLeaderless, []string{"demo-0"}, "consumer BRAVO/NOTES/all", "consumer BRAVO/NOTES/one"),

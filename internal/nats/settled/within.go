@@ -6,11 +6,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// Within is the observation with those members counted as current that an observation a moment before saw current:
-// the two are taken for one. Under load some member of some group is behind by a message at every instant, and a
-// single look at many groups hardly ever finds all of them current, though each of them is so again and again; one
-// that has something to catch up with is not. For the same reason a copy of a stream has to have no more than the leader's
-// had before. It carries over nothing else, and nothing past a restart of the member or a change of the group's leader.
+// Merge returns o with members marked current if they were current in earlier, and with each leader's last sequence
+// lowered to its earlier value. Under load, healthy members are rarely all current at one instant, while a member that
+// is catching up never is. Nothing carries over across a member restart or a leader change.
 func (o Observation) Within(earlier Observation) Observation {
 	before, now := processes(earlier), processes(o)
 	same := func(server string) bool { return now[server] != "" && now[server] == before[server] }
@@ -32,13 +30,13 @@ func (o Observation) Within(earlier Observation) Observation {
 	return both
 }
 
-// A seat is a server's place in a group.
+// membership identifies one server in one group.
 type seat struct {
 	group  Group
 	server string
 }
 
-// processes are the IDs of the servers that answered.
+// processes maps each responding server to its process ID.
 func processes(o Observation) map[string]string {
 	found := make(map[string]string, len(o.Servers))
 	for _, server := range o.Servers {
@@ -49,7 +47,7 @@ func processes(o Observation) map[string]string {
 	return found
 }
 
-// ledBy is what leaders said of their groups.
+// leaderReports returns the report of each group's leader.
 func ledBy(o Observation) map[seat]Report {
 	found := map[seat]Report{}
 	for _, server := range o.Servers {
@@ -63,7 +61,7 @@ func ledBy(o Observation) map[seat]Report {
 	return found
 }
 
-// within is a leader's report with what it said a moment before taken along, of members that are the same processes still.
+// merge combines a leader's report with its earlier one, for members that have not restarted.
 func (r Report) within(was Report, same func(server string) bool) Report {
 	r.Members = slices.Clone(r.Members)
 	for i, member := range r.Members {

@@ -14,7 +14,7 @@ import (
 
 func TestWithin(t *testing.T) {
 	stream := Group{Account: "A", Stream: "S"}
-	// led is a cluster of a, b and c with one stream, led by leader, whose list is members.
+	// led returns servers a, b and c with one stream, whose leader lists members.
 	led := func(leader, idOfB string, members ...Member) Observation {
 		answer := func(name, id string, reports ...Report) Server {
 			return Server{Name: name, Answer: fact.Known(Answer{ServerFacts: ServerFacts{ID: id}, JetStreamUp: true, Reports: reports})}
@@ -51,8 +51,8 @@ func TestWithin(t *testing.T) {
 		})
 	}
 
-	t.Run("no more is asked of copies than there was before", func(t *testing.T) {
-		// at is a stream that a leads, at that message.
+	t.Run("replicas need only reach the earlier sequence", func(t *testing.T) {
+		// at returns a stream led by a with the given last sequence.
 		at := func(id string, last uint64) Observation {
 			o := led("a", "2", good("b"), good("c"))
 			answer, _ := o.Servers[0].Answer.Get()
@@ -62,7 +62,7 @@ func TestWithin(t *testing.T) {
 		}
 		for _, tc := range []struct{ earlier, later, want Observation }{
 			{at("1", 7), at("1", 9), at("1", 7)},
-			{at("1", 9), at("1", 2), at("1", 2)}, // it was made anew
+			{at("1", 9), at("1", 2), at("1", 2)}, // the stream was recreated
 			{at("0", 7), at("1", 9), at("1", 9)}, // another process
 			{at("1", 0), at("1", 9), at("1", 9)},
 			{led("b", "2", good("a"), good("c")), at("1", 9), at("1", 9)},
@@ -72,7 +72,7 @@ func TestWithin(t *testing.T) {
 			}
 		}
 	})
-	t.Run("a server that was silent before vouches for nothing", func(t *testing.T) {
+	t.Run("nothing carries over from a silent leader", func(t *testing.T) {
 		earlier, later := led("a", "2", good("b"), good("c")), led("a", "2", behind("b"), good("c"))
 		earlier.Servers[0] = silent("a")
 		if diff := cmp.Diff(later, later.Within(earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
@@ -96,7 +96,7 @@ func TestWithin(t *testing.T) {
 	})
 }
 
-// looked is a MonitorAPI of three servers, led by a, whose meta group a describes anew at each look.
+// polled is a three-server MonitorAPI whose leader, a, returns the next entry of metas on each poll.
 type looked struct {
 	metas [][]Member
 	count *int
@@ -114,7 +114,7 @@ func (l looked) Jsz(_ context.Context, base string, _, _ int) (monitorapi.Jsz, e
 	meta := &monitorapi.Meta{Leader: "a"}
 	if base == "a" {
 		if meta.Replicas = l.metas[min(*l.count, len(l.metas)-1)]; meta.Replicas == nil {
-			meta.Leader = "" // it has lost it
+			meta.Leader = "" // leadership lost
 		}
 		*l.count++
 	}
@@ -128,13 +128,13 @@ func TestLook(t *testing.T) {
 		settled bool
 		looks   int
 	}{
-		"settled at once":                    {[][]Member{{good("b"), good("c")}}, false, true, 1},
-		"each current once":                  {[][]Member{{good("b"), behind("c")}, {behind("b"), behind("c")}, {behind("b"), good("c")}}, false, true, 3},
-		"one is never current":               {[][]Member{{good("b"), behind("c")}}, false, false, looks},
-		"a leader is elected":                {[][]Member{nil, nil, {good("b"), good("c")}}, false, true, 3},
-		"none is":                            {[][]Member{nil}, false, false, looks},
-		"one goes offline meanwhile":         {[][]Member{{good("b"), behind("c")}, {offline("b"), good("c")}}, false, false, 2},
-		"a silent server is not looked past": {[][]Member{{good("b"), behind("c")}}, true, false, 1},
+		"settled at once":                   {[][]Member{{good("b"), good("c")}}, false, true, 1},
+		"each current once":                 {[][]Member{{good("b"), behind("c")}, {behind("b"), behind("c")}, {behind("b"), good("c")}}, false, true, 3},
+		"one is never current":              {[][]Member{{good("b"), behind("c")}}, false, false, looks},
+		"a leader is elected":               {[][]Member{nil, nil, {good("b"), good("c")}}, false, true, 3},
+		"no leader is elected":              {[][]Member{nil}, false, false, looks},
+		"one goes offline meanwhile":        {[][]Member{{good("b"), behind("c")}, {offline("b"), good("c")}}, false, false, 2},
+		"a silent server stops the polling": {[][]Member{{good("b"), behind("c")}}, true, false, 1},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +144,7 @@ func TestLook(t *testing.T) {
 				targets := []Target{{Name: "a", At: "a"}, {Name: "b", At: "b"}, {Name: "c", At: "c"}}
 				verdict := Look(t.Context(), looked{tc.metas, &count, tc.dead}, targets, true)
 				if verdict.Settled != tc.settled || count != tc.looks {
-					t.Errorf("settled %v after %d looks (%s), want %v after %d", verdict.Settled, count, verdict.Message, tc.settled, tc.looks)
+					t.Errorf("settled %v after %d polls (%s), want %v after %d", verdict.Settled, count, verdict.Message, tc.settled, tc.looks)
 				}
 				if took := time.Since(start); took != time.Duration(tc.looks-1)*between {
 					t.Errorf("it took %s", took)

@@ -9,45 +9,44 @@ import (
 
 // Target is one server that should exist.
 type Target struct {
-	// Name is its server_name.
+	// Name is the expected server_name.
 	Name string
-	// At is where the API reaches it: over HTTP the URL of its monitoring port, for instance "http://10.0.0.7:8222",
-	// over $SYS its name. Empty: it has no address yet, and is silent.
+	// At is the monitoring URL for HTTP, such as "http://10.0.0.7:8222", or the server name for the system account. A
+	// target without an address counts as silent.
 	At string
-	// Began is when the process began, to a few seconds, that was found to have read its disk; zero while none was. Streams needs it of
-	// a server that runs alone.
+	// ContainerStart is the start time of the server's container if it is ready, and zero otherwise.
+	// Observation.Streams uses it to confirm that a standalone server has recovered its data.
 	Began time.Time
 }
 
-// Observation is what the servers of one NATS cluster said.
+// Observation holds the replies of one cluster's servers.
 type Observation struct {
-	// JetStream says whether the cluster is meant to run JetStream.
+	// JetStream is true if the cluster should run JetStream.
 	JetStream bool
 	// Servers holds every target, in the order they were given.
 	Servers []Server
 }
 
-// Server is one target and what it answered. Unknown is a silent server, with the reason.
+// Server is a target and its reply. Answer is unknown if the server could not be read.
 type Server struct {
 	Name   string
 	Answer fact.Fact[Answer]
-	// Began is that of the Target.
+	// ContainerStart is copied from the Target.
 	Began time.Time
-	// Lasting is why a server is silent, in words that stay the same, where it will not pass by itself; empty otherwise.
+	// Cause is a stable description of a failure that retrying will not fix, or "".
 	Lasting string
 }
 
-// Answer is what one server said about itself and about the groups of which it holds a copy.
+// Answer is a server's report on its process and its Raft groups.
 type Answer struct {
 	ServerFacts
 	// JetStreamUp is false while the server reports JetStream as disabled, as it also does while it starts.
 	JetStreamUp bool
-	// Reports has one entry for each group. A clustered server reports the meta group among them as soon as it has read
-	// its disk; a standalone one never does.
+	// Reports has one entry per group. It includes the meta group once a clustered server has recovered its data.
 	Reports []Report
 }
 
-// ServerFacts is what an answering server reported about its process.
+// ServerFacts describes a responding server's process.
 type ServerFacts struct {
 	// ID is new at every start of the process.
 	ID string
@@ -59,20 +58,20 @@ type ServerFacts struct {
 	Remotes int
 	// ConfigDigest identifies the configuration that the process has loaded.
 	ConfigDigest string
-	// Sole are the streams, as account/stream, of which the server's disk has the only copy.
+	// Unreplicated lists the file streams whose only replica is on this server, as account/stream.
 	Sole []string
-	// ClientCertificateEnds and RouteCertificateEnds are when the certificates end that the process shows on its listeners;
-	// zero where it shows none.
+	// ClientCertNotAfter and RouteCertNotAfter are the expiry times of the listeners' certificates, or zero without
+	// TLS.
 	ClientCertificateEnds, RouteCertificateEnds time.Time
 	// Start is when the process started.
 	Start time.Time
-	// Up is for how long the process has run, by its own clock.
+	// Uptime is measured by the server's own clock.
 	Up time.Duration
 }
 
-// Group says which Raft group. The zero value is the meta group; one without Consumer is a stream's.
+// Group identifies a Raft group. The zero value is the meta group, and an empty Consumer means the stream's group.
 type Group struct {
-	// Account is the account's ID, which unlike its name is its own.
+	// Account is the account's unique ID.
 	Account          string
 	Stream, Consumer string
 }
@@ -80,19 +79,19 @@ type Group struct {
 // Report is one group as one of its members sees it.
 type Report struct {
 	Group Group
-	// AccountName is what people call the account.
+	// AccountName is the account's display name.
 	AccountName string
-	// Copies is how many members the configuration asks for, 0 when it was not read.
+	// Replicas is the configured replica count, or 0 if unknown.
 	Copies int
-	// Raft says whether the server runs a Raft node for the group. It has none for a group of one.
+	// Raft is true if the server runs a Raft node for the group. A single replica has none.
 	Raft bool
-	// Leader is whom the server takes for the leader, empty when it knows none.
+	// Leader is the leader's name according to this server, or "" if it knows none.
 	Leader string
-	// Members are the other members, and what the server thinks of them.
+	// Members lists the other members as this server sees them.
 	Members []Member
-	// Last is the sequence number of the last message in the server's copy of a stream; 0 for any other group.
+	// LastSeq is the last message sequence of a stream replica, and 0 for other groups.
 	Last uint64
-	// Empty says that the server's copy of a stream has no message now.
+	// Empty is true if the stream replica currently has no messages.
 	Empty bool
 }
 

@@ -19,60 +19,57 @@ import (
 )
 
 const (
-	// requestTimeout covers one request, as in monitorapi: a server that does not answer must not hold up the judgement of
-	// the others.
+	// requestTimeout bounds a VARZ request, so that an unresponsive server delays an observation only briefly.
 	requestTimeout = 2 * time.Second
-	// reloadTimeout is longer: a server answers when it has applied the whole of its configuration.
+	// reloadTimeout is longer, because the server replies only after applying the configuration.
 	reloadTimeout = 10 * time.Second
 	// maxReply bounds the memory one reply may take once it is unpacked.
 	maxReply = 128 << 20
-	// inbox is where replies go: the only subject that the preset lets the user subscribe to.
+	// inbox is the reply prefix, the only subject that the system user needs to subscribe to.
 	inbox = "_INBOX.cluster-controller"
 )
 
-// A Client asks the servers of one NATS cluster over one connection.
+// Client queries the servers of one NATS cluster over one connection.
 type Client struct {
 	conn *nats.Conn
-	// cluster narrows requests to the NATS cluster of that name; empty for a server that runs alone.
+	// cluster restricts requests to the named cluster. It is empty for a standalone server.
 	cluster string
-	// refused is what a server last said that the user may not do, as *string.
+	// refused holds the last permissions violation.
 	refused atomic.Pointer[string]
 	doubted atomic.Bool
 }
 
-// Varz reads what the server of that name says about its process.
+// Varz returns information about the named server's process.
 func (c *Client) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	var reply monitorapi.Varz
 	err := c.ask(ctx, requestTimeout, server, "VARZ", nil, &reply)
 	if err == nil && (reply.ID == "" || reply.Name == "") {
-		err = fmt.Errorf("ask %s over $SYS: the reply to VARZ names no server", server)
+		err = fmt.Errorf("query %s over $SYS: the reply to VARZ names no server", server)
 	}
 	return reply, err
 }
 
-// Jsz reads one page of the Raft groups that the server of that name holds: those of at most limit accounts from offset
-// on, in the order of their IDs.
+// Jsz returns the named server's Raft groups for up to limit accounts starting at offset, sorted by account ID.
 func (c *Client) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
 	var reply monitorapi.Jsz
 	err := c.ask(ctx, monitorapi.GroupsTimeout, server, "JSZ", map[string]any{
 		"accounts": true, "streams": true, "consumer": true, "config": true, "offset": offset, "limit": limit,
 	}, &reply)
 	if err == nil && reply.ServerID == "" {
-		err = fmt.Errorf("ask %s over $SYS: the reply to JSZ names no server", server)
+		err = fmt.Errorf("query %s over $SYS: the reply to JSZ names no server", server)
 	}
 	return reply, err
 }
 
-// Reload asks the process with that ID to read its configuration again. The error is the server's own where it refused,
-// and it runs on with what it had. A nil error says that it applied what it read, not what that was: the kubelet may
-// not have brought the new text yet.
+// Reload makes the process with the given server ID re-read its configuration. It returns ErrRefused if the server
+// rejects the file and keeps its old configuration. Success does not prove that the kubelet had updated the file.
 func (c *Client) Reload(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	return c.request(ctx, "$SYS.REQ.SERVER."+id+".RELOAD", nil, id, nil)
 }
 
-// ask sends a request to every server, of which the named one alone answers.
+// query broadcasts a request with a filter that only the named server matches.
 func (c *Client) ask(ctx context.Context, timeout time.Duration, server, what string, options map[string]any, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -86,7 +83,7 @@ func (c *Client) ask(ctx context.Context, timeout time.Duration, server, what st
 
 // request sends one request and decodes the data of its reply.
 func (c *Client) request(ctx context.Context, subject string, body map[string]any, to string, reply any) error {
-	failed := func(err error) error { return fmt.Errorf("ask %s over $SYS: %s: %w", to, subject, err) }
+	failed := func(err error) error { return fmt.Errorf("query %s over $SYS: %s: %w", to, subject, err) }
 	message := nats.NewMsg(subject)
 	message.Header.Set("Accept-Encoding", "gzip")
 	if body != nil {
@@ -126,13 +123,13 @@ func (c *Client) request(ctx context.Context, subject string, body map[string]an
 }
 
 var (
-	// ErrRefused is in an error that is a server's own, in reply to a request that it understood, and not the want of a reply.
+	// ErrRefused means that the server replied with an error, as opposed to not replying.
 	ErrRefused = errors.New("the server refused")
 	errSilent  = errors.New("no answer")
 )
 
-// explain says what stands behind a request without a reply. A request that the user may not send is refused
-// asynchronously, and runs into its time-out.
+// explain returns the cause of an unanswered request. Permissions violations arrive asynchronously, so the request
+// itself only times out.
 func (c *Client) explain(subject string, err error) error {
 	if refused := c.refused.Load(); refused != nil && strings.Contains(*refused, subject) {
 		return errors.New(*refused)
@@ -143,8 +140,7 @@ func (c *Client) explain(subject string, err error) error {
 	return err
 }
 
-// Denied is what a server last said that the user may not do, empty when none has. A request that is denied is answered by
-// nobody, so whoever asks finds out here why.
+// Denied returns the last permissions violation that a server reported, or "". It explains requests that time out.
 func (c *Client) Denied() string {
 	if refused := c.refused.Load(); refused != nil {
 		return *refused
@@ -152,8 +148,8 @@ func (c *Client) Denied() string {
 	return ""
 }
 
-// Doubt has the pool make another connection for whoever asks next: the server that this one is to may be cut off from the others, which
-// then all seem silent.
+// MarkSuspect makes the pool replace this connection on the next Get. Call it when most servers appear unresponsive,
+// because the connected server may be the one that is partitioned.
 func (c *Client) Doubt() { c.doubted.Store(true) }
 
 // unpack is the message's content, of at most maxReply bytes.

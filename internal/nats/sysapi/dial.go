@@ -12,33 +12,32 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// dialTimeout covers one attempt to connect to one server, TLS and the sign-in included.
+// dialTimeout bounds one connection attempt, including TLS and authentication.
 const dialTimeout = 2 * time.Second
 
-// A server that stands still, or whose node is cut off, closes no connection. Three pings without an answer end it, and the next
-// look goes over another server: the library would wait for six minutes.
+// A frozen or partitioned server does not close its connections. These settings detect that in about six seconds
+// instead of the default six minutes.
 const (
 	pingInterval = 2 * time.Second
 	pingsOut     = 2
 )
 
-// Options say how to reach the system account of one NATS cluster.
+// Options configures a connection to a cluster's system account.
 type Options struct {
-	// URLs are the client ports of its servers, any of which will do, for instance "nats://10.0.0.7:4222".
+	// URLs lists the servers to try, such as "nats://10.0.0.7:4222".
 	URLs []string
-	// Cluster is the NATS cluster's name, empty for a server that runs alone.
+	// Cluster is the NATS cluster name, or "" for a standalone server.
 	Cluster string
-	// Credentials are the text of the system user's credentials file.
+	// Credentials is the content of the system user's credentials file.
 	Credentials []byte
-	// TLS is how the servers' certificates are checked; nil connects in the clear.
+	// TLS verifies the servers' certificates. If it is nil, the connection is plaintext.
 	TLS *tls.Config
 }
 
-// errNoServers is an attempt to connect before any server has an address.
 var errNoServers = errors.New("no server has an address yet")
 
-// Dial connects to the first of the servers that takes the credentials. A connection that ends stays ended: the
-// addresses that it was made with may be somebody else's by then.
+// Dial connects to any server that accepts the credentials. The client never reconnects, because the Pod IPs may have
+// been reassigned.
 func Dial(ctx context.Context, options Options) (*Client, error) {
 	if len(options.URLs) == 0 {
 		return nil, errNoServers
@@ -77,7 +76,7 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	}()
 	select {
 	case <-ctx.Done():
-		go func() { // the library cannot be interrupted; what it still brings is not wanted
+		go func() { // nats.Connect cannot be cancelled, so close a late connection
 			if late := <-done; late.conn != nil {
 				late.conn.Close()
 			}
@@ -92,23 +91,23 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	}
 }
 
-// CheckCredentials says what is wrong with the text of a credentials file, without quoting it.
+// CheckCredentials validates the content of a credentials file. Errors never include that content.
 func CheckCredentials(text []byte) error {
 	token, err := jwt.ParseDecoratedJWT(text)
 	if err != nil {
-		return errors.New("the credentials hold no user JWT: they are the text of a credentials file, as nsc writes it")
+		return errors.New("the credentials contain no user JWT: use a credentials file in nsc format")
 	}
 	claims, err := jwt.DecodeUserClaims(token)
 	if err != nil {
-		return errors.New("the credentials' JWT is not a user's")
+		return errors.New("the JWT in the credentials is not a user JWT")
 	}
 	pair, err := jwt.ParseDecoratedUserNKey(text)
 	if err != nil {
-		return errors.New("the credentials hold no seed of a user: they are the text of a credentials file, as nsc writes it")
+		return errors.New("the credentials contain no user seed: use a credentials file in nsc format")
 	}
 	defer pair.Wipe()
 	if public, err := pair.PublicKey(); err != nil || public != claims.Subject {
-		return errors.New("the credentials' seed is not that of the user in their JWT")
+		return errors.New("the seed in the credentials does not match the user JWT")
 	}
 	return nil
 }

@@ -11,16 +11,14 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// idleFor is how long a connection is kept that nobody asks for: longer than the time between two looks at a NATS
-// cluster at rest.
+// idleTimeout is how long an unused connection stays open. It exceeds the default resync period.
 const idleFor = 5 * time.Minute
 
-// A Pool keeps the connections to the system accounts of many NATS clusters. All fields are required; it may be used by
-// several goroutines at the same time.
+// Pool caches system account connections. Clock and Dial are required. It is safe for concurrent use.
 type Pool struct {
-	// Clock says which connections are idle.
+	// Clock measures idle time.
 	Clock clock.PassiveClock
-	// Dial makes a connection.
+	// Dial opens a connection.
 	Dial func(context.Context, Options) (*Client, error)
 
 	mu   sync.Mutex
@@ -31,13 +29,13 @@ type Pool struct {
 type pooled struct {
 	mu     sync.Mutex // held while dialling, so that the other NATS clusters need not wait
 	client *Client
-	// made identifies what decides whom the connection is to and as whom.
+	// fingerprint identifies the settings that client was dialed with.
 	made string
 	used time.Time
 }
 
-// Get is the connection kept under key, or a new one where there is none, it ended or is doubted, the server that it is to has gone,
-// or the credentials or the trust have changed.
+// Get returns the connection cached under key. It dials a new one if the cached one is closed or suspect, its server is
+// no longer in options.URLs, or the credentials or TLS settings changed. trust is the CA bundle of options.TLS.
 func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byte) (*Client, error) {
 	entry := p.entry(key)
 	entry.mu.Lock()
@@ -58,7 +56,7 @@ func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byt
 	return client, nil
 }
 
-// entry is the place of that key. It closes what nobody has asked for lately.
+// entry returns the entry for key, creating it if needed, and closes idle connections.
 func (p *Pool) entry(key string) *pooled {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,7 +78,7 @@ func (p *Pool) entry(key string) *pooled {
 	return p.open[key]
 }
 
-// Close ends every connection.
+// Close closes every connection.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +97,7 @@ func (e *pooled) close() {
 	}
 }
 
-// fingerprint changes with whatever would have the connection be another one. trust is the text behind options.TLS.
+// fingerprint hashes the settings that require a new connection when they change.
 func fingerprint(options Options, trust []byte) string {
 	name := ""
 	if options.TLS != nil {

@@ -1,7 +1,6 @@
 //go:build integration
 
-// Package natssettled has the tests of package settled on real nats-servers. They are not beside the code, because they
-// take as many seconds as its other tests take milliseconds.
+// Package natssettled tests package settled against real nats-servers.
 package natssettled
 
 import (
@@ -60,8 +59,7 @@ func start(t *testing.T, size, moreAccounts int) peers {
 	return peers{T: t, servers: servers}
 }
 
-// wait observes until what it sees is as wanted, and returns it. A single look would not do: a busy machine may be late
-// with a reply at any time.
+// wait polls until wanted returns true and returns that verdict. Any single observation can time out on a busy host.
 func (r peers) wait(why string, wanted func(settled.Observation, settled.Verdict) bool) (v settled.Verdict) {
 	r.Helper()
 	var targets []settled.Target
@@ -93,7 +91,7 @@ func (r peers) mesh() {
 		WithTimeout(patience).WithPolling(glance).Should(gomega.BeTrue(), "every route is there")
 }
 
-// fill makes a stream of that many copies and one of a single copy in every account, each with consumers.
+// fill creates a replicated and an R1 stream, each with consumers, in every account.
 func (r peers) fill(copies int) {
 	r.Helper()
 	r.mesh()
@@ -151,7 +149,7 @@ func TestClusterLosesAServerAndGetsItBack(t *testing.T) {
 	}
 }
 
-// TestMoreAccountsThanAPageHas: the streams are those of the last accounts, on the second page.
+// The streams belong to accounts on the second page.
 func TestMoreAccountsThanAPageHas(t *testing.T) {
 	r := start(t, 3, 1100)
 	r.wait("the meta group", whole)
@@ -168,7 +166,7 @@ func TestMoreAccountsThanAPageHas(t *testing.T) {
 	var got map[settled.Group]int
 	defer func() {
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("copies of each group: -want +got\n%s", diff)
+			t.Errorf("replicas of each group: -want +got\n%s", diff)
 		}
 	}()
 	r.wait("all streams to be seen", func(o settled.Observation, v settled.Verdict) bool {
@@ -193,8 +191,8 @@ func TestStandaloneServer(t *testing.T) {
 	}
 }
 
-// TestACopyThatIsStillMade: a stream that is to have more copies has them only when every message is on them. nats-server lists a member as current
-// while it still copies: it has the log, and the messages come on the side. Whoever takes the first copy away by that word loses them.
+// A scaled-up stream is Settled only when the new replicas have every message. nats-server lists them as current
+// earlier, and removing the original replica at that point would lose data.
 func TestACopyThatIsStillMade(t *testing.T) {
 	const messages = 300_000
 	r := start(t, 3, 0)
@@ -203,7 +201,7 @@ func TestACopyThatIsStillMade(t *testing.T) {
 	if _, err := js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "MANY", Subjects: []string{"many"}, Replicas: 3}); err != nil {
 		t.Fatal(err)
 	}
-	r.wait("the copies", whole)
+	r.wait("the replicas", whole)
 	for _, server := range r.servers {
 		if copied := r.messages(server); copied != messages {
 			t.Errorf("it is settled, and %s has %d of %d messages", server.Name, copied, messages)
@@ -211,7 +209,7 @@ func TestACopyThatIsStillMade(t *testing.T) {
 	}
 }
 
-// publish makes a stream of so many messages.
+// publish creates a stream and fills it.
 func (r peers) publish(config jetstream.StreamConfig, messages int) jetstream.JetStream {
 	r.Helper()
 	r.mesh()
@@ -238,7 +236,7 @@ func (r peers) publish(config jetstream.StreamConfig, messages int) jetstream.Je
 	return js
 }
 
-// messages is how many the server has.
+// messages returns the number of messages stored on the server.
 func (r peers) messages(server *realnats.Server) (found int) {
 	r.Helper()
 	page, err := monitorapi.Client{}.Jsz(r.Context(), server.URL, 0, 1024)

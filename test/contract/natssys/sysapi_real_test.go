@@ -1,6 +1,6 @@
 //go:build integration
 
-// Package natssys has the tests of package sysapi on real nats-servers under a NATS operator.
+// Package natssys tests package sysapi against real nats-servers in operator mode.
 package natssys
 
 import (
@@ -91,7 +91,7 @@ func (p peers) options(credentials []byte) sysapi.Options {
 	return options
 }
 
-// dial connects with the permissions that the guide names, no more.
+// dial connects with exactly the documented permissions.
 func (p peers) dial() *sysapi.Client {
 	p.Helper()
 	var client *sysapi.Client
@@ -104,7 +104,7 @@ func (p peers) dial() *sysapi.Client {
 	return client
 }
 
-// account makes an account with JetStream and a connection of a user of it.
+// account creates a JetStream account and connects as one of its users.
 func (p peers) account(name string) (testjwt.Account, *nats.Conn) {
 	p.Helper()
 	system := p.connect(p.operator.System)
@@ -125,7 +125,7 @@ func (p peers) connect(account testjwt.Account) *nats.Conn {
 	return conn
 }
 
-// Over $SYS and over HTTP the servers say the same of themselves and of their groups.
+// $SYS and HTTP return the same data.
 func TestSameAsTheMonitoringPort(t *testing.T) {
 	p := start(t, 3)
 	client := p.dial()
@@ -152,7 +152,7 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 		b = settled.Look(t.Context(), client, overSYS, true)
 		return a.Settled && b.Settled
 	})
-	if diff := cmp.Diff(a, b, cmpopts.IgnoreFields(settled.ServerFacts{}, "Up")); diff != "" { // one look is later than the other
+	if diff := cmp.Diff(a, b, cmpopts.IgnoreFields(settled.ServerFacts{}, "Uptime")); diff != "" {
 		t.Errorf("verdicts (-HTTP +$SYS):\n%s", diff)
 	}
 	for _, server := range p.servers {
@@ -173,7 +173,6 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 	}
 }
 
-// A page begins where it should and holds no more than it should.
 func TestPages(t *testing.T) {
 	p := start(t, 1)
 	client := p.dial()
@@ -204,7 +203,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// A reload goes to one process, answers when it is done, and says no where it was refused.
+// Reload addresses one process, returns after the reload, and reports a rejected configuration.
 func TestReload(t *testing.T) {
 	p := start(t, 1)
 	client := p.dial()
@@ -252,12 +251,12 @@ func TestWhatCannotBeAsked(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 	})
-	t.Run("a name is not a part of another", func(t *testing.T) {
+	t.Run("a name prefix does not match", func(t *testing.T) {
 		if _, err := client.Varz(t.Context(), "demo"); err == nil {
 			t.Error("demo-0 answered for demo")
 		}
 	})
-	t.Run("what the user may not ask is said", func(t *testing.T) {
+	t.Run("a permissions violation is reported", func(t *testing.T) {
 		var none jwt.Permissions
 		none.Pub.Allow.Add("$SYS.REQ.SERVER.PING.STATSZ")
 		none.Sub.Allow.Add("_INBOX.cluster-controller.>")
@@ -266,7 +265,7 @@ func TestWhatCannotBeAsked(t *testing.T) {
 			t.Errorf("error %v; want one that names the subject and the permission", err)
 		}
 	})
-	t.Run("an account that is not the system account has nothing to say", func(t *testing.T) {
+	t.Run("a non-system account gets no reply", func(t *testing.T) {
 		account, _ := p.account("plain")
 		if err := p.askAs(account.User("plain")); err == nil {
 			t.Error("an ordinary account was answered")
@@ -282,7 +281,7 @@ func TestWhatCannotBeAsked(t *testing.T) {
 	})
 }
 
-// askAs asks the first server as another user.
+// queryAs queries the first server with other credentials.
 func (p peers) askAs(credentials []byte) error {
 	client, err := sysapi.Dial(p.Context(), p.options(credentials))
 	if err != nil {
@@ -320,7 +319,7 @@ func (c *counted) get(key string, credentials []byte) *sysapi.Client {
 	return client
 }
 
-// The pool keeps one connection for each NATS cluster, for as long as it is asked for under the same credentials.
+// The pool reuses one connection per key while it is in use and the credentials are unchanged.
 func TestPoolKeepsConnections(t *testing.T) {
 	p := start(t, 1)
 	p.dial() // the system account is up
@@ -342,18 +341,18 @@ func TestPoolKeepsConnections(t *testing.T) {
 	doubted := pool.get("b", one)
 	doubted.Doubt()
 	if next := pool.get("b", one); next == doubted || pool.dials != 4 {
-		t.Errorf("%d dials; want a new connection for one that is doubted", pool.dials)
+		t.Errorf("%d dials; want a suspect connection to be replaced", pool.dials)
 	}
-	// The connection of b is idle, and ends while another is asked for.
+	// Requesting another connection closes the idle one.
 	idle := pool.get("b", one)
 	pool.now.SetTime(pool.now.Now().Add(time.Hour))
 	pool.get("a", two)
 	if _, err := idle.Varz(t.Context(), "demo-0"); err == nil {
-		t.Error("a connection that nobody asked for in an hour is still open")
+		t.Error("a connection idle for an hour is still open")
 	}
 }
 
-// A connection whose server is gone is replaced by one to whichever server is there.
+// A connection to a dead server is replaced.
 func TestPoolConnectsAgain(t *testing.T) {
 	p := start(t, 3)
 	p.dial()
@@ -381,7 +380,7 @@ func TestPoolConnectsAgain(t *testing.T) {
 	})
 }
 
-// A server that stands still closes no connection. The others are asked over another one all the same, and soon.
+// A frozen server keeps its connections open. The pool must still move to another server quickly.
 func TestPoolLeavesAServerThatStandsStill(t *testing.T) {
 	p := start(t, 3)
 	p.dial()

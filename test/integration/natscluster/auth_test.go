@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
-// closed is a MonitorAPI that nobody answers: with credentials it is not to be asked.
+// closed is a MonitorAPI that always fails. With system credentials the controller must not depend on it.
 type closed struct{}
 
 var errClosed = errors.New("the monitoring port is closed")
@@ -37,7 +37,7 @@ func (closed) Jsz(context.Context, string, int, int) (monitorapi.Jsz, error) {
 	return monitorapi.Jsz{}, errClosed
 }
 
-// trusting has a NatsCluster trust the operator by a NatsOperatorTrust of that name, and the controller be a system user.
+// trusting adds a trustRef to "main" and system credentials to the cluster.
 func trusting(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
 	cluster.Spec.Auth = &v1beta1.Auth{
 		TrustRef: natsv1beta1.ObjectReference{Name: "main"},
@@ -60,7 +60,7 @@ func credentials(operator *testjwt.Operator) *corev1.Secret {
 	return secret
 }
 
-// startTrusting brings up a NATS cluster of three servers under an operator, asked over $SYS alone.
+// startTrusting starts three servers in operator mode that the controller can query only over $SYS.
 func startTrusting(t *testing.T) (*lab, *testjwt.Operator) {
 	t.Helper()
 	l := newLab(t)
@@ -73,7 +73,7 @@ func startTrusting(t *testing.T) (*lab, *testjwt.Operator) {
 	return l, operator
 }
 
-// config is the configuration in a server's ConfigMap.
+// config returns the parsed configuration in a server's ConfigMap.
 func (l *lab) config(server string) map[string]any {
 	l.Helper()
 	var out map[string]any
@@ -89,7 +89,7 @@ func (l *lab) edit(object client.Object, how func(client.Object)) {
 	l.editAs("kubectl-edit", object, how)
 }
 
-// editAs is edit by a tool of that name.
+// editAs is like edit, with the given field manager.
 func (l *lab) editAs(tool string, object client.Object, how func(client.Object)) {
 	l.Helper()
 	before := object.DeepCopyObject().(client.Object)
@@ -99,7 +99,7 @@ func (l *lab) editAs(tool string, object client.Object, how func(client.Object))
 	}
 }
 
-// varz reads a server's monitoring port, as the test may.
+// varz reads /varz from a server's monitoring port.
 func (l *lab) varz(server string) monitorapi.Varz {
 	l.Helper()
 	varz, err := monitorapi.Client{}.Varz(l.Context(), "http://"+l.kubelet.Addr(server+"-0")+":8222")
@@ -109,7 +109,7 @@ func (l *lab) varz(server string) monitorapi.Varz {
 	return varz
 }
 
-// TestReloads brings changes to running servers that none of them notices as a restart.
+// Reloadable changes reach the servers without a restart.
 func TestReloads(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
@@ -142,7 +142,7 @@ func TestReloads(t *testing.T) {
 		t.Errorf("steps %v", steps)
 	}
 
-	// What a reload cannot bring comes with a restart, also where servers have reloaded before.
+	// A restart-only change still restarts servers that have reloaded before.
 	from := l.mark()
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxFileStore = new(resource.MustParse("20Gi")) })
 	cluster := l.untilAtRest("demo")
@@ -171,7 +171,7 @@ func TestScaleUpByReload(t *testing.T) {
 	}
 }
 
-// TestScaleUpFromOne: a server that ran alone has no route to those that join it, and is asked all the same.
+// A formerly standalone server has no routes to the new servers and must be queried directly.
 func TestScaleUpFromOne(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -189,7 +189,7 @@ func TestScaleUpFromOne(t *testing.T) {
 	l.untilMeshed("relay-0", "relay-1", "relay-2")
 }
 
-// TestTrustChanges: what only starting servers read restarts nothing, and what they must start with restarts all.
+// A new system account JWT restarts nothing. A new operator JWT restarts every server.
 func TestTrustChanges(t *testing.T) {
 	t.Parallel()
 	l, operator := startTrusting(t)
@@ -237,12 +237,12 @@ func TestTrustChanges(t *testing.T) {
 	}
 	user.Close()
 	if _, err := nats.Connect(l.clientURL("demo-0")); err == nil || !strings.Contains(strings.ToLower(err.Error()), "authorization") {
-		t.Errorf("a stranger: %v", err)
+		t.Errorf("connecting without credentials: %v", err)
 	}
 }
 
-// TestAccountsOutliveRestarts: without a claim a server comes back without the accounts that were pushed, and gets them from the others before
-// the next one goes. Nobody uses them meanwhile, which would be another way to spread them.
+// Without a PVC a restarted server loses the pushed accounts and must sync them before the next restart. No client
+// connects meanwhile, because that would also fetch the account.
 func TestAccountsOutliveRestarts(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -283,7 +283,7 @@ func TestAccountsOutliveRestarts(t *testing.T) {
 	user.Close()
 }
 
-// TestTrustHolds: while there is no whole trust that admits the NatsCluster, nothing is written for it.
+// Nothing is written until the trust is valid and a grant permits the reference.
 func TestTrustHolds(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -334,15 +334,15 @@ func TestTrustHolds(t *testing.T) {
 	})
 	l.untilAtRest("demo")
 
-	// A grant that is withdrawn, and another system account, hold the NatsCluster at what it runs.
+	// A revoked grant or a different system account leaves the running servers unchanged.
 	before := l.processes()
 	l.edit(reference, func(o client.Object) { o.(*natsv1beta1.NatsOperatorTrust).Spec = trust(other).Spec })
-	l.until("demo", "held", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	grant.Namespace = elsewhere
 	l.delete(grant)
-	l.until("demo", "held", reason(v1beta1.ConditionProgressing, v1beta1.ReasonNoGrant))
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonNoGrant))
 	l.change("demo", moreMemory)
-	l.until("demo", "held", reason(v1beta1.ConditionProgressing, v1beta1.ReasonNoGrant))
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonNoGrant))
 	if got := l.processes(); !cmp.Equal(before, got) {
 		t.Errorf("servers were restarted: %v before, %v after", before, got)
 	}
@@ -351,7 +351,7 @@ func TestTrustHolds(t *testing.T) {
 	}
 }
 
-// TestSystemUserIsGone: whoever cannot be asked is unknown, and unknown blocks.
+// Without its credentials Secret the controller cannot observe the servers, which blocks the rollout.
 func TestSystemUserIsGone(t *testing.T) {
 	t.Parallel()
 	l, operator := startTrusting(t)
@@ -374,8 +374,7 @@ func TestSystemUserIsGone(t *testing.T) {
 	l.allNew(before)
 }
 
-// TestMadeAgainUnderAnotherAccount: the claims that a NatsCluster leaves behind say under which system account they were written. Servers with
-// another one would delete every stream on them, and are not started.
+// Retained PVCs record their system account. Servers with a different one would delete every stream and must not start.
 func TestMadeAgainUnderAnotherAccount(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -385,7 +384,7 @@ func TestMadeAgainUnderAnotherAccount(t *testing.T) {
 	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
 	l.untilAtRest("demo")
 	l.delete(l.cluster("demo"))
-	var claim corev1.PersistentVolumeClaim // a StatefulSet takes it up by its name, whatever its labels are
+	var claim corev1.PersistentVolumeClaim // a StatefulSet reuses it by name, even without labels
 	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "data-demo-0-0"}, &claim)).To(gomega.Succeed())
 	claim.Labels = nil
 	l.Expect(l.client.Update(t.Context(), &claim)).To(gomega.Succeed())
@@ -393,8 +392,8 @@ func TestMadeAgainUnderAnotherAccount(t *testing.T) {
 	other, again := trust(testjwt.NewOperator("other")), trusting(withJetStream("demo", 3))
 	other.Name, again.Spec.Auth.TrustRef.Name = "other", "other"
 	l.create(other, again)
-	held := l.until("demo", "held", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
-	want := "claim data-demo-0-0, which was kept, was written under system account " + operator.System.Key
+	held := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	want := "Retained PVC data-demo-0-0 was written under system account " + operator.System.Key
 	if said := condition(held, v1beta1.ConditionProgressing).Message; !strings.HasPrefix(said, want) {
 		t.Errorf("%q, want %q", said, want)
 	}

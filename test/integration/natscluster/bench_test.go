@@ -20,10 +20,9 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/benchutil"
 )
 
-// frozen is how long a server stands still: longer than publishers may have to wait for another to take over.
+// freezeTime is longer than the failover time that publishers should see.
 const frozen = 20 * time.Second
 
-// trio are the servers.
 var trio = []string{"demo-0", "demo-1", "demo-2"}
 
 // BenchmarkUnderLoad restarts, kills and freezes servers of three while the ledger publishes with the options that are
@@ -52,8 +51,8 @@ func BenchmarkUnderLoad(b *testing.B) {
 	})
 }
 
-// measureRestarts has a change restart the servers, and compares how long that takes with what the servers themselves need.
-// Each round has clients of its own, which are spread over all servers: those of the round before are on two of them.
+// measureRestarts compares the duration of a rollout with the servers' own restart time. Each round uses new clients,
+// because a rollout leaves the old ones on only two servers.
 func (l *lab) measureRestarts(b *testing.B, program string) {
 	b.Helper()
 	var (
@@ -71,7 +70,7 @@ func (l *lab) measureRestarts(b *testing.B, program string) {
 	benchutil.Report(b, "gap-longest-ms", longest)
 }
 
-// measureGaps does something to each server in turn, and measures how long a publisher waited at most.
+// measureGaps disrupts each server in turn and reports the longest publish delay.
 func (l *lab) measureGaps(b *testing.B, program string, do func(server string)) {
 	b.Helper()
 	book := l.startLedger(program, strings.ReplaceAll(b.Name(), "/", "-"))
@@ -91,7 +90,7 @@ func (l *lab) measureGaps(b *testing.B, program string, do func(server string)) 
 	benchutil.Report(b, "gap-longest-ms", longest)
 }
 
-// restart changes the memory of demo and returns when the NatsCluster says that this is done.
+// restart changes the memory limit and waits for the rollout to finish.
 func (l *lab) restart(memory string) benchutil.Rolled {
 	l.Helper()
 	from := l.mark()
@@ -121,7 +120,7 @@ func (l *lab) restart(memory string) benchutil.Rolled {
 	return r
 }
 
-// whenCurrent is when a server that is started after the mark first says by itself that it is current.
+// whenCurrent waits until a server started after the mark passes /healthz, and returns that time.
 func (l *lab) whenCurrent(from mark, server string) time.Time {
 	ctx, cancel := context.WithTimeout(l.Context(), wait)
 	defer cancel()
@@ -140,7 +139,7 @@ func (l *lab) whenCurrent(from mark, server string) time.Time {
 	}
 }
 
-// happened says whether something has happened to the server after the mark.
+// happened reports whether the server has had an event of this kind since the mark.
 func (l *lab) happened(from mark, kind kubelet.EventKind, server string) bool {
 	return slices.ContainsFunc(l.since(from), func(event kubelet.Event) bool { return event.Kind == kind && event.Server == server })
 }
@@ -158,7 +157,7 @@ func healthy(ctx context.Context, address string) bool {
 	return response.StatusCode == http.StatusOK
 }
 
-// BenchmarkCreate counts what a new NatsCluster of three asks of the API server until it is Ready.
+// BenchmarkCreate counts the API requests needed until a new three-server cluster is Ready.
 func BenchmarkCreate(b *testing.B) {
 	l := newLab(b)
 	l.startKubelet()
@@ -175,7 +174,7 @@ func BenchmarkCreate(b *testing.B) {
 		requests, verbs := count.Take(), map[string]float64{}
 		took = append(took, time.Since(begin).Seconds())
 		for what, n := range requests {
-			if what.Verb != "watch" { // those of the controller's start, which are in the first round only
+			if what.Verb != "watch" { // watches belong to controller startup
 				verbs[what.Verb] += float64(n)
 				verbs["all"] += float64(n)
 			}

@@ -24,10 +24,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
-// crasher is a version whose nats-server ends at once, with an error.
+// crasher is a version whose binary exits immediately with an error.
 const crasher = "2.15.98"
 
-// startWithCrasher is start with that version too.
+// startWithCrasher is like start, with the crasher version available.
 func startWithCrasher(t *testing.T) *lab {
 	t.Helper()
 	l := newLab(t)
@@ -52,7 +52,7 @@ func (l *lab) image(server string) string {
 	return get(l, server, &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image
 }
 
-// untilProgress waits until the condition Progressing says that.
+// untilProgress waits until the Progressing message contains the text.
 func (l *lab) untilProgress(says string) {
 	l.Helper()
 	l.Eventually(func() string {
@@ -60,7 +60,7 @@ func (l *lab) untilProgress(says string) {
 	}).Should(gomega.ContainSubstring(says))
 }
 
-// untilJournalled waits until a server's step has been begun, and names it.
+// untilJournalled waits for a journalled step and returns its server.
 func (l *lab) untilJournalled() (server string) {
 	l.Helper()
 	l.Eventually(func() string { server = l.journalled(); return server }).ShouldNot(gomega.BeEmpty())
@@ -71,8 +71,8 @@ func ofVersion(version string) func(*v1beta1.NatsClusterSpec) {
 	return func(spec *v1beta1.NatsClusterSpec) { spec.Version = version }
 }
 
-// TestABadRevisionStaysWhereItIs: a revision that cannot start takes the first server down and no other, also while
-// another's Pod is deleted; and the corrected spec gets through to all.
+// A revision that cannot start reaches only one server, even if another Pod is deleted. A corrected spec then rolls
+// out.
 func TestABadRevisionStaysWhereItIs(t *testing.T) {
 	t.Parallel()
 	l := startWithCrasher(t)
@@ -93,8 +93,7 @@ func TestABadRevisionStaysWhereItIs(t *testing.T) {
 	l.untilAtRest("demo")
 }
 
-// TestAServerThatCannotStartIsCorrected: where no server, or not enough of them, can judge the others, the spec still gets
-// through to one that does not run.
+// A corrected spec reaches a crashing server even without quorum.
 func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 	for name, replicas := range map[string]int32{"one": 1, "two": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -120,13 +119,12 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 	})
 }
 
-// TestScaledToNothing: a StatefulSet that somebody scaled to zero is put back.
 func TestScaledToNothing(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
 	l.untilAtRest("demo")
-	l.stopControllers() // so that the server is gone before anybody puts it back
+	l.stopControllers() // let the server stop before the controller reacts
 	l.editAs("kubectl-scale", get(l, "demo-2", &appsv1.StatefulSet{}), func(o client.Object) {
 		o.(*appsv1.StatefulSet).Spec.Replicas = new(int32(0))
 	})
@@ -139,8 +137,7 @@ func TestScaledToNothing(t *testing.T) {
 	}
 }
 
-// TestALostLabel: a StatefulSet that has lost its labels is not taken for one that has to be made. It gets them back, and no
-// template past a closed gate.
+// An unlabelled StatefulSet gets its labels back. It is not treated as missing, which would bypass the gates.
 func TestALostLabel(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -157,7 +154,7 @@ func TestALostLabel(t *testing.T) {
 	l.untilAtRest("demo")
 }
 
-// TestTwoRemovals: a server is not removed while the one before it is still shutting down.
+// A server is not removed while the previous one is still shutting down.
 func TestTwoRemovals(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -175,7 +172,6 @@ func TestTwoRemovals(t *testing.T) {
 	}
 }
 
-// TestEditedConfigurations: a configuration that somebody edits is put back, whatever was done to it.
 func TestEditedConfigurations(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -190,8 +186,8 @@ func TestEditedConfigurations(t *testing.T) {
 	}
 }
 
-// A server that ends by itself while its configuration is edited, and the rollout held, starts with the edit. That is put back, and the server
-// with it, though the edit names the very revision that it was.
+// A server that crashes during a paused rollout starts with a manually edited ConfigMap. The controller restores the
+// ConfigMap and restarts the server, although the edit kept the revision.
 func TestAServerStartedWithAnEdit(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -217,7 +213,7 @@ func TestAServerStartedWithAnEdit(t *testing.T) {
 	}
 }
 
-// edits are what a person may do to a configuration.
+// edits returns manual changes to a configuration.
 func edits() map[string]func(string) string {
 	change := func(how func(map[string]any)) func(string) string {
 		return func(was string) string {
@@ -234,12 +230,12 @@ func edits() map[string]func(string) string {
 		}
 	}
 	return map[string]func(string) string{
-		"a limit":             change(func(c map[string]any) { c["max_payload"] = 1 }),
-		"a smaller limit":     change(func(c map[string]any) { c["max_payload"] = 1 << 19 }),
-		"no JetStream":        change(func(c map[string]any) { delete(c, "jetstream") }),
-		"no routes":           change(func(c map[string]any) { delete(c, "cluster") }),
-		"a key without end":   change(func(c map[string]any) { c[strings.Repeat("x", 1100)] = 1 }),
-		"no configuration":    func(string) string { return "" },
-		"nothing that parses": func(was string) string { return was[1:] },
+		"a limit":          change(func(c map[string]any) { c["max_payload"] = 1 }),
+		"a smaller limit":  change(func(c map[string]any) { c["max_payload"] = 1 << 19 }),
+		"no JetStream":     change(func(c map[string]any) { delete(c, "jetstream") }),
+		"no routes":        change(func(c map[string]any) { delete(c, "cluster") }),
+		"very long key":    change(func(c map[string]any) { c[strings.Repeat("x", 1100)] = 1 }),
+		"no configuration": func(string) string { return "" },
+		"invalid JSON":     func(was string) string { return was[1:] },
 	}
 }

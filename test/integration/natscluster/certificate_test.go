@@ -29,7 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
-// selfSigned is a Secret with a certificate for the host, and what a client trusts it by.
+// selfSigned returns a TLS Secret for host and a pool that trusts it.
 func selfSigned(t *testing.T, name, host string) (*corev1.Secret, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -60,7 +60,7 @@ func selfSigned(t *testing.T, name, host string) (*corev1.Secret, *x509.CertPool
 	return secret, pool
 }
 
-// serves fails unless each server shows clients a certificate that the pool trusts.
+// serves checks that each server presents a certificate that the pool trusts.
 func (l *lab) serves(pool *x509.CertPool, host string, servers ...string) {
 	l.Helper()
 	for _, server := range servers {
@@ -74,7 +74,7 @@ func (l *lab) serves(pool *x509.CertPool, host string, servers ...string) {
 	}
 }
 
-// poke has the controller look again, as any change of an object of its own does.
+// poke triggers a reconcile by annotating a Service.
 func (l *lab) poke(service string) {
 	l.Helper()
 	body := []byte(`{"metadata":{"annotations":{"poked":"` + time.Now().Format(time.RFC3339Nano) + `"}}}`)
@@ -84,7 +84,7 @@ func (l *lab) poke(service string) {
 	}
 }
 
-// TestClientCertificate waits for a named certificate, twice, and brings a renewed one to the servers.
+// The controller waits for a missing certificate Secret, before and after creation, and rolls out a renewed one.
 func TestClientCertificate(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -129,7 +129,7 @@ func TestClientCertificate(t *testing.T) {
 	if err := l.client.Update(t.Context(), live); err != nil {
 		t.Fatal(err)
 	}
-	// Nobody tells the controller: it reads the Secret again by itself.
+	// Secrets are not watched, so this relies on the periodic resync.
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(3))
 	cluster = l.untilAtRest("relay")
 	l.oneAtATime(from)
@@ -140,8 +140,8 @@ func TestClientCertificate(t *testing.T) {
 	}
 }
 
-// TestRouteCertificate renews the certificate that the controller keeps itself when a third of its life is left. The
-// controller's clock begins in the past: nats-server's cannot be moved, and has to find both certificates valid.
+// The route certificate is renewed when a third of its lifetime remains. The controller's clock starts in the past,
+// because nats-server uses real time and must accept both certificates.
 func TestRouteCertificate(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -155,10 +155,10 @@ func TestRouteCertificate(t *testing.T) {
 	leaf, authority := get(l, "demo-routes-tls", &corev1.Secret{}), get(l, "demo-routes-ca", &corev1.Secret{})
 	from, before := l.mark(), l.processes()
 
-	clock.SetTime(now.Add(-2 * day)) // 242 days after its issue: due is what has 243 days and a third behind it
+	clock.SetTime(now.Add(-2 * day)) // day 242; renewal is due on day 243.3
 	writes := l.watchWrites(written()...)
 	l.poke("demo")
-	// A spec that changes nothing for the servers, so that a pass at the new time is seen.
+	// A no-op spec change proves that a reconcile ran at the new time.
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Exporter.Enabled = new(true) })
 	l.untilAtRest("demo")
 	for _, write := range writes() {
@@ -185,7 +185,7 @@ func TestRouteCertificate(t *testing.T) {
 	}
 }
 
-// newAuthority is valid for a year back, as the controller's clock may be.
+// newAuthority returns a CA backdated by a year, since the controller's clock may be in the past.
 func newAuthority(t *testing.T) *testca.Authority {
 	t.Helper()
 	now := time.Now()
@@ -196,7 +196,7 @@ func newAuthority(t *testing.T) *testca.Authority {
 	return ca
 }
 
-// pair is what a Secret holds of a new certificate for the host.
+// pair issues a certificate for host as Secret data.
 func pair(t *testing.T, ca *testca.Authority, host string, life time.Duration) map[string][]byte {
 	t.Helper()
 	now := time.Now()
@@ -213,7 +213,6 @@ func tlsSecret(name string, data map[string][]byte) *corev1.Secret {
 	return secret
 }
 
-// replaceSecret is a user who puts another certificate in place.
 func (l *lab) replaceSecret(name string, data map[string][]byte) {
 	l.Helper()
 	live := get(l, name, &corev1.Secret{})
@@ -223,7 +222,7 @@ func (l *lab) replaceSecret(name string, data map[string][]byte) {
 	}
 }
 
-// TestRenewedCertificatesAreLoaded: with a system user neither listener's certificate costs a restart.
+// With system credentials, both certificates are renewed without a restart.
 func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -250,7 +249,7 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 			shown = raw[0]
 			return nil
 		}}
-		// Nobody is let in without credentials, and everybody is shown the certificate.
+		// Authentication fails, but only after the TLS handshake.
 		if connection, err := nats.Connect(strings.Replace(l.clientURL(server), "nats://", "tls://", 1), nats.Secure(config), nats.Timeout(10*time.Second)); err == nil {
 			connection.Close()
 		}
@@ -268,8 +267,7 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	}
 }
 
-// TestRoutesOfAnUnrelatedAuthority: without JetStream nothing but the routes themselves tells that the first restarted server
-// is cut off, and the rollout waits there.
+// Without JetStream, only the route count shows that the first restarted server is isolated. The rollout stops there.
 func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
 	t.Parallel()
 	l := start(t)

@@ -22,12 +22,12 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// newReaper makes what ends the controllers of a change; ends are the endings that are due at a call.
+// newInjector returns a crash injector. ends selects the crash points for each call.
 func newReaper(change string, ends func(c crashinject.Call, server string) []crashinject.Ending) *crashinject.Reaper {
 	return crashinject.New(crashinject.Options{Change: change, Ends: ends, Part: serverUnderWay})
 }
 
-// serverUnderWay is the server whose step a status is about to say is under way.
+// currentServer extracts status.rollout.current from a request body.
 func serverUnderWay(_ string, body []byte) (string, bool) {
 	var cluster v1beta1.NatsCluster
 	if json.Unmarshal(body, &cluster) != nil {
@@ -39,16 +39,16 @@ func serverUnderWay(_ string, body []byte) (string, bool) {
 	return cluster.Status.Rollout.Current, true
 }
 
-// victim is one controller in a reaper's hands.
+// victim is a controller instance under crash injection.
 type victim struct {
 	*crashinject.Victim
 	mu  sync.Mutex
-	ids map[string]string // of the processes that have answered, and their servers
+	ids map[string]string // server names by process ID
 }
 
 func victimOf(v *crashinject.Victim) *victim { return &victim{Victim: v, ids: map[string]string{}} }
 
-// asked is a connection of a victim to a system account.
+// crashingSystem passes system account requests through the crash injector.
 type asked struct {
 	clustercontroller.System
 	*victim
@@ -84,7 +84,7 @@ func (v *victim) system(accounts clustercontroller.SystemAccounts) clustercontro
 	}
 }
 
-// start begins a controller in the reaper's hands, with a fault or without.
+// start runs the controller with an optional seeded fault.
 func (v *victim) start(l *lab, with fault) (stop func()) {
 	return l.startController(controllerOptions{
 		monitor: closed{}, api: with.api,
@@ -95,8 +95,8 @@ func (v *victim) start(l *lab, with fault) (stop func()) {
 	})
 }
 
-// through has controllers bring a change about, each ended at the first call at which none was ended before, until one goes
-// through without that. It says how many ended.
+// applyWithCrashes applies a spec change, crashing each controller at the first untested call until one finishes. It
+// returns the number of crashes.
 func through(l *lab, r *crashinject.Reaper, change string, how func(*v1beta1.NatsClusterSpec)) (ended int) {
 	l.Helper()
 	r.Begin(change)
@@ -104,7 +104,7 @@ func through(l *lab, r *crashinject.Reaper, change string, how func(*v1beta1.Nat
 	return r.Through(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, fault{}) }, l.restsUnless)
 }
 
-// restsUnless waits until the NatsCluster is at rest, or the controller is dead.
+// waitSteadyOrDead waits until the cluster is in steady state or the controller has crashed.
 func (l *lab) restsUnless(dead <-chan struct{}) {
 	l.Eventually(func() bool {
 		select {
@@ -115,13 +115,12 @@ func (l *lab) restsUnless(dead <-chan struct{}) {
 		seen := l.cluster("demo")
 		return seen.Status.ObservedGeneration == seen.Generation && steadystate.Holds(seen)
 	}).Should(gomega.BeTrue(), func() string {
-		return "the controller lives, and nothing comes to rest: " + conditionsOf(l.cluster("demo"))
+		return "the controller is running but has not converged: " + conditionsOf(l.cluster("demo"))
 	})
 }
 
-// TestKilledAtEveryCall goes through reloads and rolling restarts, over and over, and ends the controller before and after
-// every call that it makes, until each has had its two crashes, or the one of them that is in the sample. After each, another controller
-// goes on from there. A reload leaves every process as it is, and of the restarts there is never more than one at a time.
+// Repeats reloads and rolling restarts until the controller has crashed before and after every call, or at one sampled
+// point per call. A new controller resumes each time. Reloads must not restart a server, and restarts must not overlap.
 func TestKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -157,19 +156,19 @@ func TestKilledAtEveryCall(t *testing.T) {
 	fmt.Printf("%d calls, %d crashes, %d violations\n", calls, fired, len(violations))
 }
 
-// What a change is brought about by.
+// The kinds of change under test.
 const (
 	reloading  = "reload"
 	restarting = "restart"
 )
 
-// all says that each call has had the crashes that are due at it.
+// allInjected reports whether every planned crash has happened.
 func all(r *crashinject.Reaper) bool {
 	calls, due, fired := r.Count()
 	return calls > 0 && fired == due
 }
 
-// complete fails unless each call has had the crashes that are due at it, and a reload and a restart of each server were among them.
+// checkCoverage checks that every planned crash happened, including in a reload and a restart of each server.
 func complete(t *testing.T, r *crashinject.Reaper, servers []string) {
 	t.Helper()
 	if calls, due, fired := r.Count(); fired != due {

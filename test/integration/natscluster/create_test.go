@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-// withJetStream is the quickstart's NatsCluster.
+// withJetStream returns the quickstart NatsCluster.
 func withJetStream(name string, replicas int32) *v1beta1.NatsCluster {
 	cluster := plain(name, replicas)
 	cluster.Spec.JetStream = &v1beta1.JetStream{VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{
@@ -32,7 +32,7 @@ func withJetStream(name string, replicas int32) *v1beta1.NatsCluster {
 	return cluster
 }
 
-// plain is a NatsCluster without JetStream.
+// plain returns a NatsCluster without JetStream.
 func plain(name string, replicas int32) *v1beta1.NatsCluster {
 	return &v1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -43,8 +43,8 @@ func plain(name string, replicas int32) *v1beta1.NatsCluster {
 	}
 }
 
-// TestCreate is the quickstart, by a controller for all namespaces. At its end another controller takes over, and
-// neither it nor anybody else writes anything.
+// TestCreate runs the quickstart with a cluster-wide controller, then checks that a replacement controller writes
+// nothing.
 func TestCreate(t *testing.T) {
 	l := newLab(t)
 	l.startKubelet()
@@ -83,10 +83,10 @@ func TestCreate(t *testing.T) {
 	stop()
 	asked := &counting{next: &http.Transport{}}
 	l.startController(controllerOptions{everywhere: true, monitor: &monitorapi.Client{HTTP: &http.Client{Transport: asked}}})
-	l.Eventually(asked.requests.Load).Should(gomega.BeNumerically(">=", 6), "no pass of the second controller")
+	l.Eventually(asked.requests.Load).Should(gomega.BeNumerically(">=", 6), "the second controller did not reconcile")
 	<-rest
 	if found := writes(); len(found) > 0 {
-		t.Errorf("written at rest: %v", found)
+		t.Errorf("written in steady state: %v", found)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
-// gone says that there is no NatsCluster of that name.
+// gone returns a check that the named NatsCluster no longer exists.
 func (l *lab) gone(name string) func() bool {
 	return func() bool {
 		err := l.client.Get(l.Context(), key(l, name), &v1beta1.NatsCluster{})
@@ -26,7 +26,7 @@ func (l *lab) gone(name string) func() bool {
 	}
 }
 
-// forceDelete deletes a NatsCluster, whatever is on it.
+// forceDelete deletes a NatsCluster regardless of its streams.
 func (l *lab) forceDelete(name string) {
 	l.Helper()
 	l.edit(l.cluster(name), func(o client.Object) {
@@ -35,7 +35,7 @@ func (l *lab) forceDelete(name string) {
 	l.delete(l.cluster(name))
 }
 
-// TestDeletionGuard: a NatsCluster with a stream stays, and runs, until the stream is gone; silence is no empty answer.
+// A deleted cluster keeps running while it has a stream or an unresponsive server.
 func TestDeletionGuard(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -47,13 +47,13 @@ func TestDeletionGuard(t *testing.T) {
 	if err := l.client.Delete(t.Context(), l.cluster("demo")); err != nil {
 		t.Fatal(err)
 	}
-	held := l.until("demo", "held", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
-	want := "1 stream is on NATS cluster demo: $G/KEEP; move or delete them, or let it go all the same with: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
+	held := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
+	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To delete the cluster anyway, run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
 	if diff := cmp.Diff(want, condition(held, v1beta1.ConditionDeleting).Message); diff != "" {
 		t.Error(diff)
 	}
 
-	// Deleting the stream takes its leader and that of the meta group.
+	// Deleting the stream needs both its leader and the meta leader.
 	js, end := connect(t, l.clientURL("demo-0", "demo-1", "demo-2"))
 	stream, err := js.Stream(t.Context(), "KEEP")
 	end()
@@ -77,7 +77,7 @@ func TestDeletionGuard(t *testing.T) {
 	l.Eventually(l.gone("demo")).Should(gomega.BeTrue())
 }
 
-// TestDeletionWithoutData: what holds no stream, has never been up, or is given up by its owner, goes at once.
+// Deletion is immediate if the cluster has no streams, never ran, or is force-deleted.
 func TestDeletionWithoutData(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -100,7 +100,7 @@ func TestDeletionWithoutData(t *testing.T) {
 	l.forceDelete("full")
 }
 
-// TestDeletionInTheForeground: Kubernetes would stop the servers before it asks whether they may go. It is refused, unless a person gives the streams up.
+// Foreground deletion would stop the servers despite the finalizer, so it is denied unless force-delete is set.
 func TestDeletionInTheForeground(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -123,7 +123,7 @@ func TestDeletionInTheForeground(t *testing.T) {
 	}
 }
 
-// TestHeldAndGoingOn: to move streams off may take weeks. Meanwhile the spec can be corrected.
+// Spec changes still apply while deletion is blocked.
 func TestHeldAndGoingOn(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -133,14 +133,14 @@ func TestHeldAndGoingOn(t *testing.T) {
 	if err := l.client.Delete(t.Context(), l.cluster("demo")); err != nil {
 		t.Fatal(err)
 	}
-	l.until("demo", "held", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
+	l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	l.edit(l.cluster("demo"), func(o client.Object) {
 		o.(*v1beta1.NatsCluster).Spec.ServerTags = map[string]string{"a": "b"}
 	})
 	l.until("demo", "restarted", func(c *v1beta1.NatsCluster) bool {
 		return condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonRollingRestart
 	})
-	l.until("demo", "changed, and still held", func(c *v1beta1.NatsCluster) bool {
+	l.until("demo", "changed, and still blocked", func(c *v1beta1.NatsCluster) bool {
 		return c.Status.ObservedGeneration == c.Generation && condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonUpToDate &&
 			condition(c, v1beta1.ConditionDeleting).Reason == v1beta1.ReasonJetStreamDataRemains
 	})

@@ -28,7 +28,7 @@ func withMemory(limit string) func(*v1beta1.NatsClusterSpec) {
 	}
 }
 
-// TestServersThatFail has servers end, and stand still, at rest and in the middle of a rollout.
+// Servers crash and freeze, in steady state and during a rollout.
 func TestServersThatFail(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -39,7 +39,7 @@ func TestServersThatFail(t *testing.T) {
 	l.failInARollout(from, leader)
 }
 
-// failAtRest has demo-1 end, and then stand still: nothing is stopped by anybody. It returns who leads after that.
+// failInSteadyState kills and then freezes demo-1, checks that no server is restarted, and returns the meta leader.
 func (l *lab) failAtRest(from mark) (leader string) {
 	l.Helper()
 	before := l.processes()
@@ -63,7 +63,7 @@ func (l *lab) failAtRest(from mark) (leader string) {
 	return leader
 }
 
-// failInARollout restarts the first of the two servers that do not lead, and the second stands still meanwhile.
+// failDuringRollout freezes one follower while the other restarts.
 func (l *lab) failInARollout(from mark, leader string) {
 	l.Helper()
 	followers := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(server string) bool { return server == leader })
@@ -71,7 +71,7 @@ func (l *lab) failInARollout(from mark, leader string) {
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.Equal(followers[:1]))
 	thaw := l.kubelet.Freeze(followers[1] + "-0")
 	l.Eventually(func() bool { return l.readySince(from, followers[0]) }).Should(gomega.BeTrue(), "%s is back", followers[0])
-	held := l.until("demo", "held by the gate", func(cluster *v1beta1.NatsCluster) bool {
+	held := l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonRollingRestart && strings.Contains(c.Message, "waiting for Settled: "+followers[1]+" does not answer") &&
 			*cluster.Status.ReadyReplicas == 2
@@ -80,7 +80,7 @@ func (l *lab) failInARollout(from mark, leader string) {
 		l.Errorf("%+v", held.Status.Rollout)
 	}
 	if diff := cmp.Diff(followers[:1], l.stops(from)); diff != "" {
-		l.Errorf("stopped while %s stands still: %s", followers[1], diff)
+		l.Errorf("stopped while %s is frozen: %s", followers[1], diff)
 	}
 	thaw()
 	cluster := l.untilAtRest("demo")
@@ -89,7 +89,7 @@ func (l *lab) failInARollout(from mark, leader string) {
 	}
 }
 
-// readySince says that a server became ready after it was stopped.
+// readySince reports whether the server was stopped and became ready again after the mark.
 func (l *lab) readySince(m mark, server string) bool {
 	stopped := false
 	for _, event := range l.since(m) {
@@ -103,7 +103,7 @@ func (l *lab) readySince(m mark, server string) bool {
 	return false
 }
 
-// TestADiskIsLost gives a server an empty disk, as a person does whose disk is gone: it gets from the others what they have.
+// A server with an emptied volume recovers its data from its peers.
 func TestADiskIsLost(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -119,7 +119,7 @@ func TestADiskIsLost(t *testing.T) {
 	kept(t, l.clientURL("demo-1"))
 }
 
-// TestTwoControllers has two at work on the same NatsCluster, both convinced that they lead.
+// Two controllers that both act as leader still restart one server at a time.
 func TestTwoControllers(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -141,7 +141,7 @@ func TestTwoControllers(t *testing.T) {
 	}
 }
 
-// TestEdits has a user change what is the controller's, and lose the status of a rollout that is under way.
+// The controller reverts manual edits and survives losing its status during a rollout.
 func TestEdits(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -179,7 +179,7 @@ func TestEdits(t *testing.T) {
 	l.Eventually(func() error {
 		cluster := l.cluster("demo")
 		cluster.Status = v1beta1.NatsClusterStatus{}
-		return l.client.Status().Update(t.Context(), cluster, user) // until no other write comes in between
+		return l.client.Status().Update(t.Context(), cluster, user) // retried on conflict
 	}).Should(gomega.Succeed())
 	cluster := l.untilAtRest("demo")
 	l.oneAtATime(from)

@@ -1,3 +1,3 @@
-// Package natscluster tests the cluster controller as it is shipped: in the test's own process, under exactly the
-// shipped role, against a real API server and real nats-server processes. Only the kubelets are simulated.
+// Package natscluster tests the cluster controller in-process, under the chart's RBAC role, against a real API server
+// and real nats-server processes. Only the kubelet is simulated.
 package natscluster

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// inTheWay are objects of somebody else, one of each kind that a NatsCluster demo needs, by what they are called in
-// a message. Some look like ours, down to the label that our cache is narrowed by.
+// foreignObjects returns objects whose names collide with those of the NatsCluster demo, keyed by "Kind name". Some
+// also carry the cluster label.
 func inTheWay() map[string]client.Object {
 	selector := metav1.LabelSelector{MatchLabels: map[string]string{"app": "other"}}
 	pod := corev1.PodTemplateSpec{
@@ -50,8 +50,7 @@ func inTheWay() map[string]client.Object {
 	return objects
 }
 
-// TestForeignObjects has every name taken but some: each is named, none is touched, and no server comes into being
-// beside them. When they are gone, the NatsCluster does.
+// Every name collision is reported, no foreign object is modified, and no server is created until they are deleted.
 func TestForeignObjects(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -73,7 +72,7 @@ func TestForeignObjects(t *testing.T) {
 		}
 	}
 	if diff := cmp.Diff(created, versionsOf(l, objects)); diff != "" {
-		t.Errorf("somebody else's objects were written:\n%s", diff)
+		t.Errorf("foreign objects were modified:\n%s", diff)
 	}
 	var sets appsv1.StatefulSetList
 	if err := l.client.List(t.Context(), &sets, client.InNamespace(l.namespace)); err != nil || len(sets.Items) != 1 {
@@ -86,7 +85,7 @@ func TestForeignObjects(t *testing.T) {
 	l.untilAtRest("demo")
 }
 
-// versionsOf tells the objects apart from what somebody wrote to them since. A status belongs to others.
+// versionsOf fingerprints each object by its UID and managed fields, ignoring status.
 func versionsOf(l *lab, objects map[string]client.Object) map[string]string {
 	l.Helper()
 	found := map[string]string{}

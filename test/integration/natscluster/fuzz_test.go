@@ -18,13 +18,11 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// seed is what the specs are made from: the same every time.
+// seed makes the generated specs reproducible.
 const seed = 20261129
 
-// TestRandomSpecs hands specs to the API server that a person, or a program, might get wrong. One that is refused has
-// its field named. One that is accepted either brings its servers' objects into being, or the NatsCluster says which
-// field is in the way. In the end one good NatsCluster is looked after like any other: nobody's spec is in another's
-// way.
+// Submits random, often invalid specs. A rejection must name the field. An accepted spec must create servers or report
+// the offending field. A valid cluster must be reconciled regardless of the others.
 func TestRandomSpecs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -37,10 +35,10 @@ func TestRandomSpecs(t *testing.T) {
 	l.create(plain("good", 1))
 	l.Eventually(func() error {
 		return l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "good-0"}, &appsv1.StatefulSet{})
-	}).Should(gomega.Succeed(), "another's spec is in the way")
+	}).Should(gomega.Succeed(), "an invalid cluster blocks a valid one")
 	count := map[string]int{}
 	for name, sent := range accepted {
-		cluster := l.until(name, "looked at", func(*v1beta1.NatsCluster) bool { return true })
+		cluster := l.until(name, "reconciled", func(*v1beta1.NatsCluster) bool { return true })
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		count[c.Reason]++
 		if c.Reason == v1beta1.ReasonCreating {
@@ -49,7 +47,7 @@ func TestRandomSpecs(t *testing.T) {
 			}
 			continue
 		}
-		// Of a refusal by the API server, and of a hold, the field; of a wait the Secret.
+		// Errors must name a field, and waits must name a Secret.
 		word, known := map[string]string{
 			v1beta1.ReasonReconcileFailed: "spec.", v1beta1.ReasonUnsupportedSpec: "spec.",
 			v1beta1.ReasonClientCertificateNotReady: "Secret ", v1beta1.ReasonRouteCertificateNotReady: "Secret ",
@@ -61,7 +59,7 @@ func TestRandomSpecs(t *testing.T) {
 	specfuzz.Fair(t, len(accepted), count[v1beta1.ReasonUnsupportedSpec], count[v1beta1.ReasonReconcileFailed])
 }
 
-// TestUnreadableQuantity keeps out what the controller's client could not read: it would see no NatsCluster at all.
+// The schema rejects quantities that the client cannot decode, since one would break listing all NatsClusters.
 func TestUnreadableQuantity(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -77,7 +75,7 @@ func TestUnreadableQuantity(t *testing.T) {
 	}
 }
 
-// specDice make specs.
+// specGenerator generates random specs.
 type specDice struct{ specfuzz.Dice }
 
 func (d specDice) labels() any { return d.Labels(v1beta1.LabelCluster) }
@@ -164,7 +162,7 @@ func (d specDice) podTemplate() any {
 	return template
 }
 
-// json is an object of any shape, with words that mean something to a Pod among others.
+// json returns a random object that mixes Pod field names with other strings.
 func (d specDice) json(depth int) any {
 	words := []any{"containers", "name", "nats", "image", "$patch", "delete", "replace", "$setElementOrder/containers", "volumes", "env", "affinity", "", "\u0000", "ß", "metadata"}
 	object := map[string]any{}

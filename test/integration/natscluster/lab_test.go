@@ -41,15 +41,15 @@ import (
 func TestMain(m *testing.M) { env.Parallel(m, 7) }
 
 const (
-	// wait bounds whatever has to happen, on a machine that has much else to do.
+	// wait is the timeout for any expected change, generous enough for a busy host.
 	wait = 4 * time.Minute
-	// version is the nats-server that runs where a test is not about versions.
+	// version is the default nats-server version.
 	version = "2.15.3"
-	// controllerNamespace is where the controller believes that it runs.
+	// controllerNamespace is the value of Reconciler.Namespace.
 	controllerNamespace = "holdfast"
 )
 
-// A lab is a namespace of the test's own with everything that looks after it.
+// lab is a test's own namespace with its controller and simulated kubelet.
 type lab struct {
 	testing.TB
 	*gomega.WithT
@@ -58,11 +58,11 @@ type lab struct {
 	namespace string
 	kubelet   *kubelet.Kubelet
 	versions  *versions
-	// stopControllers ends the controller that a lab was started with.
+	// stopControllers stops the controller that start launched.
 	stopControllers func()
 }
 
-// newLab makes a lab without a controller.
+// newLab returns a lab without a controller.
 func newLab(tb testing.TB) *lab {
 	tb.Helper()
 	l := &lab{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
@@ -74,7 +74,7 @@ func newLab(tb testing.TB) *lab {
 	return l
 }
 
-// start makes a lab with real servers and the controller, which sees the lab's namespace alone.
+// start returns a lab with real servers and a controller that watches only the lab's namespace.
 func start(tb testing.TB) *lab {
 	tb.Helper()
 	l := newLab(tb)
@@ -87,11 +87,11 @@ func (l *lab) startKubelet() {
 	l.kubelet = kubelet.Start(l.TB, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: kubelet.ServersFromEnv(l.TB)})
 }
 
-// controllerOptions are what a test may change about the controller.
+// controllerOptions customizes the controller under test.
 type controllerOptions struct {
-	// everywhere gives it a ClusterRole and all namespaces: not for a test that others run beside.
+	// everywhere watches all namespaces with a ClusterRole. Parallel tests must not use it.
 	everywhere bool
-	// also is a namespace that it looks after besides the lab's.
+	// also is an additional namespace to watch.
 	also string
 	// monitor, clock and transport replace the real ones.
 	monitor   settled.MonitorAPI
@@ -136,7 +136,7 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 	}
 }
 
-// reconciler is the shipped one, with what a test has put in place of its parts.
+// reconciler builds the production reconciler with the test's overrides.
 func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clustercontroller.Reconciler {
 	reconciler := &clustercontroller.Reconciler{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: o.monitor, Clock: o.clock,
@@ -161,7 +161,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 	return reconciler
 }
 
-// speaksOfTheLastSpec holds the statuses that a test leaves behind to their first duty.
+// checkObservedGeneration waits until every NatsCluster's status reflects its latest spec.
 func (l *lab) speaksOfTheLastSpec() {
 	l.Eventually(func(g gomega.Gomega) {
 		var list v1beta1.NatsClusterList
@@ -172,7 +172,7 @@ func (l *lab) speaksOfTheLastSpec() {
 	}).Should(gomega.Succeed())
 }
 
-// shippedUser has the rights of the chart's ServiceAccount and no other.
+// shippedUser returns a user with exactly the RBAC permissions of the chart's ServiceAccount.
 func (l *lab) shippedUser(o controllerOptions) (config *rest.Config, namespaces []string) {
 	l.Helper()
 	rules, _ := env.ShippedRules(l.TB, "holdfast-nats")
@@ -221,7 +221,7 @@ func (l *lab) change(name string, how func(*v1beta1.NatsClusterSpec)) {
 	}
 }
 
-// delete deletes an object and waits until it is gone. A controller may have made another one of the name by then.
+// delete deletes an object and waits until it is gone or has been recreated.
 func (l *lab) delete(object client.Object) {
 	l.Helper()
 	uid := object.GetUID()
@@ -231,10 +231,10 @@ func (l *lab) delete(object client.Object) {
 	l.Eventually(func() bool {
 		err := l.client.Get(l.Context(), client.ObjectKeyFromObject(object), object)
 		return apierrors.IsNotFound(err) || err == nil && uid != "" && object.GetUID() != uid
-	}).Should(gomega.BeTrue(), object.GetName()+" goes")
+	}).Should(gomega.BeTrue(), object.GetName()+" is deleted")
 }
 
-// until waits for a state of a NatsCluster that speaks of its present spec.
+// until waits for an up-to-date status that satisfies holds.
 func (l *lab) until(name, what string, holds func(*v1beta1.NatsCluster) bool) *v1beta1.NatsCluster {
 	l.Helper()
 	var seen *v1beta1.NatsCluster
@@ -260,17 +260,17 @@ func condition(cluster *v1beta1.NatsCluster, kind string) metav1.Condition {
 	return metav1.Condition{}
 }
 
-// reason says that a condition has that reason.
+// reason returns a check that the condition has the given reason.
 func reason(kind, reason string) func(*v1beta1.NatsCluster) bool {
 	return func(cluster *v1beta1.NatsCluster) bool { return condition(cluster, kind).Reason == reason }
 }
 
 func (l *lab) untilAtRest(name string) *v1beta1.NatsCluster {
 	l.Helper()
-	return l.until(name, "at rest", steadystate.Holds)
+	return l.until(name, "in steady state", steadystate.Holds)
 }
 
-// servers are the names of a NatsCluster's servers that status lists.
+// servers returns the sorted server names in status.
 func servers(cluster *v1beta1.NatsCluster) []string {
 	var names []string
 	for _, server := range cluster.Status.Servers {
@@ -280,7 +280,7 @@ func servers(cluster *v1beta1.NatsCluster) []string {
 	return names
 }
 
-// untilMeshed waits for every route between these servers, all of a NATS cluster.
+// untilMeshed waits until the servers form a full route mesh.
 func (l *lab) untilMeshed(servers ...string) {
 	l.Helper()
 	l.Eventually(func() bool {
@@ -292,7 +292,7 @@ func (l *lab) untilMeshed(servers ...string) {
 	}).Should(gomega.BeTrue(), "every route is there")
 }
 
-// clientURL are the URLs of the clients' ports of Pods that run.
+// clientURL returns the comma-separated client URLs of the running servers.
 func (l *lab) clientURL(servers ...string) string {
 	var urls []string
 	for _, server := range servers {

@@ -16,21 +16,21 @@ import (
 	"github.com/onsi/gomega"
 )
 
-// A book is the ledger (test/ledger), as a process: it publishes, and knows what was acknowledged.
+// ledgerProcess runs test/ledger, which publishes messages and records their acknowledgements.
 type book struct {
 	l    *lab
 	base string
 	stop func()
 }
 
-// ledgerReport is what is read of the ledger's report.
+// ledgerReport holds the report fields that the benchmarks use.
 type ledgerReport struct {
 	OK      bool
 	Reasons []string
 	Changes []change
 }
 
-// change is what the ledger counted between a mark and its end.
+// change holds the measurements for one marked interval.
 type change struct {
 	Gaps gaps
 }
@@ -38,7 +38,7 @@ type change struct {
 // gaps are the times between two acknowledgements of a stream.
 type gaps struct{ LongestMillis, P99Millis float64 }
 
-// buildLedger is the path of the ledger's program.
+// buildLedger compiles the ledger and returns its path.
 func (l *lab) buildLedger() string {
 	l.Helper()
 	program := filepath.Join(l.TempDir(), "ledger")
@@ -49,8 +49,8 @@ func (l *lab) buildLedger() string {
 	return program
 }
 
-// startLedger runs the ledger on the servers of demo until it has finished. It returns when every stream had its first
-// acknowledgement. So many streams that hardly a server has no client.
+// startLedger starts the ledger and waits for the first acknowledgement on every stream. With eleven streams, each
+// server is very likely to have a client.
 func (l *lab) startLedger(program, name string) *book {
 	l.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(l.TB, 1)[0])
@@ -76,7 +76,7 @@ func (l *lab) startLedger(program, name string) *book {
 	return b
 }
 
-// during marks what happens while do runs, and gives what the ledger counted meanwhile.
+// during returns the acknowledgement gaps measured while do runs.
 func (b *book) during(name string, do func()) gaps {
 	b.l.Helper()
 	b.must(b.ask(http.MethodPost, "/mark?name="+url.QueryEscape(name), nil))
@@ -87,14 +87,14 @@ func (b *book) during(name string, do func()) gaps {
 	return so.Changes[len(so.Changes)-1].Gaps
 }
 
-// finish ends the ledger, and fails unless everything that was acknowledged is there.
+// finish stops the ledger and fails if an acknowledged message was lost.
 func (b *book) finish() {
 	b.l.Helper()
 	var last ledgerReport
 	b.must(b.ask(http.MethodPost, "/finish", &last))
 	b.stop()
 	if !last.OK {
-		b.l.Fatalf("the ledger is not content: %v", last.Reasons)
+		b.l.Fatalf("ledger verification failed: %v", last.Reasons)
 	}
 }
 

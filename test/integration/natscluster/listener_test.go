@@ -14,8 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// TestEncryptionComesAndGoes: with a system user the controller reaches servers over the very port that the change is about. Each listens as
-// it did until it is restarted.
+// With system credentials, the controller connects to the client port while TLS is being turned on or off on it.
 func TestEncryptionComesAndGoes(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
@@ -25,17 +24,17 @@ func TestEncryptionComesAndGoes(t *testing.T) {
 		l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.TLS = listener })
 		cluster := l.untilAtRest("demo")
 		if encrypted := strings.HasPrefix(cluster.Status.Endpoints.Client, "tls://"); encrypted != (listener != nil) {
-			t.Errorf("clients are told %s", cluster.Status.Endpoints.Client)
+			t.Errorf("client endpoint is %s", cluster.Status.Endpoints.Client)
 		}
 		if stops := l.stops(from); len(stops) != 3 {
-			t.Errorf("restarted were %v", stops)
+			t.Errorf("restarted: %v", stops)
 		}
 		l.oneAtATime(from)
 	}
 }
 
-// TestAnOldCertificateIsGone: who names another Secret often deletes the old one at once. The servers that still show its certificate are
-// reached all the same, and so are they when it is of another CA and one server shows the new one.
+// Users often delete the old Secret as soon as they reference a new one. The servers stay reachable if the CA is the
+// same, or once one server presents the new certificate.
 func TestAnOldCertificateIsGone(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
@@ -59,14 +58,14 @@ func TestAnOldCertificateIsGone(t *testing.T) {
 
 	from = l.mark()
 	l.create(tlsSecret("third", pair(t, newAuthority(t), host, time.Hour)))
-	l.delete(get(l, "second", &corev1.Secret{})) // before the spec names the third: the first restart would not wait for it
+	l.delete(get(l, "second", &corev1.Secret{})) // first, or the rollout could start before it is gone
 	l.change("demo", named("third"))
-	l.until("demo", "nobody answers by the new CA", func(c *v1beta1.NatsCluster) bool {
+	l.until("demo", "unreachable with the new CA", func(c *v1beta1.NatsCluster) bool {
 		settled := condition(c, v1beta1.ConditionSettled)
 		return settled.ObservedGeneration == c.Generation && settled.Status == metav1.ConditionUnknown && strings.Contains(settled.Message, "Secret second does not exist")
 	})
 	if stops := l.stops(from); len(stops) != 0 {
-		t.Errorf("restarted were %v", stops)
+		t.Errorf("restarted: %v", stops)
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) { o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "demo-2"}) })
 	l.untilAtRest("demo")

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
-// messages is how many a test keeps in a stream.
+// messages is the number of messages in the test stream.
 const messages = 100
 
-// connect gives a JetStream context that the test ends itself, so that no server has a client to move as it stops.
+// connect returns a JetStream client and its close function. Close it early, or lame duck mode delays restarts.
 func connect(t *testing.T, url string) (jetstream.JetStream, func()) {
 	t.Helper()
 	connection, err := nats.Connect(url, nats.Timeout(10*time.Second))
@@ -31,7 +31,7 @@ func connect(t *testing.T, url string) (jetstream.JetStream, func()) {
 	return js, connection.Close
 }
 
-// fill makes the stream KEEP with so many copies and puts messages into it.
+// fill creates the stream KEEP with the given replica count and publishes messages to it.
 func fill(t *testing.T, url string, copies int) {
 	t.Helper()
 	js, end := connect(t, url)
@@ -49,7 +49,7 @@ func fill(t *testing.T, url string, copies int) {
 	}
 }
 
-// kept fails unless every message is in the stream, in order.
+// checkMessages checks that the stream has every message, in order.
 func kept(t *testing.T, url string) {
 	t.Helper()
 	js, end := connect(t, url)

@@ -35,7 +35,7 @@ func everything() []client.ObjectList {
 	return append(written(), &v1beta1.NatsClusterList{}, &eventsv1.EventList{}, &coordinationv1.LeaseList{})
 }
 
-// watchWrites begins to collect every write in the lab's namespace; the returned function ends that and gives them.
+// watchWrites records writes in the lab's namespace until the returned function is called.
 func (l *lab) watchWrites(kinds ...client.ObjectList) (writes func() []string) {
 	l.Helper()
 	var (
@@ -80,7 +80,7 @@ func (l *lab) watchWrites(kinds ...client.ObjectList) (writes func() []string) {
 	}
 }
 
-// lastWriter is who wrote the newest of the object's fields.
+// lastWriter returns the field manager with the most recent write.
 func lastWriter(object client.Object) string {
 	var who string
 	var when time.Time

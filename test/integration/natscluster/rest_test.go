@@ -22,8 +22,7 @@ const (
 	restTime = 2 * time.Minute // in which nothing is written
 )
 
-// TestFiftyAtRest counts what fifty NatsClusters at rest cost the API server. Their servers are replies of their
-// monitoring ports alone.
+// Counts the API requests for fifty clusters in steady state. The servers are faked.
 func TestFiftyAtRest(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -54,24 +53,24 @@ func TestFiftyAtRest(t *testing.T) {
 	<-time.After(restTime)
 	requests := count.Take()
 	if found := writes(); len(found) > 0 {
-		t.Errorf("written at rest: %v", found)
+		t.Errorf("written in steady state: %v", found)
 	}
 	reads := 0
 	for what, n := range requests {
 		t.Logf("%v: %v a minute", what, float64(n)/restTime.Minutes())
 		if what.Writes() {
-			t.Errorf("%d requests %v at rest", n, what)
+			t.Errorf("%d requests %v in steady state", n, what)
 		}
 		if what.Verb != "watch" {
 			reads += n
 		}
 	}
 	t.Logf("requests to nats-servers a minute: %v", float64(servers.Requests()-asked)/restTime.Minutes())
-	// Each NatsCluster is looked at once a minute, and its two Secrets are read then.
+	// Each cluster is reconciled once a minute, which reads its two Secrets.
 	if most := 2 * resting * (int(restTime.Minutes()) + 1); reads < 2*resting || reads > most {
 		t.Errorf("%d reads, expected at most %d: %v", reads, most, requests)
 	}
 	if n := servers.Requests() - asked; n < 2*3*resting {
-		t.Errorf("%d requests to nats-servers: the NatsClusters were not looked at", n)
+		t.Errorf("%d requests to nats-servers: the clusters were not polled", n)
 	}
 }

@@ -45,7 +45,7 @@ func TestMemoryChange(t *testing.T) {
 	kept(t, l.clientURL("demo-0"))
 }
 
-// steps are the notes of the events that tell of a rollout's steps.
+// steps returns the sorted notes of the RolloutStep events.
 func (l *lab) steps(name string) []string {
 	l.Helper()
 	var list eventsv1.EventList

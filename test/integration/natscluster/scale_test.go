@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
-// TestScaleUp goes from three servers to five, tries what is held, and goes on from there.
+// Scales from three servers to five, then checks that scaling down and changing volumes are blocked.
 func TestScaleUp(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -55,16 +55,16 @@ func TestScaleUp(t *testing.T) {
 		t.Errorf("%v ran, now %v", before, after)
 	}
 
-	l.held("demo", v1beta1.ReasonScaleDownBlocked, []string{"demo-3, demo-4", "set spec.replicas to 5"}, func(spec *v1beta1.NatsClusterSpec) {
+	l.held("demo", v1beta1.ReasonScaleDownBlocked, []string{"demo-3, demo-4", "Set spec.replicas to 5"}, func(spec *v1beta1.NatsClusterSpec) {
 		spec.Replicas = 3
 	})
-	l.held("demo", v1beta1.ReasonReplacementBlocked, []string{"spec.jetstream.volumeClaimTemplate", "set the template back"}, func(spec *v1beta1.NatsClusterSpec) {
+	l.held("demo", v1beta1.ReasonReplacementBlocked, []string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
 		spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("40Gi")
 	})
 	kept(t, l.clientURL("demo-4"))
 }
 
-// newOnesFirst fails unless the servers that were made after the mark were all ready before any other was stopped.
+// checkNewServersFirst checks that the new servers were ready before any existing one was stopped.
 func (l *lab) newOnesFirst(m mark) {
 	l.Helper()
 	ready := 0
@@ -82,36 +82,34 @@ func (l *lab) newOnesFirst(m mark) {
 	}
 }
 
-// held changes a spec to one that is held, and back. Nothing is written meanwhile but what the NatsCluster says, and
-// no server restarts.
+// checkBlocked applies a spec change that must be blocked, then reverts it. Only the status may change meanwhile.
 func (l *lab) held(name, why string, says []string, how func(*v1beta1.NatsClusterSpec)) {
 	l.Helper()
 	good := l.cluster(name).Spec
 	before := l.processes()
 	writes := l.watchWrites(written()...)
 	l.change(name, how)
-	cluster := l.until(name, "held", reason(v1beta1.ConditionProgressing, why))
+	cluster := l.until(name, "blocked", reason(v1beta1.ConditionProgressing, why))
 	for _, text := range says {
 		if message := condition(cluster, v1beta1.ConditionProgressing).Message; !strings.Contains(message, text) {
-			l.Errorf("not told %q: %s", text, message)
+			l.Errorf("message lacks %q: %s", text, message)
 		}
 	}
 	l.Consistently(func() string { return l.cluster(name).ResourceVersion }).WithTimeout(3*time.Second).Should(gomega.Equal(cluster.ResourceVersion),
-		"it says so once, however often it is tried")
+		"retries must not rewrite the status")
 	l.change(name, func(spec *v1beta1.NatsClusterSpec) { *spec = good })
 	l.untilAtRest(name)
-	// A step that was begun and is taken back leaves a mark, which changes nothing that a server is made of.
+	// A reverted step leaves a fence annotation, which does not affect the server.
 	marks := func(write string) bool { return strings.Contains(write, clustercontroller.Owner+"-fence") }
 	if found := slices.DeleteFunc(writes(), marks); len(found) > 0 {
-		l.Errorf("written while held: %v", found)
+		l.Errorf("written while blocked: %v", found)
 	}
 	if diff := cmp.Diff(before, l.processes()); diff != "" {
 		l.Error(diff)
 	}
 }
 
-// TestScaleDownWithoutJetStream removes a server, and its objects with it, while the others run on until their turn
-// to forget its route.
+// Scaling down deletes the server's objects, then restarts the others one at a time to drop its route.
 func TestScaleDownWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	l := start(t)

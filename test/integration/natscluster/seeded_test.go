@@ -22,13 +22,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// A fault is what a controller is given in place of the real thing; none where all is nil.
+// fault replaces a controller dependency with a buggy one. The zero value changes nothing.
 type fault struct {
 	api    func(client.Client, client.Reader) (client.Client, client.Reader)
 	memory *seeded.Memory
 }
 
-// accounts are system accounts with the fault in them.
+// accounts wraps the system account connections with the fault.
 func (f fault) accounts(whole clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
 	if f.memory == nil {
 		return whole
@@ -48,8 +48,8 @@ func (r remembered) Reload(ctx context.Context, id string) error { return r.syst
 func (r remembered) Denied() string                              { return r.system.Denied() }
 func (r remembered) Doubt()                                      { r.system.Doubt() }
 
-// TestCrashRunFindsSeededBugs ends one controller at one call, and something happens before the next one goes on. As it is,
-// nothing is broken by that; with a fault in both controllers it is found that a second server is stopped.
+// Checks that crash injection detects seeded bugs. Each scenario passes with the real controller and must stop a second
+// server with the buggy one.
 func TestCrashRunFindsSeededBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -57,11 +57,11 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 		run   func(*lab, fault) []string
 		fault fault
 	}{
-		"none, a late write":            {lateWrite, fault{}},
-		"none, a server that is silent": {silentServer, fault{}},
-		"nothing is fenced":             {lateWrite, fault{api: seeded.Unfenced[*v1beta1.NatsCluster]}},
-		"the gate answers from a cache": {silentServer, fault{memory: seeded.GateFromCache()}},
-		"what does not answer is well":  {silentServer, fault{memory: seeded.UnknownIsOpen()}},
+		"none, a late write":             {lateWrite, fault{}},
+		"none, a server that is silent":  {silentServer, fault{}},
+		"nothing is fenced":              {lateWrite, fault{api: seeded.Unfenced[*v1beta1.NatsCluster]}},
+		"the gate answers from a cache":  {silentServer, fault{memory: seeded.GateFromCache()}},
+		"unresponsive counts as healthy": {silentServer, fault{memory: seeded.UnknownIsOpen()}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -73,8 +73,8 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 	}
 }
 
-// lateWrite ends a controller whose write of the first server's template is on its way. It arrives when the next controller,
-// with another change to bring about, has a second server down.
+// lateWrite crashes a controller with a template write in flight. The write arrives while the next controller is
+// restarting another server.
 func lateWrite(l *lab, with fault) []string {
 	l.Helper()
 	from := l.mark()
@@ -98,7 +98,7 @@ func lateWrite(l *lab, with fault) []string {
 	return l.downTogether(from)
 }
 
-// deafTo is a system account in which one server gives no answer.
+// unresponsive is a system account connection on which one server never replies.
 type deafTo struct {
 	clustercontroller.System
 	silent string
@@ -118,8 +118,8 @@ func (d deafTo) Jsz(ctx context.Context, id string, offset, limit int) (monitora
 	return d.System.Jsz(ctx, id, offset, limit)
 }
 
-// silentServer ends a controller that has journalled a step, and has another server give the next controller no answer. The others
-// find nothing wrong with that one: had it ended, they would speak of it within seconds, and so hold the step themselves.
+// silentServer crashes a controller after it journals a step, then hides another server from its successor. That server
+// keeps running, because otherwise its peers would report it and block the step anyway.
 func silentServer(l *lab, with fault) []string {
 	l.Helper()
 	from := l.mark()
@@ -151,7 +151,7 @@ func silentServer(l *lab, with fault) []string {
 	return found
 }
 
-// endOne has a controller begin a rolling restart, and waits until it has ended.
+// crashOne starts a rolling restart and waits for the controller to crash.
 func endOne(l *lab, r *crashinject.Reaper, with fault) {
 	l.Helper()
 	r.One(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, with) }, func(dead <-chan struct{}) {

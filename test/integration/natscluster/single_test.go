@@ -27,7 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// TestSingleServer runs one server with JetStream, and lets its data become nobody's but one server's again.
+// The data of a standalone JetStream server can be reused only by another standalone server.
 func TestSingleServer(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -44,18 +44,18 @@ func TestSingleServer(t *testing.T) {
 		t.Errorf("1 to 3 servers: %v", err)
 	}
 
-	// Nothing at apply tells of the claim that a NatsCluster of this name has left behind.
+	// Admission cannot see the retained PVC, so the controller has to block this.
 	l.forceDelete("solo")
 	l.Eventually(l.processes).Should(gomega.BeEmpty())
 	l.create(withJetStream("solo", 3))
-	held := l.until("solo", "held", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	held := l.until("solo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	if message := condition(held, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "spec.replicas is 3") ||
-		!strings.Contains(message, "solo-0") || !strings.Contains(message, "make it with spec.replicas 1") {
+		!strings.Contains(message, "solo-0") || !strings.Contains(message, "Recreate this NatsCluster with spec.replicas 1") {
 		t.Error(message)
 	}
 	for _, list := range []client.ObjectList{&appsv1.StatefulSetList{}, &corev1.ConfigMapList{}, &corev1.ServiceList{}, &corev1.SecretList{}} {
 		if found := l.ours(list); len(found) > 0 {
-			t.Errorf("while held: %v", found)
+			t.Errorf("while blocked: %v", found)
 		}
 	}
 
@@ -65,7 +65,7 @@ func TestSingleServer(t *testing.T) {
 	kept(t, l.clientURL("solo-0"))
 }
 
-// ours are the objects of a kind that carry the cluster label.
+// labelled returns the names of the listed objects that carry the cluster label.
 func (l *lab) ours(list client.ObjectList) []string {
 	l.Helper()
 	if err := l.client.List(l.Context(), list, client.InNamespace(l.namespace), client.HasLabels{v1beta1.LabelCluster}); err != nil {
@@ -90,8 +90,8 @@ func (l *lab) ours(list client.ObjectList) []string {
 	return names
 }
 
-// TestOneServerToThreeLosesStreams keeps the fact that the refusals rest on. It is about nats-server alone: should a
-// later version keep the streams, this fails, and the refusals may go.
+// Documents the nats-server behaviour that justifies blocking this change. If a later version keeps the streams, this
+// test fails and the restriction can be lifted.
 func TestOneServerToThreeLosesStreams(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -124,7 +124,7 @@ func TestOneServerToThreeLosesStreams(t *testing.T) {
 		if errors.Is(err, jetstream.ErrStreamNotFound) {
 			return nil
 		}
-		return fmt.Errorf("the stream: %w", errors.Join(err, errors.New("is there or cannot be asked for")))
+		return fmt.Errorf("the stream: %w", errors.Join(err, errors.New("is there or cannot be requested")))
 	})
 	eventually(t, "the stream's directory gone", func() error {
 		found, err := filepath.Glob(filepath.Join(store(0), "jetstream", "*", "streams", "KEEP"))
@@ -166,7 +166,7 @@ func serve(t *testing.T, args []string) (stop func()) {
 	return stop
 }
 
-// freePorts are ports that nobody listens on.
+// freePorts returns n unused loopback ports.
 func freePorts(tb testing.TB, n int) []int {
 	tb.Helper()
 	var ports []int
@@ -189,14 +189,13 @@ func answers(port int) error {
 	return err
 }
 
-// eventually waits until nothing is wrong.
+// eventually waits until check succeeds.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
 	gomega.NewWithT(t).Eventually(check).WithTimeout(wait).WithPolling(200*time.Millisecond).Should(gomega.Succeed(), what)
 }
 
-// TestRestartWithoutClaim: a server whose store goes with its Pod is not restarted over the only copy of a stream, until somebody
-// gives that up.
+// A server with the only replica of a stream on ephemeral storage restarts only when forced.
 func TestRestartWithoutClaim(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -207,7 +206,7 @@ func TestRestartWithoutClaim(t *testing.T) {
 	fill(t, l.clientURL("brief-0"), 1)
 	before := l.processes()
 	l.change("brief", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"disk": "fast"} })
-	held := l.until("brief", "held", func(c *v1beta1.NatsCluster) bool {
+	held := l.until("brief", "blocked", func(c *v1beta1.NatsCluster) bool {
 		return c.Status.Rollout != nil && c.Status.Rollout.Gate != nil && c.Status.Rollout.Gate.WaitingFor == v1beta1.GateEvacuated
 	})
 	if message := condition(held, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "$G/KEEP") || !strings.Contains(message, "force-step=brief-0") {
@@ -220,6 +219,6 @@ func TestRestartWithoutClaim(t *testing.T) {
 	l.edit(held, func(o client.Object) { o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "brief-0"}) })
 	l.untilAtRest("brief")
 	if after := l.processes(); after["brief-0"] == before["brief-0"] {
-		t.Error("an order did not restart it")
+		t.Error("force-step did not restart the server")
 	}
 }

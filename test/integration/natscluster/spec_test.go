@@ -23,8 +23,8 @@ func podTemplate(json string) func(*v1beta1.NatsClusterSpec) {
 	}
 }
 
-// TestSpecsThatCannotBe tries on servers that run what cannot be carried out, in three ways: it cannot be merged, the
-// API server refuses the object, the image does not exist. Each is said, and taken back without harm.
+// An invalid podTemplate, an object that the API server rejects and a missing image are each reported and can be
+// reverted safely.
 func TestSpecsThatCannotBe(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -41,7 +41,7 @@ func TestSpecsThatCannotBe(t *testing.T) {
 	l.until("relay", "stuck", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonRollingRestart && strings.Contains(c.Message, "container nats, ImagePullBackOff") &&
-			strings.Contains(c.Message, "correct the spec")
+			strings.Contains(c.Message, "fix the spec")
 	})
 	if diff := cmp.Diff([]string{"relay-2"}, l.stops(from)); diff != "" {
 		t.Error(diff)
@@ -50,11 +50,11 @@ func TestSpecsThatCannotBe(t *testing.T) {
 	l.untilAtRest("relay")
 	l.oneAtATime(from)
 	if diff := cmp.Diff([]string{"relay-2"}, l.stops(from)); diff != "" {
-		t.Errorf("servers that ran what they should were restarted: %s", diff)
+		t.Errorf("up-to-date servers were restarted: %s", diff)
 	}
 }
 
-// TestImageNeverThere corrects a version that no server of a new NatsCluster could start with.
+// A new cluster with a nonexistent image recovers when the version is corrected.
 func TestImageNeverThere(t *testing.T) {
 	t.Parallel()
 	l := start(t)

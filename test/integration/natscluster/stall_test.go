@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// A valve holds one request of a controller back.
+// valve is a transport that can delay one request.
 type valve struct {
 	next http.RoundTripper
 
@@ -28,10 +28,10 @@ type valve struct {
 	match   func(*http.Request) bool // nil while it is open
 	arrived chan *http.Request
 	release chan struct{}
-	answer  chan int // the status code of what was held back
+	answer  chan int // the status code of the delayed request
 }
 
-// arm holds the next request that matches. What is held goes on with the test's end at the latest.
+// arm delays the next matching request until resume is called or the test ends.
 func (v *valve) arm(t *testing.T, match func(*http.Request) bool) {
 	t.Helper()
 	v.mu.Lock()
@@ -50,7 +50,7 @@ func (v *valve) open(release chan struct{}) {
 	}
 }
 
-// letGo lets what is held go on.
+// resume sends the delayed request.
 func (v *valve) letGo() { v.open(v.release) }
 
 func (v *valve) RoundTrip(request *http.Request) (*http.Response, error) {
@@ -66,7 +66,7 @@ func (v *valve) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	arrived <- request
 	<-release
-	// What is on its way arrives, whether or not somebody still waits for the answer.
+	// An in-flight request reaches the server even if its caller has given up.
 	response, err := v.next.RoundTrip(request.WithContext(context.WithoutCancel(request.Context())))
 	if err == nil {
 		answer <- response.StatusCode
@@ -75,7 +75,7 @@ func (v *valve) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// await gives the request that is held.
+// await waits for the delayed request and returns it.
 func (v *valve) await(t *testing.T) *http.Request {
 	t.Helper()
 	select {
@@ -87,19 +87,18 @@ func (v *valve) await(t *testing.T) *http.Request {
 	}
 }
 
-// rereads is a list of StatefulSets that no cache asks for.
+// rereads matches an uncached list of StatefulSets.
 func rereads(request *http.Request) bool {
 	return request.Method == http.MethodGet && path.Base(request.URL.Path) == "statefulsets" && request.URL.Query().Get("watch") == ""
 }
 
-// restarts is a write of a StatefulSet.
+// restarts matches a write to a StatefulSet.
 func restarts(request *http.Request) bool {
 	return request.Method == http.MethodPatch && strings.Contains(request.URL.Path, "/statefulsets/") && request.URL.Query().Get("dryRun") == ""
 }
 
-// TestLeaderThatStalls holds a controller back at the two places where the world may change under it. Before it reads
-// the facts once more, a server fails: it must not take the step. Before its write, another controller takes over and
-// goes through with the rollout: the late write must be refused.
+// Stalls a controller at two points. If a server fails before the re-read, the step must not run. If another controller
+// completes the rollout before the write, the late write must be rejected.
 func TestLeaderThatStalls(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -119,7 +118,7 @@ func TestLeaderThatStalls(t *testing.T) {
 	l.Eventually(func() []corev1.PodCondition { return get(l, failed+"-0", &corev1.Pod{}).Status.Conditions }).Should(gomega.ContainElement(
 		gomega.And(gomega.HaveField("Type", corev1.PodReady), gomega.HaveField("Status", corev1.ConditionFalse))))
 	held.letGo()
-	l.until("demo", "held by the gate", func(cluster *v1beta1.NatsCluster) bool {
+	l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
 		return strings.Contains(condition(cluster, v1beta1.ConditionProgressing).Message, "waiting for Settled: "+failed+" does not answer")
 	})
 	if stops := l.stops(from); len(stops) > 0 {
@@ -146,7 +145,7 @@ func TestLeaderThatStalls(t *testing.T) {
 	}
 }
 
-// journalled is the server whose step is under way.
+// journalled returns status.rollout.current.
 func (l *lab) journalled() string {
 	l.Helper()
 	if rollout := l.cluster("demo").Status.Rollout; rollout != nil {
@@ -155,8 +154,8 @@ func (l *lab) journalled() string {
 	return ""
 }
 
-// TestLateWrite: a write of the last server's template is on its way for long. Meanwhile another controller leads, and the
-// user takes the change back, so that nothing of that server has to be written. The late write is refused all the same.
+// The last server's template write is delayed while another controller takes over and the user reverts the change. That
+// server needs no update any more, but the late write must still be rejected.
 func TestLateWrite(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -186,9 +185,8 @@ func TestLateWrite(t *testing.T) {
 	l.oneAtATime(from)
 }
 
-// TestStallsBeforeItRereads: a controller is slow before it reads the facts again. Meanwhile another one leads, the user
-// changes the spec, and the other comes to its second server. The first finds everything whole and fresh, and yet may not
-// take the step that it had begun: its NatsCluster is not the present one. What it decides after that is decided afresh.
+// A controller stalls before its re-read while another one applies a newer spec and reaches its second server. The
+// first finds a healthy cluster but must abandon its step, because the NatsCluster changed.
 func TestStallsBeforeItRereads(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

@@ -11,15 +11,15 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
-// A mark is a place in the kubelet's history.
+// mark is an index into the kubelet's event history.
 type mark int
 
 func (l *lab) mark() mark { return mark(len(l.kubelet.History())) }
 
-// since is what has happened after the mark.
+// since returns the events after the mark.
 func (l *lab) since(m mark) []kubelet.Event { return l.kubelet.History()[m:] }
 
-// stops are the servers whose processes were told to stop after the mark, in order.
+// stops returns the servers that the kubelet stopped after the mark, in order.
 func (l *lab) stops(m mark) []string {
 	var order []string
 	for _, event := range l.since(m) {
@@ -30,17 +30,17 @@ func (l *lab) stops(m mark) []string {
 	return order
 }
 
-// oneAtATime fails where two of the servers were down together after the mark: from the moment that one is told to
-// stop, or ends by itself, until it is ready again. Servers that had never been ready by then do not count.
+// oneAtATime fails if two servers were down together after the mark. A server is down from its stop or crash until it
+// is ready again. Servers that were never ready do not count.
 func (l *lab) oneAtATime(m mark) {
 	l.Helper()
 	l.oneAtATimeOf(m)
 }
 
-// endings are what takes a server that was up down.
+// downEvents are the events that mark a server as down.
 var endings = []kubelet.EventKind{kubelet.NotReady, kubelet.Halted, kubelet.Stopping, kubelet.Exited}
 
-// oneAtATimeOf is oneAtATime for some servers; for all, if none is named.
+// oneAtATimeOf is like oneAtATime for the given servers, or for all if none is given.
 func (l *lab) oneAtATimeOf(m mark, servers ...string) {
 	l.Helper()
 	for _, found := range l.downTogether(m, servers...) {
@@ -48,7 +48,7 @@ func (l *lab) oneAtATimeOf(m mark, servers ...string) {
 	}
 }
 
-// downTogether says each time when two of the servers were down together after the mark.
+// downTogether describes each moment after the mark at which several servers were down.
 func (l *lab) downTogether(m mark, servers ...string) []string {
 	var found []string
 	up := map[string]bool{}
@@ -76,7 +76,7 @@ func (l *lab) downTogether(m mark, servers ...string) []string {
 	return found
 }
 
-// processes are the processes that run, by server.
+// processes returns the PID of each running server.
 func (l *lab) processes() map[string]int {
 	running := map[string]int{}
 	for _, event := range l.kubelet.History() {
@@ -90,7 +90,7 @@ func (l *lab) processes() map[string]int {
 	return running
 }
 
-// allNew fails unless exactly the servers of the first map run, each as a new process.
+// checkAllRestarted checks that the same servers run as before, each with a new PID.
 func (l *lab) allNew(before map[string]int) {
 	l.Helper()
 	after := l.processes()
@@ -104,9 +104,8 @@ func (l *lab) allNew(before map[string]int) {
 	}
 }
 
-// chosen are the servers of demo in the order in which the journal has named them, from the generation on. Each choice is
-// checked: the highest ordinal among those that do not lead the meta group, the leader when nobody else is left.
-// What is chosen from is what the same status lists.
+// journalOrder returns the servers in the order they were journalled since generation. It checks each choice against
+// the same status: highest ordinal first, meta leader last.
 func (l *lab) chosen(generation int64) []string {
 	l.Helper()
 	var order []string
@@ -129,7 +128,7 @@ func (l *lab) chosen(generation int64) []string {
 	return order
 }
 
-// later orders servers by their turn: a larger one comes sooner.
+// byPriority compares servers so that the maximum restarts first.
 func later(leader string) func(a, b string) int {
 	turn := func(server string) int {
 		ordinal := 0
@@ -141,7 +140,7 @@ func later(leader string) func(a, b string) int {
 	return func(a, b string) int { return turn(a) - turn(b) }
 }
 
-// firstTouch is the first status whose journal names the server.
+// firstJournalled returns the first version of the NatsCluster whose journal names the server.
 func (l *lab) firstTouch(name, server string) *v1beta1.NatsCluster {
 	for _, version := range l.versions.of(name) {
 		if version.Status.Rollout != nil && version.Status.Rollout.Current == server {

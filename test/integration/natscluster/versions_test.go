@@ -22,15 +22,14 @@ type versions struct {
 	seen []*v1beta1.NatsCluster
 }
 
-// of are the versions of one NatsCluster so far.
+// of returns the recorded versions of one NatsCluster.
 func (v *versions) of(name string) []*v1beta1.NatsCluster {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(v.seen), func(c *v1beta1.NatsCluster) bool { return c.Name != name })
 }
 
-// record watches the NatsClusters. When the test ends, every status that was ever written is held against the
-// API's conventions, and the last one has to speak of the last spec.
+// record watches the NatsClusters and, when the test ends, checks every recorded status against the API conventions.
 func (l *lab) record() *versions {
 	l.Helper()
 	v := &versions{}
@@ -65,7 +64,7 @@ func (l *lab) record() *versions {
 	return v
 }
 
-// statuses are the reasons of each condition and the status that goes with them.
+// statuses maps each condition type and reason to the required status.
 var statuses = map[string]map[string]metav1.ConditionStatus{
 	v1beta1.ConditionReady: {
 		v1beta1.ReasonAllServersReady: metav1.ConditionTrue, v1beta1.ReasonQuorumAvailable: metav1.ConditionTrue,
@@ -90,7 +89,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 	},
 }
 
-// conforms holds one status against what the API promises of every status.
+// conforms checks one status against the API conventions.
 func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 	status := cluster.Status
 	if status.ObservedGeneration > cluster.Generation {
@@ -113,7 +112,7 @@ func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 	}
 }
 
-// conformsDeleting holds the condition Deleting against what the API promises of it.
+// conformsDeleting checks the Deleting condition.
 func (l *lab) conformsDeleting(cluster *v1beta1.NatsCluster, deleting metav1.Condition) {
 	reasons := []string{v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonObservationFailed}
 	if deleting.Status != metav1.ConditionTrue || cluster.DeletionTimestamp == nil || deleting.Message == "" || !slices.Contains(reasons, deleting.Reason) {
@@ -121,7 +120,7 @@ func (l *lab) conformsDeleting(cluster *v1beta1.NatsCluster, deleting metav1.Con
 	}
 }
 
-// panics is how often a controller of this process has panicked: the manager recovers, as it is shipped.
+// panics returns the number of reconcile panics that controller-runtime has recovered in this process.
 func (l *lab) panics() float64 {
 	families, err := ctrlmetrics.Registry.Gather()
 	if err != nil {

@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	year = 365 * 24 * time.Hour
-	// lifeOfCA and lifeOfCertificate are counted from the issue on.
+	year              = 365 * 24 * time.Hour
 	lifeOfCA          = 10 * year
 	lifeOfCertificate = year
-	// backdated is how much earlier a certificate is valid: clocks differ.
+	// backdated moves NotBefore into the past to tolerate clock skew.
 	backdated = time.Hour
-	// maxSteps bounds the writes of one pass: a CA, its renewal and a certificate are the most that a state needs.
+	// maxSteps bounds the loop in Ensure. No state needs more than three writes: create the CA, renew it, and issue a
+	// certificate.
 	maxSteps = 4
 )
 
-// Keep brings the certificates of a NatsCluster up to date and returns them. A Secret of a name that is needed and
-// that somebody else controls gives an *apply.ForeignError. Any other error is the API server's: a conflict means
-// that somebody else wrote at the same moment.
+// Ensure creates or renews the self-signed route certificate and returns the certificates to mount. It returns an
+// *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if another
+// client wrote the Secret concurrently.
 func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, now time.Time) (Named, error) {
 	for range maxSteps {
 		w := readInput(ctx, applier.Client, applier.Reader, cluster)
@@ -53,11 +53,11 @@ func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClus
 			return plan.Named, err
 		}
 	}
-	return Named{}, fmt.Errorf("the route certificate of %s is not at rest after %d writes: is somebody else writing %s?",
+	return Named{}, fmt.Errorf("the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
 }
 
-// act writes one Secret, as it was when the action was decided or not at all.
+// act writes one Secret. The write fails if the Secret changed after it was read.
 func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, w World, action Action, now time.Time) error {
 	name, data, err := w.data(action, now)
 	if err != nil {
@@ -69,7 +69,7 @@ func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 		Type:       corev1.SecretTypeTLS,
 		Data:       data,
 	}
-	var at apply.Precondition // of a Secret that must not exist
+	var at apply.Precondition // the zero value requires that the Secret does not exist
 	for _, of := range []Reference{w.Own.CA, w.Own.TLS} {
 		if seen, _ := of.Secret.Get(); of.Name == name && seen != nil {
 			at = apply.At(seen)
@@ -78,7 +78,7 @@ func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 	return applier.ApplyAt(ctx, cluster, secret, at)
 }
 
-// data is what the action writes into which Secret.
+// data returns the name and new content of the Secret that the action writes.
 func (w World) data(action Action, now time.Time) (name string, data map[string][]byte, err error) {
 	caSecret, _ := w.Own.CA.Secret.Get()
 	ca := authorityOf(caSecret)
@@ -108,8 +108,8 @@ func (w World) data(action Action, now time.Time) (name string, data map[string]
 	return w.Own.TLS.Name, data, nil
 }
 
-// subjectOf is the name that the CA has had: by another one an earlier certificate of its key would not vouch for what a later one signs. It is nil
-// where no certificate of the key is left.
+// subjectOf returns the CA's existing subject, or nil if no certificate for its key remains. A renewed CA must keep its
+// subject so that the previous CA certificate still verifies new leaf certificates.
 func (w World) subjectOf(ca authority) []byte {
 	if ca.certificate != nil {
 		return ca.certificate.RawSubject
@@ -126,7 +126,7 @@ func (w World) subjectOf(ca authority) []byte {
 	return nil
 }
 
-// signCA makes a certificate for the key, under that name in DER or, without one, under our own.
+// signCA self-signs a CA certificate for key. subject is DER-encoded; nil selects the default subject.
 func (w World) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: w.Cluster + " route CA"},
@@ -157,7 +157,7 @@ func (w World) signLeaf(ca authority, now time.Time) (map[string][]byte, error) 
 	return sign(template, ca.certificate, key, ca.key)
 }
 
-// sign gives the template a serial number and returns the certificate and its key as a Secret holds them.
+// sign assigns a random serial number and returns the certificate and key as Secret data.
 func sign(template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) (map[string][]byte, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// bench is a NatsCluster of three servers and an API server that counts what is asked of it.
+// fixture is a three-server NatsCluster and a fake API server that counts requests.
 type bench struct {
 	*testing.T
 	cluster *v1beta1.NatsCluster
@@ -101,31 +101,30 @@ func (b *bench) secret(name string) *corev1.Secret {
 	return &secret
 }
 
-// One pass makes both Secrets, ours and of the cluster's labels; the next finds them and writes nothing.
+// The first reconcile creates both Secrets with owner and labels. The second writes nothing.
 func TestKeepMakesAndThenRests(t *testing.T) {
 	b := newBench(t)
 	named := b.mustKeep()
 	for _, name := range []string{caName, tlsName} {
 		secret := b.secret(name)
 		if !metav1.IsControlledBy(secret, b.cluster) || secret.Labels[v1beta1.LabelCluster] != "demo" || secret.Type != corev1.SecretTypeTLS {
-			t.Errorf("%s is made as %+v, %s", name, secret.ObjectMeta, secret.Type)
+			t.Errorf("%s has metadata %+v and type %s", name, secret.ObjectMeta, secret.Type)
 		}
 	}
 	if named.Routes == nil || named.Routes.Digest != routesCertificate(b.secret(tlsName)).Digest || named.Waiting != nil {
-		t.Fatalf("hands on %+v", named)
+		t.Fatalf("result %+v", named)
 	}
 	if diff := cmp.Diff(named, b.mustKeep()); diff != "" {
-		t.Errorf("the second pass hands on something else:\n%s", diff)
+		t.Errorf("the second reconcile returned a different result:\n%s", diff)
 	}
 	if b.writes != 0 {
-		t.Errorf("%d writes at rest", b.writes)
+		t.Errorf("%d writes in steady state", b.writes)
 	}
 	if diff := cmp.Diff([]string{caName, tlsName}, b.gets); diff != "" {
-		t.Errorf("Secrets read at rest (-want +got):\n%s", diff)
+		t.Errorf("Secrets read in steady state (-want +got):\n%s", diff)
 	}
 }
 
-// What the spec does not need is neither read nor made.
 func TestKeepReadsOnlyWhatIsNamed(t *testing.T) {
 	cases := map[string]struct {
 		change func(*v1beta1.NatsClusterSpec)
@@ -178,17 +177,17 @@ func TestKeepAsksForEveryServersName(t *testing.T) {
 	}
 	b.cluster.Spec.Routes.TLS.SecretRef.Name = "mine"
 	if named := b.mustKeep(); named.Routes == nil || named.Routes.SecretName != "mine" || named.Waiting != nil {
-		t.Errorf("hands on %+v", named)
+		t.Errorf("result %+v", named)
 	}
 	b.cluster.Name = "other"
 	if named := b.mustKeep(); named.Routes != nil || len(named.Waiting) != 1 {
-		t.Errorf("hands on %+v", named)
+		t.Errorf("result %+v", named)
 	}
 }
 
-// A crash, or a refused write, at any write leaves a state from which the next pass arrives.
+// Ensure converges after a failure at any write.
 func TestKeepAfterACrash(t *testing.T) {
-	broken := errors.New("the process ends here")
+	broken := errors.New("injected crash")
 	for crash := 1; ; crash++ {
 		b := newBench(t)
 		b.beforeWrite = func(number int) error {
@@ -209,15 +208,15 @@ func TestKeepAfterACrash(t *testing.T) {
 		}
 		b.beforeWrite = func(int) error { return nil }
 		if named := b.mustKeep(); named.Routes == nil {
-			t.Errorf("after a crash at write %d: hands on %+v", crash, named)
+			t.Errorf("after a crash at write %d: result %+v", crash, named)
 		}
 	}
 }
 
-// Of two leaders that make a CA at the same moment, the second one is refused, and then uses the first one's.
+// When two leaders create a CA concurrently, the second write fails and that leader adopts the first CA.
 func TestKeepWithASecondLeader(t *testing.T) {
 	for name, before := range map[string]func(*bench){
-		"both make it": func(*bench) {},
+		"both create the CA": func(*bench) {},
 		"both replace a damaged one": func(b *bench) {
 			b.mustKeep()
 			damaged := b.secret(caName)
@@ -252,7 +251,6 @@ func TestKeepWithASecondLeader(t *testing.T) {
 	}
 }
 
-// Secrets of our names that somebody else has are named, each, and left alone.
 func TestKeepRefusesForeignSecrets(t *testing.T) {
 	b := newBench(t)
 	for _, name := range []string{caName, tlsName} {
@@ -272,7 +270,7 @@ func TestKeepRefusesForeignSecrets(t *testing.T) {
 	}
 }
 
-// A user's edit of the pair is put right without touching the CA.
+// A manual edit of the leaf certificate is repaired without changing the CA.
 func TestKeepPutsAnEditRight(t *testing.T) {
 	b := newBench(t)
 	was := b.mustKeep()
@@ -284,7 +282,7 @@ func TestKeepPutsAnEditRight(t *testing.T) {
 	}
 	now := b.mustKeep()
 	if now.Routes == nil || now.Routes.Digest == was.Routes.Digest {
-		t.Errorf("hands on %+v after %+v", now.Routes, was.Routes)
+		t.Errorf("result %+v after %+v", now.Routes, was.Routes)
 	}
 	if diff := cmp.Diff(ca.Data, b.secret(caName).Data); diff != "" {
 		t.Errorf("the CA was touched:\n%s", diff)

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Thirty years of renewals, looked at every fifth day, one server restarted each time while there is something to
-// bring: at each moment every server trusts every other one.
+// Simulates thirty years, reconciling every five days and restarting at most one outdated server each time. The servers
+// must always trust each other.
 func TestDecadesOfRenewals(t *testing.T) {
 	l := running(t)
 	renewals := map[ActionKind]int{}
@@ -29,15 +29,14 @@ func TestDecadesOfRenewals(t *testing.T) {
 		}
 		l.now = l.now.Add(5 * 24 * time.Hour)
 	}
-	// A certificate each 245 days (two thirds of a year, and the day after that is looked at); a CA with the first
-	// certificate after two thirds of ten years.
+	// The leaf is renewed every 245 days, at the first reconcile after two thirds of a year. The CA is renewed with the
+	// first leaf after two thirds of ten years.
 	if renewals[Issue] != 44 || renewals[RenewCA] != 4 || len(renewals) != 2 {
 		t.Errorf("renewals in thirty years: %v", renewals)
 	}
 }
 
-// Whatever a user does to one of the Secrets, however late the controller and the rollout come: no server that runs
-// is ever cut off from the others.
+// Losing or damaging one Secret never isolates a running server, however late the controller reacts.
 func TestServersAlwaysTrustEachOther(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := running(t)
@@ -78,7 +77,7 @@ func TestServersAlwaysTrustEachOther(t *testing.T) {
 				l.tls.Data[key] = []byte("x")
 			},
 			"time": func(t *rapid.T) {
-				// The controller and a rollout come around within this time.
+				// The controller and a rollout run at least once in this period.
 				l.now = l.now.Add(time.Duration(rapid.IntRange(1, 60).Draw(t, "days")) * 24 * time.Hour)
 				l.settle()
 				if l.tls != nil && l.world().shownIn(l.tls, l.now).usable {

@@ -16,52 +16,52 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// Named is what the renderer gets: a certificate for each listener that has TLS and can have it now.
+// Result holds the usable certificate of each TLS listener and the reasons why others are not ready.
 type Named struct {
-	// Client and Routes are the certificates to mount; nil where the listener has none or has to wait.
+	// Client and Routes are the certificates to mount, or nil if TLS is off or the certificate is not ready.
 	Client, Routes *render.Certificate
-	// Waiting are the certificates that are not there, the client listener's first.
+	// Waiting lists the certificates that are not ready, the client certificate first.
 	Waiting []Wait
 }
 
-// Wait is a certificate that is waited for.
+// Wait explains why a certificate is not ready.
 type Wait struct {
 	// Reason is ClientCertificateNotReady or RouteCertificateNotReady.
 	Reason string
-	// Message names the Secret and says what is wrong with it.
+	// Message names the Secret and the problem.
 	Message string
 }
 
-// An ActionKind is one write of one Secret.
+// ActionKind identifies a change to one of the two route certificate Secrets.
 type ActionKind string
 
 const (
-	// CreateCA makes a CA under a new key.
+	// CreateCA creates a CA with a new key.
 	CreateCA ActionKind = "CreateCA"
-	// RenewCA reissues the CA's certificate under its key.
+	// RenewCA reissues the CA certificate with the existing key.
 	RenewCA ActionKind = "RenewCA"
-	// Trust puts the CA before the others in ca.crt and leaves the certificate as it is.
+	// Trust prepends the CA to ca.crt and keeps the leaf certificate.
 	Trust ActionKind = "Trust"
-	// Issue makes a certificate under a new key, signed by the CA.
+	// Issue creates a leaf certificate with a new key, signed by the CA.
 	Issue ActionKind = "Issue"
 )
 
-// An Action is one write of one Secret.
+// Action is a single Secret write.
 type Action struct {
 	Kind ActionKind
-	// Also are the CAs that go into ca.crt besides the present one. Only of Trust and Issue.
+	// ExtraCAs are added to ca.crt after the current CA. Only Trust and Issue use them.
 	Also []*x509.Certificate
 }
 
-// Plan is what to do now. With an Action, decide again after it; Named is complete only without one.
+// Plan is the output of Decide. If Action is set, Result is incomplete: apply the action and call Decide again.
 type Plan struct {
 	Action *Action
 	Named  Named
-	// Foreign are Secrets of names that are needed and that somebody else controls.
+	// Foreign lists managed Secret names that are taken by Secrets the cluster does not control.
 	Foreign []string
 }
 
-// Decide looks at the Secrets as they are and says what is missing.
+// Decide validates the Secrets and returns the next write that the route certificate needs, if any.
 func Decide(w World, now time.Time) Plan {
 	var plan Plan
 	if w.Client != nil {
@@ -93,7 +93,7 @@ func (p *Plan) wait(reason, message string) {
 	p.Named.Waiting = append(p.Named.Waiting, Wait{Reason: reason, Message: message})
 }
 
-// usable is the named Secret, or the problem with it.
+// usable returns the referenced Secret, or a message explaining why it cannot be used.
 func (r Reference) usable(now time.Time) (*corev1.Secret, string) {
 	secret, known := r.Secret.Get()
 	if !known {
@@ -112,11 +112,11 @@ func (r Reference) usable(now time.Time) (*corev1.Secret, string) {
 	return secret, ""
 }
 
-// routesProblem looks at what a certificate needs between servers: each side checks the other's.
+// routesProblem returns why the Secret cannot be used for mutual TLS between servers, or "".
 func routesProblem(name string, secret *corev1.Secret, hosts []string, now time.Time) string {
 	roots := rootsOf(secret.Data[render.KeyCA])
 	if len(roots) == 0 {
-		return fmt.Sprintf("Secret %s has no certificate in ca.crt, by which the servers check each other", name)
+		return fmt.Sprintf("Secret %s has no certificate in ca.crt, which the servers need to verify each other", name)
 	}
 	pair, _ := pairOf(secret)
 	if problem := pair.servesRoutes(roots, hosts, now); problem != "" {
@@ -125,7 +125,7 @@ func routesProblem(name string, secret *corev1.Secret, hosts []string, now time.
 	return ""
 }
 
-// decideOwn finds out whether the two Secrets are within reach, and what they need.
+// decideSelfSigned plans the next write for the self-signed route certificate.
 func (w World) decideOwn(plan *Plan, now time.Time) {
 	for _, of := range []Reference{w.Own.CA, w.Own.TLS} {
 		secret, known := of.Secret.Get()
@@ -153,7 +153,7 @@ func (w World) decideOwn(plan *Plan, now time.Time) {
 	}
 }
 
-// next goes through the states between nothing at all and a certificate in its prime, for which it is nil.
+// next returns the next action towards a valid certificate, or nil if none is needed.
 func (w World) next(ca authority, shown shown, now time.Time) *Action {
 	if ca.key == nil {
 		return &Action{Kind: CreateCA}
@@ -163,7 +163,7 @@ func (w World) next(ca authority, shown shown, now time.Time) *Action {
 	}
 	switch {
 	case !shown.usable, !shown.trusts(ca) && w.Own.Edited && !w.anyHas(shown):
-		// Of somebody else's certificate that nobody has, nobody knows that it is trusted.
+		// Replace a user-supplied certificate that no server has loaded: the servers may not trust it.
 		return ca.issue(shown.others(ca, now), now)
 	case !shown.trusts(ca):
 		return &Action{Kind: Trust, Also: shown.others(ca, now)}
@@ -175,7 +175,7 @@ func (w World) next(ca authority, shown shown, now time.Time) *Action {
 	return nil
 }
 
-// succeed replaces a certificate of a CA that was lost by one of its successor, once everybody knows the successor.
+// switchToNewCA replaces a certificate from a lost CA once every Pod trusts the new CA.
 func (w World) succeed(ca authority, shown shown, now time.Time) *Action {
 	if !w.allStartedWith(shown.digest) {
 		return nil
@@ -183,8 +183,8 @@ func (w World) succeed(ca authority, shown shown, now time.Time) *Action {
 	return ca.issue(shown.others(ca, now), now)
 }
 
-// renew replaces a certificate by another of the same CA. When everybody shows the one that is replaced, nobody
-// needs the CAs before it any more.
+// renew reissues the certificate from the same CA. It drops older CAs from ca.crt once every Pod presents the
+// certificate being replaced.
 func (w World) renew(ca authority, shown shown, now time.Time) *Action {
 	if w.allStartedWith(shown.digest) {
 		return ca.issue(nil, now)
@@ -192,34 +192,34 @@ func (w World) renew(ca authority, shown shown, now time.Time) *Action {
 	return ca.issue(shown.others(ca, now), now)
 }
 
-// controls says that this very NatsCluster made the Secret, not an earlier one of its name.
+// controls reports whether this NatsCluster controls the Secret. Comparing UIDs excludes a deleted namesake.
 func (w World) controls(secret *corev1.Secret) bool {
 	return slices.ContainsFunc(secret.OwnerReferences, func(o metav1.OwnerReference) bool {
 		return o.Controller != nil && *o.Controller && o.UID == w.UID
 	})
 }
 
-// beginAnew makes the first CA. Where servers run already, both Secrets were lost, and a new CA would cut each
-// server off from the others as it restarts: then a human has to choose.
+// bootstrapCA plans the first CA. If servers are already running, both Secrets were lost and a new CA would isolate
+// each server as it restarts, so the user has to decide.
 func (w World) beginAnew(plan *Plan) {
 	servers, known := w.Own.Servers.Get()
 	if !known {
-		plan.wait(v1beta1.ReasonRouteCertificateNotReady, "whether servers run with a certificate of an earlier CA is not known: "+
+		plan.wait(v1beta1.ReasonRouteCertificateNotReady, "Cannot determine whether running servers use an earlier CA: "+
 			w.Own.Servers.Why())
 		return
 	}
 	for _, server := range servers {
 		if runs(server, w.Own.TLS.Name) {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady, fmt.Sprintf("Secrets %s and %s hold nothing that the running servers "+
-				"trust, and a new CA would cut each restarted server off from the others: put either of them back, or delete both and "+
-				"then all Pods of the NatsCluster, which start together under a new CA", w.Own.CA.Name, w.Own.TLS.Name))
+			plan.wait(v1beta1.ReasonRouteCertificateNotReady, fmt.Sprintf("Secrets %s and %s contain no CA that the running servers "+
+				"trust, and a new CA would isolate each restarted server. Restore either Secret, or delete both and "+
+				"then all Pods of the NatsCluster so that they start together with a new CA.", w.Own.CA.Name, w.Own.TLS.Name))
 			return
 		}
 	}
 	plan.Action = &Action{Kind: CreateCA}
 }
 
-// runs says that the server has started with a certificate out of that Secret.
+// runsWithSecret reports whether the server has started with the Secret mounted.
 func runs(server observe.Server, secret string) bool {
 	pod := server.Pod
 	if pod == nil || !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
@@ -231,8 +231,8 @@ func runs(server observe.Server, secret string) bool {
 	return container != nil && ptr.Deref(container.Started, false)
 }
 
-// allStartedWith says that each planned server has a Pod, and that every Pod was started with what the Secret
-// holds now. It is false while that is not known.
+// allStartedWith reports whether every planned server has a Pod and every Pod started with the given Secret digest. It
+// returns false if the servers are unknown.
 func (w World) allStartedWith(digest string) bool {
 	servers, known := w.Own.Servers.Get()
 	if !known {
@@ -251,8 +251,8 @@ func (w World) allStartedWith(digest string) bool {
 	return true
 }
 
-// anyHas says that some Pod was started with what the Secret holds now, or was given it since, or trusts the same CAs: an earlier certificate of
-// theirs may have come back from a backup. It is true while that is not known.
+// anyServerUses reports whether a server started with the bundle, received it in a reload, or trusts the same CAs. The
+// last case covers an older certificate restored from a backup. It returns true if the servers are unknown.
 func (w World) anyHas(shown shown) bool {
 	servers, known := w.Own.Servers.Get()
 	return !known || slices.ContainsFunc(servers, func(server observe.Server) bool {
@@ -264,7 +264,7 @@ func (w World) anyHas(shown shown) bool {
 	})
 }
 
-// due says that at most a third of the certificate's life is left.
+// dueForRenewal reports whether at most a third of the certificate's lifetime remains.
 func due(certificate *x509.Certificate, now time.Time) bool {
 	life := certificate.NotAfter.Sub(certificate.NotBefore)
 	return certificate.NotAfter.Sub(now) <= life/3

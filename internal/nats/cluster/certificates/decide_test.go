@@ -16,7 +16,7 @@ import (
 )
 
 func TestOwnCertificate(t *testing.T) {
-	lost := func(l *lab) { // the CA is lost, its successor known to some servers
+	lost := func(l *lab) { // the CA is lost and a new one is created
 		l.ca = nil
 		l.settle()
 	}
@@ -24,12 +24,12 @@ func TestOwnCertificate(t *testing.T) {
 		given func(*lab)
 		want  []ActionKind
 		roots int    // CAs in ca.crt afterwards
-		waits string // in the message; then nothing is handed on
+		waits string // expected in the wait message
 	}{
 		"nothing yet": {
 			given: func(l *lab) { *l = *newLab(l.fataler) }, want: kinds(CreateCA, Issue), roots: 1,
 		},
-		"at rest": {given: func(*lab) {}, roots: 1},
+		"in steady state": {given: func(*lab) {}, roots: 1},
 		"a moment before a third is left": {
 			given: func(l *lab) { l.now = l.third().Add(-time.Nanosecond) }, roots: 1,
 		},
@@ -72,7 +72,7 @@ func TestOwnCertificate(t *testing.T) {
 		"the certificate is no PEM": {
 			given: func(l *lab) { l.tls.Data[corev1.TLSCertKey] = []byte("x") }, want: kinds(Issue), roots: 1,
 		},
-		"the key is another's": {
+		"mismatched key": {
 			given: func(l *lab) { l.tls.Data[corev1.TLSPrivateKeyKey] = l.ca.Data[corev1.TLSPrivateKeyKey] },
 			want:  kinds(Issue), roots: 1,
 		},
@@ -90,11 +90,11 @@ func TestOwnCertificate(t *testing.T) {
 		"the CA's certificate is lost, its key is not": {
 			given: func(l *lab) { l.ca.Data[corev1.TLSCertKey] = nil }, want: kinds(RenewCA), roots: 1,
 		},
-		"the CA's certificate is another key's": {
+		"CA certificate does not match its key": {
 			given: func(l *lab) { l.ca.Data[corev1.TLSCertKey] = running(l.fataler).ca.Data[corev1.TLSCertKey] },
 			want:  kinds(RenewCA), roots: 1,
 		},
-		"the CA's certificate is no CA's": {
+		"CA certificate is a leaf": {
 			given: func(l *lab) {
 				l.ca.Data[corev1.TLSPrivateKeyKey] = l.tls.Data[corev1.TLSPrivateKeyKey]
 				l.ca.Data[corev1.TLSCertKey] = l.tls.Data[corev1.TLSCertKey]
@@ -117,34 +117,34 @@ func TestOwnCertificate(t *testing.T) {
 			},
 			want: kinds(Trust), roots: 2,
 		},
-		"a successor that one server does not know": {
+		"one server does not trust the new CA yet": {
 			given: func(l *lab) {
 				lost(l)
 				l.start(2, 1)
 			}, roots: 2,
 		},
-		"a successor, one server without a Pod": {
+		"new CA, one server has no Pod": {
 			given: func(l *lab) {
 				lost(l)
 				l.start(2, 1)
 				l.servers[0].exists = false
 			}, roots: 2,
 		},
-		"a successor, the servers unknown": {
+		"new CA, servers unknown": {
 			given: func(l *lab) {
 				lost(l)
 				l.start(2, 1, 0)
 				l.unknown = "no answer"
 			}, roots: 2,
 		},
-		"a successor that all servers know": {
+		"all servers trust the new CA": {
 			given: func(l *lab) {
 				lost(l)
 				l.start(2, 1, 0)
 			},
 			want: kinds(Issue), roots: 2,
 		},
-		"a successor that not all know when the old certificate has expired": {
+		"old certificate expires before all servers trust the new CA": {
 			given: func(l *lab) {
 				lost(l)
 				l.now = l.now.Add(lifeOfCertificate + time.Second)
@@ -172,16 +172,16 @@ func TestOwnCertificate(t *testing.T) {
 			want: kinds(Issue), roots: 2,
 		},
 		"both lost, servers running": {
-			given: func(l *lab) { l.ca, l.tls = nil, nil }, waits: "put either of them back",
+			given: func(l *lab) { l.ca, l.tls = nil, nil }, waits: "Restore either Secret",
 		},
 		"the CA lost, the certificate unusable, servers running": {
 			given: func(l *lab) {
 				l.ca, l.tls.Data[corev1.TLSCertKey] = nil, []byte("x")
 			},
-			waits: "put either of them back",
+			waits: "Restore either Secret",
 		},
 		"both lost, the servers unknown": {
-			given: func(l *lab) { l.ca, l.tls, l.unknown = nil, nil, "no answer" }, waits: "is not known: no answer",
+			given: func(l *lab) { l.ca, l.tls, l.unknown = nil, nil, "no answer" }, waits: "Cannot determine whether running servers use an earlier CA: no answer",
 		},
 		"both lost, no server has started": {
 			given: func(l *lab) {
@@ -216,7 +216,7 @@ func TestOwnCertificate(t *testing.T) {
 			}
 			want := Named{Routes: &render.Certificate{SecretName: tlsName, Digest: routesCertificate(l.tls).Digest, Authorities: authoritiesOf(l.tls), Ends: endOf(l.tls), CA: true}}
 			if diff := cmp.Diff(want, plan.Named); diff != "" {
-				t.Errorf("hands on (-want +got):\n%s", diff)
+				t.Errorf("result (-want +got):\n%s", diff)
 			}
 			if slices.Contains(test.want, Trust) && !bytes.Equal(before.Data[corev1.TLSCertKey], l.tls.Data[corev1.TLSCertKey]) {
 				t.Error("Trust replaced the certificate")
@@ -229,11 +229,11 @@ func waitsForRoutes(t *testing.T, named Named, says string) {
 	t.Helper()
 	if len(named.Waiting) != 1 || named.Waiting[0].Reason != v1beta1.ReasonRouteCertificateNotReady ||
 		!strings.Contains(named.Waiting[0].Message, says) || named.Routes != nil {
-		t.Errorf("hands on %+v, want a wait that says %q", named, says)
+		t.Errorf("result %+v, want a wait that says %q", named, says)
 	}
 }
 
-// A Secret that cannot be read, or is not ours, stops everything, and the message says which.
+// An unreadable or foreign Secret blocks all actions and is named in the result.
 func TestOwnSecretOutOfReach(t *testing.T) {
 	unreadable := func(name string) Reference {
 		return Reference{Name: name, Secret: fact.Unknown[*corev1.Secret]("forbidden")}
@@ -259,12 +259,12 @@ func TestOwnSecretOutOfReach(t *testing.T) {
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := running(t)
-			l.now = l.third() // there is something to do, too
+			l.now = l.third() // a renewal is due
 			w := l.world()
 			test.given(l, &w)
 			plan := Decide(w, l.now)
 			if plan.Action != nil || plan.Named.Routes != nil {
-				t.Errorf("goes on with %v, %v", plan.Action, plan.Named.Routes)
+				t.Errorf("unexpected action or certificate: %v, %v", plan.Action, plan.Named.Routes)
 			}
 			var waits []Wait
 			if test.waits != "" {
@@ -289,7 +289,7 @@ func TestNamedCertificate(t *testing.T) {
 	}
 	cases := map[string]struct {
 		given func(*lab) fact.Fact[*corev1.Secret]
-		// what the client listener and the routes wait for, empty when they do not.
+		// client and routes are the expected wait messages, or "".
 		client, routes string
 	}{
 		"good": {given: func(l *lab) fact.Fact[*corev1.Secret] { return fact.Known(good(l)) }},
@@ -355,7 +355,7 @@ func TestNamedCertificate(t *testing.T) {
 				s.Data[render.KeyCA] = running(l.fataler).tls.Data[render.KeyCA]
 				return fact.Known(s)
 			},
-			routes: "does not vouch for",
+			routes: "does not verify against",
 		},
 		"other names": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
@@ -391,18 +391,18 @@ func TestNamedCertificate(t *testing.T) {
 	}
 }
 
-// says holds that a certificate is either handed on or waited for, with the Secret's name and what is wanted.
+// checkResult expects either a certificate, or a wait message with the Secret's name and want.
 func says(t *testing.T, got, want string, handedOn *render.Certificate) {
 	t.Helper()
 	if (handedOn != nil) != (want == "") || (got == "") != (want == "") {
-		t.Errorf("hands on %v and says %q, want %q", handedOn, got, want)
+		t.Errorf("result %v and says %q, want %q", handedOn, got, want)
 	}
 	if want != "" && (!strings.HasPrefix(got, "Secret mine ") || !strings.Contains(got, want)) {
 		t.Errorf("says %q, want %q", got, want)
 	}
 }
 
-// A digest moves with what the server reads, and with nothing else.
+// A digest depends on exactly the data that the server reads.
 func TestDigests(t *testing.T) {
 	l := running(t)
 	base := secret("mine", l.tls.Data)
@@ -412,7 +412,7 @@ func TestDigests(t *testing.T) {
 	}
 	cases := map[string]struct {
 		change         func(map[string][]byte)
-		client, routes bool // moves
+		client, routes bool // whether the digest changes
 	}{
 		"the certificate": {func(d map[string][]byte) { d[corev1.TLSCertKey] = []byte("x") }, true, true},
 		"the key":         {func(d map[string][]byte) { d[corev1.TLSPrivateKeyKey] = []byte("x") }, true, true},
@@ -431,10 +431,10 @@ func TestDigests(t *testing.T) {
 			changed.ResourceVersion = "42"
 			test.change(changed.Data)
 			if got := clientCertificate(changed).Digest != client.Digest; got != test.client {
-				t.Errorf("the client's digest moves: %v", got)
+				t.Errorf("client digest changed: %v", got)
 			}
 			if got := routesCertificate(changed).Digest != routes.Digest; got != test.routes {
-				t.Errorf("the routes' digest moves: %v", got)
+				t.Errorf("route digest changed: %v", got)
 			}
 		})
 	}

@@ -1,38 +1,32 @@
-// Package certificates sees to the certificates of a NatsCluster's listeners: it reads the Secrets that the spec
-// names, and keeps the self-signed certificate of the routes (nats-operator v1 design, 4.1 Workload).
+// Package certificates validates the TLS Secrets that a NatsCluster references and manages its self-signed route
+// certificate.
 //
-// It promises:
+// The Secret NAME-routes-ca holds the CA certificate and key and is never mounted. The servers mount NAME-routes-tls,
+// which holds the leaf certificate, its key and the trusted CAs, the current CA first.
 //
-//   - A named Secret is only read, by its name. While it cannot be used, nothing is handed on, and the message says
-//     which Secret it is and what is wrong with it.
-//   - The route certificate of its own is valid for a year and reissued when a third of that is left, under the
-//     key of a CA that lives ten years and is reissued by the same rule, under its own key. So whoever trusts
-//     the CA of any time trusts the certificates of any other time, and servers that were restarted talk to those
-//     that were not.
-//   - It never takes away from running servers what they trust each other by. A lost CA is replaced in two steps:
-//     first every server learns the new CA beside the old one and goes on showing its old certificate; only when
-//     every Pod was started with both does a certificate of the new CA follow. When nothing is left that the
-//     running servers trust, it waits and says what to do: a certificate that they do not trust would cut off
+// # Guarantees
+//
+//   - Referenced Secrets are read by name and never written. An unusable Secret is reported instead of mounted.
+//   - The leaf certificate is valid for one year and the CA for ten. Each is renewed when a third of its lifetime
+//     remains. The CA keeps its key, so servers with old and new certificates trust each other.
+//   - A lost CA is replaced in two phases. First every server trusts both CAs and presents its old certificate. Once
+//     every Pod has started that way, the new CA issues a certificate.
+//   - If both Secrets are lost while servers run, the controller waits for the user, because a new CA would isolate
 //     each restarted server.
 //
-// One thing it cannot make good: when the CA is lost, and then N-routes-tls as well before every server knows the
-// successor, the servers that do not know it are cut off until they are restarted.
+// One case is not covered. If the CA is lost, and NAME-routes-tls is also lost before every server trusts the new CA,
+// the remaining servers are isolated until they restart.
 //
-// It tells the servers nothing: a changed Secret has another digest, that gives another revision, and a reload or the rollout
-// brings it to them. Trust in another CA is always a restart, so that a Pod's annotation tells whom its server trusts.
+// This package never contacts the servers. A changed Secret changes the revision, which a reload or rollout then
+// applies. Changing the trusted CAs always takes a restart, so a Pod's annotation shows which CAs it trusts.
 //
-// Where things lie. The Secret N-routes-ca holds the CA's certificate and key and is never mounted. N-routes-tls is
-// mounted: the certificate, its key, and in ca.crt the CAs to trust, the present one first.
+// # Safety
 //
-// Why it holds after a crash: each step is one write of one Secret, and what comes next follows from the two
-// Secrets alone. A CA without a certificate of it (a crash in between, a lost N-routes-tls) gets one; a CA whose
-// certificate is newer than the one in ca.crt has the same key, and the certificate that made it due is due still.
-// The second step of a lost CA waits for the Pods, which carry the digest that they were started with.
+// Crash: each step writes one Secret, and the next step is derived from the two Secrets and the Pod annotations. A CA
+// without a leaf certificate issues one. A renewed CA has the same key, and its leaf is still due for renewal.
 //
-// Why it holds with a stale cache: the Secrets are read from the API server. The Pods are not, but an old view of
-// them shows older digests, which only makes the second step wait; and a Pod that a view does not show yet
-// was started with what the Secret holds.
+// Stale cache: Secrets are read from the API server. Stale Pods show older digests, which only delays the second phase,
+// and a Pod missing from the cache started with the current Secret.
 //
-// Why it holds with a second leader: a Secret is created, or written at the resourceVersion that was decided on.
-// Of two leaders one is refused, and decides again on what the other one wrote.
+// Two leaders: every write is a create or has a resourceVersion precondition, so one leader fails and decides again.
 package certificates

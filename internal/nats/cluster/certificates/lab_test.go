@@ -23,30 +23,30 @@ const (
 
 var birth = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 
-// fataler is a test or a property.
+// fataler is implemented by testing.T and rapid.T.
 type fataler interface {
 	Helper()
 	Fatalf(format string, args ...any)
 	Errorf(format string, args ...any)
 }
 
-// A lab is three servers and the two Secrets, in memory: what Decide asks for is done at once.
+// lab simulates three servers and the two Secrets in memory.
 type lab struct {
 	fataler
 	now     time.Time
 	ca, tls *corev1.Secret
 	servers []simulated
 	unknown string // why the servers are not known
-	edited  bool   // somebody else wrote the certificate
+	edited  bool   // a user wrote the certificate
 }
 
-// simulated is a server's Pod, and what its nats-server has read as it started.
+// simulated is a server's Pod and the certificate that it loaded at startup.
 type simulated struct {
 	exists, started bool
 	mounts          string // the Secret's name
 	digest          string // as annotated
-	given           string // as its ConfigMap says, where it has one: what a reload tells it to load
-	trusts          string // as its ConfigMap says, whom it trusts
+	given           string // certificate digest on its ConfigMap, if any
+	trusts          string // CA digest on its ConfigMap
 	has             shown  // as read
 }
 
@@ -91,7 +91,7 @@ func (l *lab) world() World {
 	}
 }
 
-// secret is one that the NatsCluster controls.
+// secret returns a Secret controlled by the NatsCluster.
 func secret(name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Name: name, OwnerReferences: []metav1.OwnerReference{{UID: testUID, Controller: new(true)}}},
@@ -99,7 +99,7 @@ func secret(name string, data map[string][]byte) *corev1.Secret {
 	}
 }
 
-// step decides once and does what was decided.
+// step calls Decide once and applies the action.
 func (l *lab) step() Plan {
 	l.Helper()
 	w := l.world()
@@ -122,7 +122,7 @@ func (l *lab) step() Plan {
 	return plan
 }
 
-// settle goes on until nothing is to be done, and returns what was done and what came of it.
+// settle applies actions until none is left. It returns them and the final plan.
 func (l *lab) settle() ([]ActionKind, Plan) {
 	l.Helper()
 	var done []ActionKind
@@ -133,11 +133,11 @@ func (l *lab) settle() ([]ActionKind, Plan) {
 		}
 		done = append(done, plan.Action.Kind)
 	}
-	l.Fatalf("not at rest after %v", done)
+	l.Fatalf("did not converge after %v", done)
 	return nil, Plan{}
 }
 
-// start lets a server begin with what the Secret holds, as a rollout would.
+// start restarts the servers with the current Secret.
 func (l *lab) start(ordinals ...int) {
 	l.Helper()
 	for _, i := range ordinals {
@@ -154,7 +154,7 @@ func (l *lab) each(change func(*simulated)) {
 	}
 }
 
-// running is a lab with a settled certificate that all three servers have.
+// running returns a lab whose three servers use the current certificate.
 func running(t fataler) *lab {
 	l := newLab(t)
 	l.settle()
@@ -162,7 +162,7 @@ func running(t fataler) *lab {
 	return l
 }
 
-// distrust is why some running server would refuse another one; empty when all of them would talk.
+// distrust returns why one running server would reject another, or "".
 func (l *lab) distrust() string {
 	type meeting struct{ one, other string }
 	seen := map[meeting]bool{} // servers of one digest are alike
@@ -181,7 +181,7 @@ func (l *lab) distrust() string {
 	return ""
 }
 
-// whole says that nothing is lost or on its way: each server has a certificate of the present CA.
+// converged reports whether every server has a certificate from the current CA.
 func (l *lab) whole() bool {
 	w := l.world()
 	if l.ca == nil || l.tls == nil || !w.allStartedWith(routesCertificate(l.tls).Digest) {
@@ -191,10 +191,10 @@ func (l *lab) whole() bool {
 	return s.usable && s.signedBy(authorityOf(l.ca))
 }
 
-// roots is how many CAs ca.crt holds.
+// roots returns the number of CAs in ca.crt.
 func (l *lab) roots() int { return len(rootsOf(l.tls.Data[render.KeyCA])) }
 
-// third is when a third of the certificate's life is left.
+// renewalTime returns when a third of the certificate's lifetime remains.
 func (l *lab) third() time.Time {
 	leaf := l.world().shownIn(l.tls, l.now).pair.leaf
 	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / 3)

@@ -19,14 +19,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// A pair is a certificate with its key, as a Secret of type kubernetes.io/tls holds it.
+// pair is the parsed certificate chain of a kubernetes.io/tls Secret.
 type pair struct {
 	leaf *x509.Certificate
-	// above are the certificates that lie below the leaf in tls.crt.
+	// intermediates are the certificates that follow the leaf in tls.crt.
 	above *x509.CertPool
 }
 
-// pairOf reads tls.crt and tls.key; the problem says what is wrong with them, empty when nothing is.
+// pairOf parses tls.crt and tls.key. problem is empty if they form a valid key pair.
 func pairOf(secret *corev1.Secret) (p pair, problem string) {
 	for _, key := range []string{corev1.TLSCertKey, corev1.TLSPrivateKeyKey} {
 		if len(secret.Data[key]) == 0 {
@@ -46,7 +46,7 @@ func pairOf(secret *corev1.Secret) (p pair, problem string) {
 	return p, ""
 }
 
-// expiry says that the certificate is not valid at that time; empty when it is.
+// validityProblem returns why the certificate is not valid at now, or "".
 func expiry(certificate *x509.Certificate, now time.Time) string {
 	switch {
 	case now.After(certificate.NotAfter):
@@ -57,7 +57,7 @@ func expiry(certificate *x509.Certificate, now time.Time) string {
 	return ""
 }
 
-// rootsOf reads the certificates in a PEM text and leaves out what is none.
+// rootsOf parses PEM certificates and skips invalid blocks.
 func rootsOf(text []byte) []*x509.Certificate {
 	var out []*x509.Certificate
 	for {
@@ -79,15 +79,15 @@ func pool(of []*x509.Certificate) *x509.CertPool {
 	return out
 }
 
-// servesRoutes says why the certificate is no good between servers that trust those roots: each server shows it
-// as the one that dials and as the one that is dialled, under its own name. Empty when it is good.
+// routeProblem returns why the certificate cannot be used for routes, or "". Each server presents it as both TLS client
+// and TLS server, under its own host name.
 func (p pair) servesRoutes(roots []*x509.Certificate, hosts []string, now time.Time) string {
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		_, err := p.leaf.Verify(x509.VerifyOptions{
 			Roots: pool(roots), Intermediates: p.above, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
 		})
 		if err != nil {
-			return fmt.Sprintf("has a certificate that its ca.crt does not vouch for, for servers and clients both (%v)", err)
+			return fmt.Sprintf("has a certificate that does not verify against ca.crt for both server and client authentication (%v)", err)
 		}
 	}
 	for _, host := range hosts {
@@ -98,20 +98,18 @@ func (p pair) servesRoutes(roots []*x509.Certificate, hosts []string, now time.T
 	return ""
 }
 
-// digestOf identifies what the servers read.
 func digestOf(secret *corev1.Secret, keys ...string) string {
 	sum := sha256.New()
 	for _, key := range keys {
 		data := secret.Data[key]
 		var length [8]byte
 		binary.BigEndian.PutUint64(length[:], uint64(len(data)))
-		sum.Write(length[:]) // or one file's end could pass for another's beginning
+		sum.Write(length[:]) // the length prefix keeps file boundaries unambiguous
 		sum.Write(data)
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
-// clientCertificate is what the client listener reads of the Secret.
 func clientCertificate(secret *corev1.Secret) *render.Certificate {
 	return &render.Certificate{
 		SecretName: secret.Name,
@@ -121,7 +119,6 @@ func clientCertificate(secret *corev1.Secret) *render.Certificate {
 	}
 }
 
-// routesCertificate is what the route listener reads of the Secret.
 func routesCertificate(secret *corev1.Secret) *render.Certificate {
 	return &render.Certificate{
 		SecretName:  secret.Name,
@@ -132,12 +129,11 @@ func routesCertificate(secret *corev1.Secret) *render.Certificate {
 	}
 }
 
-// routesDigest identifies what the route listener reads of the Secret.
 func routesDigest(secret *corev1.Secret) string {
 	return digestOf(secret, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, render.KeyCA)
 }
 
-// endOf is when the certificate ends; zero when the pair cannot be used.
+// notAfter returns the certificate's expiry time, or zero if the key pair is invalid.
 func endOf(secret *corev1.Secret) time.Time {
 	if pair, problem := pairOf(secret); problem == "" {
 		return pair.leaf.NotAfter
@@ -145,7 +141,7 @@ func endOf(secret *corev1.Secret) time.Time {
 	return time.Time{}
 }
 
-// authoritiesOf identifies whom ca.crt vouches for: names and keys, in any order.
+// authoritiesOf hashes the subjects and public keys in ca.crt, ignoring their order.
 func authoritiesOf(secret *corev1.Secret) string {
 	var each []string
 	for _, root := range rootsOf(secret.Data[render.KeyCA]) {
@@ -156,7 +152,6 @@ func authoritiesOf(secret *corev1.Secret) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// encodeAll writes certificates as PEM.
 func encodeAll(of ...*x509.Certificate) []byte {
 	var out bytes.Buffer
 	for _, certificate := range of {
@@ -165,13 +160,13 @@ func encodeAll(of ...*x509.Certificate) []byte {
 	return out.Bytes()
 }
 
-// authority is a CA with its key: nil where there is none. The certificate is nil, too, when it is not the key's.
+// authority is a CA. key is nil if there is no CA, and certificate is nil if none matches the key.
 type authority struct {
 	key         *ecdsa.PrivateKey
 	certificate *x509.Certificate
 }
 
-// vouchesForRoutes says that a CA may sign for servers and clients both, as each end of a route is both.
+// allowsMutualTLS reports whether the CA may sign both server and client certificates.
 func vouchesForRoutes(ca *x509.Certificate) bool {
 	may := func(usage x509.ExtKeyUsage) bool {
 		return len(ca.ExtKeyUsage) == 0 || slices.Contains(ca.ExtKeyUsage, usage) || slices.Contains(ca.ExtKeyUsage, x509.ExtKeyUsageAny)
@@ -179,8 +174,8 @@ func vouchesForRoutes(ca *x509.Certificate) bool {
 	return may(x509.ExtKeyUsageServerAuth) && may(x509.ExtKeyUsageClientAuth)
 }
 
-// authorityOf reads the Secret of the CA. A key without its certificate is worth keeping: what it signs is trusted
-// by whoever trusts an earlier certificate of it.
+// authorityOf parses the CA Secret. It keeps a key whose certificate is missing, because servers that trust an earlier
+// certificate for that key still accept its signatures.
 func authorityOf(secret *corev1.Secret) authority {
 	if secret == nil {
 		return authority{}
@@ -207,8 +202,8 @@ func authorityOf(secret *corev1.Secret) authority {
 	return ca
 }
 
-// issue is the next step to a new certificate: it must not outlive its CA, so the CA's comes first when it is
-// due as well.
+// issue returns the next action towards a new leaf certificate. A CA that is due is renewed first, so that the leaf
+// does not outlive it.
 func (a authority) issue(also []*x509.Certificate, now time.Time) *Action {
 	if due(a.certificate, now) {
 		return &Action{Kind: RenewCA}
@@ -216,18 +211,17 @@ func (a authority) issue(also []*x509.Certificate, now time.Time) *Action {
 	return &Action{Kind: Issue, Also: also}
 }
 
-// shown is what the servers show each other and trust.
+// bundle is the content of the mounted route Secret: the leaf certificate and the trusted CAs.
 type shown struct {
 	pair   pair
 	roots  []*x509.Certificate
 	usable bool
 	digest string
-	// authorities identify the roots.
+	// authorities is the digest of roots.
 	authorities string
 }
 
-// shownIn reads the Secret that the servers mount. What it holds is usable when servers that all have it would
-// talk to each other.
+// parseBundle parses the mounted Secret. The bundle is usable if servers that all have it can connect to each other.
 func (w World) shownIn(secret *corev1.Secret, now time.Time) shown {
 	if secret == nil {
 		return shown{}
@@ -245,29 +239,28 @@ func (w World) shownIn(secret *corev1.Secret, now time.Time) shown {
 	return s
 }
 
-// routeNames are the names that a certificate of the routes is for.
+// routeNames returns the DNS names of the route certificate.
 func routeNames(domain string) []string {
 	return []string{"*." + domain, "*." + domain + ".cluster.local"}
 }
 
-// trusts says that the CA, by whichever of its certificates, is among the roots.
+// trusts reports whether the roots include a certificate for the CA's key.
 func (s shown) trusts(ca authority) bool {
 	return slices.ContainsFunc(s.roots, ca.is)
 }
 
-// signedBy says that the certificate is the CA's, by whichever of the CA's certificates.
 func (s shown) signedBy(ca authority) bool {
 	return s.pair.leaf.CheckSignatureFrom(ca.certificate) == nil
 }
 
-// others are the roots besides the CA that are still of use to somebody.
+// otherCAs returns the unexpired roots other than ca.
 func (s shown) others(ca authority, now time.Time) []*x509.Certificate {
 	return slices.DeleteFunc(slices.Clone(s.roots), func(root *x509.Certificate) bool {
 		return ca.is(root) || now.After(root.NotAfter)
 	})
 }
 
-// is says that the certificate is one of the CA's.
+// matches reports whether the certificate has the CA's public key.
 func (a authority) is(certificate *x509.Certificate) bool {
 	return a.key.PublicKey.Equal(certificate.PublicKey)
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A user replaces the pair in demo-routes-tls by one of an authority of their own (kubectl create secret tls … | kubectl
-// replace), with its ca.crt. Our CA is there all the while. Then the first server of the rollout restarts.
+// A user replaces demo-routes-tls with a certificate from another CA while the managed CA still exists. The first
+// restarted server must not be isolated.
 func TestAReplacedPairIsReissued(t *testing.T) {
 	l := running(t)
 	other := running(t) // another authority for the same names
@@ -20,22 +20,21 @@ func TestAReplacedPairIsReissued(t *testing.T) {
 	did, plan := l.settle()
 	l.start(2)
 	if why := l.distrust(); why != "" {
-		t.Errorf("after %v (handed on: %v) %s", did, plan.Named.Routes != nil, why)
+		t.Errorf("after %v (certificate ready: %v) %s", did, plan.Named.Routes != nil, why)
 	}
 	l.start(0, 1)
 	if !l.whole() {
-		t.Error("the servers do not end with a certificate of our own")
+		t.Error("the servers did not converge on a managed certificate")
 	}
 }
 
-// What a Pod was started with is trusted by it, whoever wrote it, and so may be what nobody knows of: then our CA is put beside it
-// first.
+// If a server may already use the replaced certificate, the managed CA is first added next to the user's CA.
 func TestAReplacedPairThatMayBeInUse(t *testing.T) {
 	for name, meanwhile := range map[string]func(*lab){
-		"a Pod was started with it":    func(l *lab) { l.start(2) },
-		"the Pods are not known":       func(l *lab) { l.unknown = "no list" },
-		"one Pod was, another is gone": func(l *lab) { l.start(1); l.servers[0].exists = false },
-		"a Pod was given it since": func(l *lab) {
+		"a Pod was started with it":                   func(l *lab) { l.start(2) },
+		"the Pods are not known":                      func(l *lab) { l.unknown = "no list" },
+		"one Pod started with it, another is missing": func(l *lab) { l.start(1); l.servers[0].exists = false },
+		"a Pod reloaded it": func(l *lab) {
 			l.each(func(s *simulated) { s.given = s.digest })
 			l.servers[1].given = routesCertificate(l.tls).Digest
 		},
@@ -66,7 +65,7 @@ func TestTheClockJumps(t *testing.T) {
 	}
 }
 
-// A user replaces our CA by one of theirs that may sign for servers alone, as corporate CAs do.
+// A user supplies a CA that is restricted to server authentication, as corporate CAs often are.
 func TestACAThatCannotVouchForClients(t *testing.T) {
 	l := running(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -87,8 +86,8 @@ func TestACAThatCannotVouchForClients(t *testing.T) {
 	l.settle()
 }
 
-// Both Secrets are lost, and the pair comes back from a backup that was made before its last renewal: by our CA, whom every server trusts, though
-// none has that certificate any more.
+// Both Secrets are lost, and the leaf is restored from a backup taken before its last renewal. No server uses that
+// certificate, but all trust its CA.
 func TestAnEarlierPairFromABackup(t *testing.T) {
 	l := running(t)
 	backup := l.tls.DeepCopy()
@@ -106,7 +105,7 @@ func TestAnEarlierPairFromABackup(t *testing.T) {
 	}
 }
 
-// A CA of a user's own is renewed under its own name: by another one what it signs is not trusted by whoever has its earlier certificate alone.
+// A user-supplied CA keeps its subject on renewal, so that its previous certificate verifies new leaves.
 func TestACAOfAUsersIsRenewedUnderItsName(t *testing.T) {
 	l := running(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -121,7 +120,7 @@ func TestACAOfAUsersIsRenewedUnderItsName(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.ca = secret(caName, data)
-	for range 2 { // their CA is trusted first, and signs then
+	for range 2 { // first trust the new CA, then issue from it
 		l.settle()
 		l.start(0, 1, 2)
 	}

@@ -14,43 +14,42 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide uses.
 type World struct {
-	// Cluster is the NatsCluster's name, and UID its identity: it decides whose a Secret is.
+	// Cluster and UID identify the NatsCluster. UID is compared with the Secrets' owner references.
 	Cluster string
 	UID     types.UID
 	// Replicas is the number of planned servers.
 	Replicas int
-	// Client and Routes are the named Secrets; nil where the spec names none.
+	// Client and Routes are the Secrets that the spec references, or nil if unset.
 	Client, Routes *Reference
-	// Own are the Secrets of the self-signed route certificate; nil when there is nothing to keep.
+	// SelfSigned is nil unless the controller manages the route certificate.
 	Own *Own
-	// RouteHosts are the names under which the servers dial each other, where Routes has to be valid for them.
+	// RouteHosts are the host names that the Routes certificate must cover.
 	RouteHosts []string
-	// RouteDomain is the domain of all such names.
+	// RouteDomain is the parent domain of the route host names.
 	RouteDomain string
 }
 
-// Reference is a Secret that the spec names.
+// Reference is a Secret's name and the result of reading it.
 type Reference struct {
 	Name   string
 	Secret fact.Fact[*corev1.Secret] // nil when it does not exist
 }
 
-// Own are the facts about the self-signed route certificate.
+// SelfSigned is the observed state of the controller-managed route certificate.
 type Own struct {
-	// CA and TLS are the two Secrets.
+	// CA is the Secret with the CA key, and TLS is the Secret that the servers mount.
 	CA, TLS Reference
-	// Edited says that somebody else wrote the certificate in TLS.
+	// Edited is true if another field manager wrote the certificate in TLS.
 	Edited bool
-	// Servers are the servers' objects.
+	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
 }
 
-// caSecretName is the Secret that no Pod mounts.
 func caSecretName(cluster string) string { return cluster + "-routes-ca" }
 
-// readInput reads the Secrets from live, which is the API server: they are not cached. The servers come from cached.
+// readInput reads the Secrets from the API server and the servers from the cache.
 func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) World {
 	read := func(name string) Reference {
 		return Reference{Name: name, Secret: fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})}

@@ -21,13 +21,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// roll writes the journal, then takes the step.
+// advanceRollout decides the next rollout step, journals it in status, and then performs it.
 func (p *pass) roll(ctx context.Context) outcome.Outcome {
 	world := p.world(p.report.Servers, p.report.Settled, p.compared)
 	plan := rollout.Decide(world, metav1.NewTime(p.Clock.Now()))
 	actor := rollout.Actor{Applier: p.applier(), Reread: func(ctx context.Context) rollout.World {
-		// The journal that was decided on, and not the one with the step in it: by that the step would be under way already,
-		// and what was a reason to wait for another server's would be none.
+		// Decide again with the original journal. The updated one marks this step as in progress, which would exempt
+		// its server from gates that must still apply.
 		again := p.reread(ctx)
 		again.Journal = world.Journal
 		return again
@@ -42,7 +42,7 @@ func (p *pass) roll(ctx context.Context) outcome.Outcome {
 		p.report.RestartReason = world.Restarts[plan.Next.Server]
 	}
 	if plan.Step == nil {
-		return p.takeOrder(ctx) // of a server that does not wait for anything
+		return p.takeOrder(ctx) // force-step named no server that needs a restart
 	}
 	if err := p.report.Failure.Journal(ctx, p.writeStatus); err != nil {
 		return outcome.Failed(err)
@@ -58,7 +58,7 @@ func (p *pass) roll(ctx context.Context) outcome.Outcome {
 		p.report.Failure.Untried()
 		if plan.Forced {
 			p.Events.Report(p.cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "OrderFailed", Note: fmt.Sprintf(
-				"%s was not restarted as ordered by %s, since the facts moved before that: give the order again if it is still wanted", plan.Step.Server, v1beta1.AnnotationForceStep)}})
+				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.", plan.Step.Server, v1beta1.AnnotationForceStep)}})
 		}
 		return out
 	}
@@ -66,9 +66,11 @@ func (p *pass) roll(ctx context.Context) outcome.Outcome {
 	return outcome.Retry(whenBusy, "step taken")
 }
 
-// reread makes the World that a step is taken on. The StatefulSets are read before the NatsCluster: while that is
-// still the one that was decided on, nobody else has begun a step, so that whoever begins one later makes the StatefulSet's
-// resourceVersion fail. Where it is not, or where these facts would hold the whole NatsCluster, nothing is known.
+// reread rebuilds the rollout input from the API server and a new observation. It marks the servers unknown if the
+// NatsCluster changed or the new state blocks reconciliation.
+//
+// The StatefulSets are read before the NatsCluster. If the NatsCluster is unchanged, no other leader has begun a step,
+// and a step begun later invalidates the StatefulSet's resourceVersion.
 func (p *pass) reread(ctx context.Context) rollout.World {
 	asked, verdict := p.look(ctx, p.Live)
 	servers := p.stillThere(ctx, asked)
@@ -79,7 +81,7 @@ func (p *pass) reread(ctx context.Context) rollout.World {
 	case err != nil:
 		world.Servers = fact.Unknown[observe.Servers](err.Error())
 	case live.UID != p.cluster.UID || live.ResourceVersion != p.cluster.ResourceVersion:
-		world.Servers = fact.Unknown[observe.Servers]("the NatsCluster was changed meanwhile")
+		world.Servers = fact.Unknown[observe.Servers]("the NatsCluster changed during the reconcile")
 	default:
 		if hold := p.planOn(servers).Hold; hold != nil {
 			world.Servers = fact.Unknown[observe.Servers](hold.Message)
@@ -88,8 +90,8 @@ func (p *pass) reread(ctx context.Context) rollout.World {
 	return world
 }
 
-// stillThere reads the servers' objects again, since asking the servers takes a while, in which a machine may have been drained. Of what asked Pods
-// have said nothing is known once one of them is another.
+// confirmPods reads the servers' objects again, because a Pod can be evicted during a slow observation. The result is
+// unknown if an observed Pod was deleted or replaced.
 func (p *pass) stillThere(ctx context.Context, asked fact.Fact[observe.Servers]) fact.Fact[observe.Servers] {
 	before, _ := asked.Get()
 	read := p.read(ctx, p.Live)
@@ -99,7 +101,7 @@ func (p *pass) stillThere(ctx context.Context, asked fact.Fact[observe.Servers])
 	}
 	for _, server := range before {
 		if pod := now.Get(server.Name).Pod; server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID) {
-			return fact.Unknown[observe.Servers](server.Name + " has lost its Pod meanwhile")
+			return fact.Unknown[observe.Servers](server.Name + " lost its Pod during the observation")
 		}
 	}
 	return read
@@ -108,19 +110,19 @@ func (p *pass) stillThere(ctx context.Context, asked fact.Fact[observe.Servers])
 func (p *pass) tellStep(plan rollout.Plan) {
 	note := fmt.Sprintf("%s of %s", plan.Step.Kind, plan.Step.Server)
 	if plan.Forced {
-		note += ", as ordered by " + v1beta1.AnnotationForceStep
+		note += ", requested by " + v1beta1.AnnotationForceStep
 	}
 	p.Events.Action(p.cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
 }
 
-// takeOrder takes the annotation force-step off the NatsCluster, once it is read, whatever it names.
+// consumeForceStep removes the force-step annotation, whatever its value.
 func (p *pass) takeOrder(ctx context.Context) outcome.Outcome {
 	if _, ordered := p.cluster.Annotations[v1beta1.AnnotationForceStep]; !ordered {
 		return outcome.Continue()
 	}
 	without, err := apply.Patch(ctx, p.Client, p.cluster, func(cluster *v1beta1.NatsCluster) { delete(cluster.Annotations, v1beta1.AnnotationForceStep) })
 	if err != nil {
-		return outcome.Failed(fmt.Errorf("taking %s off %s: %w", v1beta1.AnnotationForceStep, p.cluster.Name, err))
+		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep, p.cluster.Name, err))
 	}
 	p.cluster.ResourceVersion = without.ResourceVersion
 	return outcome.Continue()
@@ -137,7 +139,7 @@ func (p *pass) world(servers fact.Fact[observe.Servers], verdict settled.Verdict
 	for _, wanted := range p.report.Rendered.Servers {
 		world.Planned = append(world.Planned, wanted.Name)
 	}
-	for name, completing := range p.unfinished() { // which restarts nothing
+	for name, completing := range p.unfinished() { // finishing a creation needs no restart
 		if completing {
 			delete(world.Restarts, name)
 		}
@@ -145,8 +147,8 @@ func (p *pass) world(servers fact.Fact[observe.Servers], verdict settled.Verdict
 	return world
 }
 
-// dropOrder takes the annotation force-step off where the pass did not come to the rollout: no server waits for a restart
-// then, so the order is for nobody, and must not be found when one does.
+// discardForceStep removes the force-step annotation if the reconcile stopped before the rollout. Otherwise the stale
+// request could force a later restart.
 func (p *pass) dropOrder(ctx context.Context, out outcome.Outcome) outcome.Outcome {
 	if p.report.Rollout != nil || out.Kind() == outcome.KindFailed || p.released {
 		return outcome.Continue()
@@ -154,7 +156,7 @@ func (p *pass) dropOrder(ctx context.Context, out outcome.Outcome) outcome.Outco
 	return p.takeOrder(ctx)
 }
 
-// reload brings about what needs no restart.
+// reload applies the changes that need no restart.
 func (p *pass) reload(ctx context.Context) outcome.Outcome {
 	p.compared = p.changes(p.report.Servers, p.report.Settled)
 	plan := reload.Decide(p.compared, p.Clock.Now())
@@ -169,8 +171,8 @@ func (p *pass) reload(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-// changes compares the servers with what is rendered for them, without a request. A comparison that fails counts as a
-// difference: the step that follows fails with the same error, and says so.
+// compareServers compares each server with its rendered objects, without API requests. A failed comparison counts as a
+// difference; the following write reports the error.
 func (p *pass) changes(servers fact.Fact[observe.Servers], verdict settled.Verdict) reload.World {
 	known, _ := servers.Get()
 	world := reload.World{

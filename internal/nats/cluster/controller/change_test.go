@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// A step is taken on what servers have said only while their Pods are the ones that were asked.
+// An observation is valid only while the observed Pods still exist.
 func TestPodsAreStillThere(t *testing.T) {
 	pod := func(uid types.UID) *corev1.Pod {
 		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-0-0", UID: uid, Labels: map[string]string{v1beta1.LabelCluster: "demo"}}}
@@ -24,10 +24,10 @@ func TestPodsAreStillThere(t *testing.T) {
 		now   []client.Object
 		known bool
 	}{
-		"the same":         {[]client.Object{pod("a")}, true},
-		"another one":      {[]client.Object{pod("b")}, false},
-		"it has gone":      {nil, false},
-		"one more is here": {[]client.Object{pod("a"), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-1-0", Labels: pod("").Labels}}}, true},
+		"same Pod":       {[]client.Object{pod("a")}, true},
+		"replaced Pod":   {[]client.Object{pod("b")}, false},
+		"deleted Pod":    {nil, false},
+		"additional Pod": {[]client.Object{pod("a"), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-1-0", Labels: pod("").Labels}}}, true},
 	} {
 		p := newPass(&Reconciler{Live: fake.NewClientBuilder().WithObjects(c.now...).Build()}, cluster)
 		if now, known := p.stillThere(t.Context(), asked).Get(); known != c.known || known && now.Get("demo-0").Pod == nil {

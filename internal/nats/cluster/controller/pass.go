@@ -25,17 +25,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// A pass is one reconciliation: what it has found out so far, for the concerns that follow and for the report.
+// reconciliation holds the state of one Reconcile call.
 type pass struct {
 	*Reconciler
 	cluster *v1beta1.NatsCluster
 	certs   certificates.Named
-	foreign error // Secrets of names that are needed
+	foreign error // certificate Secrets that the cluster does not control
 	trust   *render.Trust
-	// released says that nothing holds the NatsCluster any more, which is to go.
+	// released is true if the NatsCluster is being deleted and this controller no longer blocks that.
 	released bool
-	system   System // nil while nobody could be asked over it
-	// compared is how the servers differ from what is rendered for them. reload finds it out, and the rollout goes by it too.
+	system   System // nil until connected to the system account
+	// compared is set by reload and also used by advanceRollout.
 	compared reload.World
 	report   status.Report
 }
@@ -50,7 +50,7 @@ func newPass(r *Reconciler, cluster *v1beta1.NatsCluster) *pass {
 	}
 }
 
-// readServers reads the objects from the cache and asks the servers, unless they have just been asked.
+// readServers reads the cached objects and observes the servers. readDeleting handles a cluster being deleted.
 func (p *pass) readServers(ctx context.Context) outcome.Outcome {
 	if p.cluster.DeletionTimestamp.IsZero() {
 		p.report.Servers, p.report.Settled = p.look(ctx, p.Client)
@@ -61,7 +61,8 @@ func (p *pass) readServers(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-// readNamed is readServers for a NatsCluster that is to go: nothing is let go of by what a cache, or a list, does not show.
+// readDeleting observes a cluster that is being deleted. It bypasses the cache and also reads objects by name, so that
+// a stale cache or a missing label cannot release the finalizer.
 func (p *pass) readNamed(ctx context.Context) outcome.Outcome {
 	if p.cluster.DeletionTimestamp.IsZero() {
 		return outcome.Continue()
@@ -79,9 +80,8 @@ func (p *pass) readNamed(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-// guard holds a NatsCluster with JetStream while it has streams. One that is held goes on as before: to move streams off may take weeks, in which
-// certificates end and images are withdrawn. But what Kubernetes deletes itself, in the foreground, is not made anew, nor what it has set free taken
-// for somebody else's.
+// syncFinalizer blocks deletion while streams remain. A blocked cluster is still reconciled, because moving streams can
+// take weeks and certificates may expire meanwhile.
 func (p *pass) guard(ctx context.Context) outcome.Outcome {
 	world := deletion.World{
 		Cluster: p.cluster.Name, Namespace: p.cluster.Namespace, JetStream: p.cluster.Spec.JetStream != nil, Servers: p.report.Servers, EverUp: p.everUp(),
@@ -101,30 +101,31 @@ func (p *pass) guard(ctx context.Context) outcome.Outcome {
 	}
 	p.released = world.Deleting && plan.Reason == ""
 	if p.released && plan.Action != "" && world.Forced {
-		p.Events.Action(p.cluster, nil, "DeletionForced", string(plan.Action), "it goes with whatever streams are on it, as ordered by "+v1beta1.AnnotationForceDelete)
+		p.Events.Action(p.cluster, nil, "DeletionForced", string(plan.Action), "Removed the finalizer without checking for streams, as requested by "+v1beta1.AnnotationForceDelete)
 	}
 	return p.goOn(plan)
 }
 
-// goOn says whether the pass has more to do once it is known what holds a NatsCluster that is to go.
+// deletionOutcome stops the reconcile once the cluster is released or the garbage collector handles its dependents.
+// Continuing would recreate deleted objects and report orphaned ones as foreign.
 func (p *pass) goOn(plan deletion.Plan) outcome.Outcome {
 	switch {
 	case p.released:
-		return outcome.Wait("its end")
+		return outcome.Wait("deletion")
 	case !p.cluster.DeletionTimestamp.IsZero() && p.letLoose():
 		return outcome.Retry(whenUnsettled, plan.Message)
 	}
 	return outcome.Continue()
 }
 
-// letLoose says that Kubernetes deletes what the NatsCluster owns, or has taken its name off it.
+// dependentsReleased reports whether the garbage collector is deleting or orphaning the cluster's objects.
 func (p *pass) letLoose() bool {
 	servers, _ := p.report.Servers.Get()
 	return slices.Contains(p.cluster.Finalizers, metav1.FinalizerDeleteDependents) || slices.Contains(p.cluster.Finalizers, metav1.FinalizerOrphanDependents) ||
 		slices.ContainsFunc(servers, func(server observe.Server) bool { return server.Pod != nil && server.StatefulSet == nil })
 }
 
-// everUp are the servers that are on record as having run.
+// everUp returns the servers that have a version recorded in status.
 func (p *pass) everUp() map[string]bool {
 	found := map[string]bool{}
 	for _, server := range p.cluster.Status.Servers {
@@ -133,7 +134,7 @@ func (p *pass) everUp() map[string]bool {
 	return found
 }
 
-// served are the servers that have last reported the revision which their Pod was made for, or one that was reloaded since.
+// served returns the servers whose last reported revision matches their Pod or ConfigMap.
 func (p *pass) served(servers fact.Fact[observe.Servers]) map[string]bool {
 	found := map[string]bool{}
 	known, _ := servers.Get()
@@ -159,7 +160,7 @@ func (p *pass) read(ctx context.Context, reader client.Reader) fact.Fact[observe
 	return servers
 }
 
-// readTrust finds out whom the servers are to trust, or holds everything.
+// readTrust resolves spec.auth.trustRef and blocks the reconcile if it cannot be used.
 func (p *pass) readTrust(ctx context.Context) outcome.Outcome {
 	if p.cluster.Spec.Auth == nil {
 		return outcome.Continue()
@@ -172,7 +173,7 @@ func (p *pass) readTrust(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-// witnesses are the servers without the configurations that somebody has changed by hand.
+// withoutEditedConfigs returns the servers with manually edited ConfigMaps omitted.
 func (p *pass) witnesses() fact.Fact[observe.Servers] {
 	servers, known := p.report.Servers.Get()
 	if !known {
@@ -187,8 +188,7 @@ func (p *pass) witnesses() fact.Fact[observe.Servers] {
 	return fact.Known(found)
 }
 
-// refuse holds what cannot be carried out before anything is written, a certificate too. Whether a spec can be
-// carried out does not depend on certificates, so it is judged without.
+// validate rejects an unsupported change before any object, including a certificate Secret, is written.
 func (p *pass) refuse(ctx context.Context) outcome.Outcome {
 	if out := p.render(ctx); out.Stops() {
 		return out
@@ -196,7 +196,7 @@ func (p *pass) refuse(ctx context.Context) outcome.Outcome {
 	if hold := p.plan().Hold; hold != nil {
 		return p.hold(*hold)
 	}
-	p.report.Rendered = nil // not to be told: the revision depends on certificates
+	p.report.Rendered = nil // the revision is incomplete without certificates, so do not report it
 	return outcome.Continue()
 }
 
@@ -223,7 +223,7 @@ func (p *pass) planOn(servers fact.Fact[observe.Servers]) workload.Plan {
 	return workload.Decide(world)
 }
 
-// edited are the servers whose configuration somebody has changed by hand: it is no witness of what they run.
+// edited returns the servers whose ConfigMap was edited manually and may not match the running process.
 func (p *pass) edited(servers fact.Fact[observe.Servers]) map[string]bool {
 	found := map[string]bool{}
 	known, _ := servers.Get()
@@ -238,7 +238,7 @@ func (p *pass) edited(servers fact.Fact[observe.Servers]) map[string]bool {
 func (p *pass) keepCertificates(ctx context.Context) outcome.Outcome {
 	named, err := certificates.Keep(ctx, p.applier(), p.cluster, p.Clock.Now())
 	switch {
-	case len(apply.Foreign(err)) > 0: // reported together with the other objects that are in the way
+	case len(apply.Foreign(err)) > 0: // ensureWorkloads reports all foreign objects together
 		p.foreign = err
 		named.Waiting = append(named.Waiting, certificates.Wait{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: err.Error()})
 	case err != nil:
@@ -275,20 +275,20 @@ func (p *pass) bringIntoBeing(ctx context.Context) outcome.Outcome {
 	case plan.Unknown != "":
 		return outcome.Retry(whenBusy, plan.Unknown)
 	}
-	servers, _ := p.report.Servers.Get() // known: a plan was made of them
+	servers, _ := p.report.Servers.Get() // known, or plan.Unknown would be set
 	err := errors.Join(p.foreign, workload.Act(ctx, p.applier(), p.cluster, *p.report.Rendered, servers, plan))
 	if err != nil {
 		return p.failed(err)
 	}
-	if len(p.certs.Waiting) > 0 { // nothing restarts towards a certificate that is not there
+	if len(p.certs.Waiting) > 0 { // do not restart servers while a certificate is missing
 		return outcome.Retry(whenUnsettled, p.certs.Waiting[0].Message)
 	}
 	return outcome.Continue()
 }
 
-// unfinished are the servers whose creation an earlier pass could not complete. The StatefulSet controller writes to a
-// new StatefulSet at once, so that is ordinary. One of another revision is left to the rollout: to complete it would
-// restart it.
+// unfinished returns the servers whose creation an earlier reconcile did not complete. This is common, because the
+// StatefulSet controller writes to a new StatefulSet immediately. Servers at another revision are left to the rollout,
+// since completing them would restart them.
 func (p *pass) unfinished() map[string]bool {
 	servers, _ := p.report.Servers.Get()
 	found := map[string]bool{}

@@ -1,6 +1,5 @@
-// Package controller reconciles NatsClusters: it reads the facts, calls the concerns in order and reports
-// (nats-operator v1 design, 4 Cluster controller). What each concern promises, and why that holds after a
-// crash, is in the concern's own package.
+// Package controller reconciles NatsClusters. It observes the cluster, runs the steps in order and writes the status.
+// Each step's package documents its guarantees and crash safety.
 package controller
 
 import (
@@ -25,28 +24,27 @@ import (
 // Owner is the controller's field owner and user agent.
 const Owner = "nats-cluster-controller"
 
-// How soon a NatsCluster is looked at again when nothing wakes it: the servers' own state raises no event in
-// Kubernetes, and a named certificate is not watched.
+// Polling intervals. Changes inside the servers and in referenced Secrets trigger no watch event.
 const (
 	whenSettled   = time.Minute
 	whenUnsettled = 10 * time.Second
 	whenBusy      = 2 * time.Second
 )
 
-// A System asks the servers of one NATS cluster over its system account: sysapi.Client, or a fake of it.
+// System queries the servers of one cluster through its system account. sysapi.Client implements it.
 type System interface {
 	settled.MonitorAPI
 	reload.Reloader
-	// Denied is what a server last said that the user may not do, empty when none has.
+	// Denied returns the last permissions violation that a server reported, or "".
 	Denied() string
-	// Doubt says that the connection may be to a server that is cut off: the next one is another.
+	// MarkSuspect requests a new connection, because the connected server may be partitioned from the others.
 	Doubt()
 }
 
-// SystemAccounts gives the connection that is kept under a key, or a new one. trust is the text behind the TLS of the options.
+// SystemAccounts returns the connection cached under key, dialing if needed. trust is the CA bundle of options.TLS.
 type SystemAccounts func(ctx context.Context, key string, options sysapi.Options, trust []byte) (System, error)
 
-// Pooled are the connections of a pool.
+// Pooled returns a SystemAccounts backed by pool.
 func Pooled(pool *sysapi.Pool) SystemAccounts {
 	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (System, error) {
 		client, err := pool.Get(ctx, key, options, trust)
@@ -61,46 +59,46 @@ func Pooled(pool *sysapi.Pool) SystemAccounts {
 type Reconciler struct {
 	// Client reads from the cache and writes.
 	Client client.Client
-	// Live reads from the API server: Secrets, which are not cached, and whatever a step is decided on.
+	// Live bypasses the cache. It reads Secrets and re-reads state before a rollout step.
 	Live client.Reader
-	// Monitor reads the servers' monitoring ports, where a NatsCluster names no system user.
+	// Monitor queries the HTTP monitoring ports of clusters without spec.auth.systemCredentials.
 	Monitor settled.MonitorAPI
-	// System connects to the system accounts of the others.
+	// System connects to clusters with spec.auth.systemCredentials.
 	System SystemAccounts
-	// Events and Metrics tell of transitions and conditions.
+	// Events and Metrics report actions and conditions.
 	Events  events.Recorder
 	Metrics *metrics.Recorder
-	// Clock is the time.
+	// Clock supplies the current time.
 	Clock clock.PassiveClock
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration
-	// Namespace is where the controller runs, empty outside a Pod: the NetworkPolicy admits it.
+	// Namespace is the controller's namespace, which the NetworkPolicy admits. It is empty outside a Pod.
 	Namespace string
-	// Exporter is the exporter's image where a NatsCluster names none.
+	// Exporter is the default Prometheus exporter image.
 	Exporter render.ExporterDefaults
 }
 
-// Reconcile brings one NatsCluster a step nearer to its spec.
+// Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster) (reconcile.Result, error) {
 	p := newPass(r, cluster)
 	concerns := []func(context.Context) outcome.Outcome{
-		p.readNamed,        // where it is to go: what the API server and the servers say
-		p.guard,            // what has to be so before there is a server, and what holds one that is to go
-		p.readServers,      // what the API server and the servers say
-		p.readTrust,        // whom the servers are to trust
-		p.refuse,           // what cannot be carried out
-		p.keepCertificates, // certificates: ours are kept valid, named ones are read
-		p.render,           // the objects that the spec asks for
-		p.bringIntoBeing,   // refusals, shared objects, missing servers
-		p.reload,           // what running servers take over
-		p.roll,             // at most one step of a rollout
+		p.readNamed,
+		p.guard, // before any server is created
+		p.readServers,
+		p.readTrust,
+		p.refuse,
+		p.keepCertificates,
+		p.render,
+		p.bringIntoBeing,
+		p.reload,
+		p.roll,
 	}
 	out := outcome.InTurn(ctx, concerns...)
 	if order := p.dropOrder(ctx, out); order.Stops() {
 		return outcome.Result(order)
 	}
 	if p.released {
-		return reconcile.Result{}, nil // owned objects go with it, claims stay
+		return reconcile.Result{}, nil // owned objects are garbage collected; PVCs remain
 	}
 	return outcome.Told(out, p.report.Failure.Text, func() error { return p.writeStatus(ctx) }, p.wake)
 }

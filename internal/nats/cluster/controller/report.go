@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
 
-// kind is what all NatsClusters have in common. Settled is no event: it changes with every restart.
+// kind configures status writes and condition events. Settled emits no events because every restart flips it.
 var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, Told: events.Rules{
 	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionDeleting},
 	Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked, v1beta1.ReasonReplacementBlocked, v1beta1.ReasonQuorumUnavailable,
@@ -31,14 +31,14 @@ func (p *pass) hold(hold workload.Hold) outcome.Outcome {
 	return outcome.Retry(p.wake(), hold.Reason)
 }
 
-// failed reports what stands in the way.
+// failed records a non-transient error for the status and stops the reconcile.
 func (p *pass) failed(err error) outcome.Outcome {
 	why, out := apply.Stopped(err, *metav1.NewControllerRef(p.cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster)), whenUnsettled)
 	p.report.Failure.Text = cmp.Or(why, p.report.Failure.Text)
 	return out
 }
 
-// wake is when to look again if nothing happens.
+// requeueAfter returns the delay until the next poll.
 func (p *pass) wake() time.Duration {
 	switch {
 	case len(p.report.Workload.Create) > 0 || len(p.report.Reload.Pending()) > 0:
@@ -51,10 +51,10 @@ func (p *pass) wake() time.Duration {
 	return whenUnsettled
 }
 
-// patience is for how long a closed gate is looked at closely. Each look reads what every server says of all its streams.
+// fastPollWindow limits how long a closed gate is polled rapidly, because each poll reads every stream's state.
 const patience = 10 * time.Minute
 
-// whenRolling is when to look again at a rollout.
+// rolloutInterval returns the polling interval during a rollout.
 func (p *pass) whenRolling() time.Duration {
 	gate := p.report.Rollout.Journal.Gate
 	if p.report.Rollout.Paused || gate != nil && p.Clock.Since(gate.Since.Time) >= patience {
@@ -63,13 +63,13 @@ func (p *pass) whenRolling() time.Duration {
 	return whenBusy
 }
 
-// writeStatus writes the status if it changed, and says the same as figures.
+// writeStatus writes the status if it changed and updates the metrics.
 func (p *pass) writeStatus(ctx context.Context) error {
 	next := status.Build(p.report, p.Clock.Now())
 	key := client.ObjectKeyFromObject(p.cluster)
 	defer func() {
 		p.Metrics.Conditions(v1beta1.KindNatsCluster, key, p.cluster.Status.Conditions)
-		if p.report.Rollout != nil { // what the pass did not come to stays as it was
+		if p.report.Rollout != nil { // keep the previous values if the rollout step did not run
 			pending := 0
 			if journal := p.report.Rollout.Journal; journal != nil {
 				pending = len(journal.Pending)

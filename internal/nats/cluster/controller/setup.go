@@ -21,13 +21,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
-// Cached are the kinds to cache.
+// Cached returns the manager's cache options for the kinds that the controller watches.
 func Cached() map[client.Object]cache.ByObject {
 	whole := []client.Object{&v1beta1.NatsCluster{}, &natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsReferenceGrant{}}
 	return manager.Cached(v1beta1.LabelCluster, whole, labelled())
 }
 
-// labelled are the kinds that carry the cluster label, whoever controls them.
+// labelled returns the kinds that are selected by the cluster label, regardless of owner.
 func labelled() []client.Object {
 	return []client.Object{
 		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}, &networkingv1.NetworkPolicy{},
@@ -40,7 +40,7 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	build := builder.ControllerManagedBy(mgr).
 		Named("natscluster").
 		WithOptions(options).
-		// The status is our own. An annotation may be an order. A pass that has to look again says when.
+		// Ignore the controller's own status updates. Annotation changes matter because they carry requests.
 		For(&v1beta1.NatsCluster{}, builder.WithPredicates(manager.News))
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
@@ -55,21 +55,21 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	return build.Complete(r.ByName())
 }
 
-// ByName is the reconciler of NatsClusters by their names.
+// ByName returns a reconcile.Reconciler that fetches the requested NatsCluster, or cleans up if it was deleted.
 func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Client, r, r.forget) }
 
-// forget ends what is told of a NatsCluster that is gone.
+// forget drops the in-memory state of a deleted NatsCluster.
 func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.Metrics.Forget(v1beta1.KindNatsCluster, request.NamespacedName)
 	return reconcile.Result{}, nil
 }
 
-// byTrust finds the NatsClusters whose trust lies in the namespace of a NatsOperatorTrust or NatsReferenceGrant. Such
-// objects are few and change seldom, so it does not look which of them is meant.
+// byTrust maps a NatsOperatorTrust or NatsReferenceGrant to every NatsCluster whose trustRef points into its namespace.
+// These objects rarely change, so names are not compared.
 func (r *Reconciler) byTrust(ctx context.Context, object client.Object) []reconcile.Request {
 	var clusters v1beta1.NatsClusterList
 	if err := r.Client.List(ctx, &clusters); err != nil {
-		log.FromContext(ctx).Error(err, "which NatsClusters trust it is not known, they are looked at within a minute", "object", client.ObjectKeyFromObject(object))
+		log.FromContext(ctx).Error(err, "Cannot list the NatsClusters affected by a trust change; waiting for the next resync", "object", client.ObjectKeyFromObject(object))
 		return nil
 	}
 	var found []reconcile.Request

@@ -22,9 +22,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// observe asks the servers: over the system account where the spec names credentials, and else over their monitoring
-// ports. It never goes from one to the other by itself: whoever took the credentials away from a cluster whose
-// monitoring ports are closed would read a verdict that nobody gave.
+// observe queries the servers through the system account if the spec has credentials, and through their monitoring
+// ports otherwise. It never falls back: the ports may be closed, and a credentials problem would then be reported as
+// unresponsive servers.
 func (p *pass) observe(ctx context.Context, servers observe.Servers) settled.Verdict {
 	api, targets, err := p.api(ctx, servers)
 	if err != nil {
@@ -38,12 +38,12 @@ func (p *pass) observe(ctx context.Context, servers observe.Servers) settled.Ver
 		return verdict
 	}
 	if denied := p.system.Denied(); denied != "" {
-		return settled.NotObserved("the system user may not ask: " + denied)
+		return settled.NotObserved("the system user lacks permission: " + denied)
 	}
 	return verdict
 }
 
-// streams asks every server which streams it holds.
+// streams lists the streams on all servers.
 func (p *pass) streams(ctx context.Context, servers observe.Servers) fact.Fact[[]string] {
 	api, targets, err := p.api(ctx, servers)
 	if err != nil {
@@ -52,7 +52,7 @@ func (p *pass) streams(ctx context.Context, servers observe.Servers) fact.Fact[[
 	return settled.Observe(ctx, api, targets, true).Streams()
 }
 
-// api is how the servers are asked, and which.
+// api returns the monitoring client and the servers to query.
 func (p *pass) api(ctx context.Context, servers observe.Servers) (settled.MonitorAPI, []settled.Target, error) {
 	var targets []settled.Target
 	if !p.hasSystemUser() {
@@ -72,7 +72,7 @@ func (p *pass) api(ctx context.Context, servers observe.Servers) (settled.Monito
 	return system, targets, nil
 }
 
-// address is where a server's Pod answers: at its IP, since its name has none before the Pod is published.
+// address returns a URL with the Pod's IP, which works before its DNS name resolves, or "" if it has no IP.
 func address(server observe.Server, scheme string, port int) string {
 	if server.Pod == nil || server.Pod.Status.PodIP == "" {
 		return ""
@@ -84,7 +84,7 @@ func (p *pass) hasSystemUser() bool {
 	return p.cluster.Spec.Auth != nil && p.cluster.Spec.Auth.SystemCredentials != nil
 }
 
-// connect is a connection to the system account as the user that the spec names.
+// connect connects to the system account with the credentials in the spec.
 func (p *pass) connect(ctx context.Context, servers observe.Servers) (System, error) {
 	dial := func(ctx context.Context, key, cluster string, to observe.Servers) (System, error) {
 		by, err := p.reach(ctx, to)
@@ -111,18 +111,18 @@ func (p *pass) connect(ctx context.Context, servers observe.Servers) (System, er
 	}}, nil
 }
 
-// oneByOne asks each server over a connection to itself. Without JetStream a server that ran alone may be joined by others, and until
-// its restart it has no routes to them: no connection reaches both.
+// perServerSystem queries each server over its own connection. Without JetStream a single server can be scaled up, and
+// it has no routes to the new servers until it restarts.
 type oneByOne struct {
 	System
 	to func(ctx context.Context, server string) (System, error)
 }
 
-// Varz is all that a server without JetStream is asked.
+// Varz queries the server directly. It is the only query needed without JetStream.
 func (o oneByOne) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	own, err := o.to(ctx, server)
 	switch {
-	case errors.Is(err, errNoSecret): // nobody can say by what to know it any more: the others still have routes to it, unless it ran alone
+	case errors.Is(err, errNoSecret): // its certificate cannot be verified, so try a route from another server
 		return o.System.Varz(ctx, server)
 	case err != nil:
 		return monitorapi.Varz{}, err
@@ -130,24 +130,24 @@ func (o oneByOne) Varz(ctx context.Context, server string) (monitorapi.Varz, err
 	return own.Varz(ctx, server)
 }
 
-// A way is how servers are connected to.
+// dialConfig describes how to connect to a set of servers.
 type way struct {
 	options sysapi.Options
-	// trust is the text of the CA that their certificate is known by.
+	// trust is the PEM CA bundle that verifies their certificate.
 	trust []byte
-	// gone is what may be the cause if they let nobody in; nil for nothing that is known.
+	// missingSecret, if set, is added to a dial error as a likely cause.
 	gone error
 }
 
-// reach is the way to those servers.
+// dialConfigFor returns the addresses, credentials and TLS settings for the servers.
 func (p *pass) reach(ctx context.Context, servers observe.Servers) (way, error) {
 	certificate, alike := p.listeners(servers)
 	by, err := p.with(ctx, certificate)
 	next := p.certificate()
 	renewed := withCertificate(servers, next)
 	if errors.Is(err, errNoSecret) && next != certificate && (next != "" || len(renewed) > 0) {
-		// The Secret was deleted as soon as the spec named another one. The servers that have that already are asked first; while none has, or
-		// answers, its CA is often the same, and nothing else would tell.
+		// The old Secret was deleted before the rollout finished. Use the new Secret and try updated servers first. The
+		// others often have a certificate from the same CA.
 		alike = slices.Concat(renewed, alike)
 		gone := err
 		by, err = p.with(ctx, next)
@@ -164,9 +164,8 @@ func (p *pass) reach(ctx context.Context, servers observe.Servers) (way, error) 
 	return by, nil
 }
 
-// listeners are those servers that can be connected to in one way, with the Secret of their certificate, which is empty where they listen in
-// the clear. That is not the spec's word: until a server is restarted it listens as it did. Where they differ it is the way of most, since
-// each of them reaches all the others.
+// listeners returns the largest group of servers that share a client certificate, and its Secret name ("" for
+// plaintext). It can differ from the spec during a rollout. Any server in the group can route to all the others.
 func (p *pass) listeners(servers observe.Servers) (certificate string, alike observe.Servers) {
 	certificate = p.certificate()
 	alike = withCertificate(servers, certificate)
@@ -182,7 +181,7 @@ func (p *pass) listeners(servers observe.Servers) (certificate string, alike obs
 	return certificate, alike
 }
 
-// certificate is the Secret of the certificate that the spec names; empty where clients connect in the clear.
+// certificate returns the client TLS Secret name in the spec, or "" if TLS is off.
 func (p *pass) certificate() string {
 	if listener := p.cluster.Spec.TLS; listener != nil {
 		return listener.SecretRef.Name
@@ -190,14 +189,14 @@ func (p *pass) certificate() string {
 	return ""
 }
 
-// withCertificate are the servers whose Pod shows the certificate of that Secret.
+// withCertificate returns the servers whose Pod mounts secret as its client certificate.
 func withCertificate(servers observe.Servers, secret string) observe.Servers {
 	return slices.DeleteFunc(slices.Clone(servers), func(server observe.Server) bool {
 		return server.Pod == nil || render.ClientCertificate(server.Pod) != secret
 	})
 }
 
-// with is the way to servers that show the certificate of that Secret, but for their addresses.
+// loadDialConfig reads the credentials and the CA for the given certificate Secret. It sets no addresses.
 func (p *pass) with(ctx context.Context, certificate string) (way, error) {
 	ref := p.cluster.Spec.Auth.SystemCredentials.SecretKeyRef
 	credentials, err := p.secretKey(ctx, ref.Name, ref.Key)
@@ -208,8 +207,8 @@ func (p *pass) with(ctx context.Context, certificate string) (way, error) {
 	return way{options: sysapi.Options{Credentials: credentials, TLS: config}, trust: ca}, err
 }
 
-// clientTLS checks the servers' certificate by the CA in its Secret, or where that has none by the system's roots. The
-// name is that of the client Service: Pods come and go with their addresses.
+// clientTLS verifies servers with the Secret's CA, or the system roots if it has none. It expects the client Service's
+// host name because Pod IPs change.
 func (p *pass) clientTLS(ctx context.Context, name string) (*tls.Config, []byte, error) {
 	secret, err := p.secret(ctx, name)
 	if err != nil {
@@ -241,7 +240,7 @@ func (p *pass) secretKey(ctx context.Context, name, key string) ([]byte, error) 
 
 var errNoSecret = errors.New("does not exist")
 
-// secret reads a Secret by its name from the API server. What the error says never has anything of its content.
+// secret reads a Secret from the API server. Errors never include its data.
 func (p *pass) secret(ctx context.Context, name string) (*corev1.Secret, error) {
 	var secret corev1.Secret
 	err := p.Live.Get(ctx, client.ObjectKey{Namespace: p.cluster.Namespace, Name: name}, &secret)

@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// Act puts the finalizer on, or takes it off, at the resourceVersion that was decided on. The object's resourceVersion and
-// finalizers are those after the write then.
+// Act adds or removes the finalizer with a resourceVersion precondition and updates cluster in place.
 func Act(ctx context.Context, writer client.Client, cluster *v1beta1.NatsCluster, action Action) error {
 	err := apply.Edit(ctx, writer, cluster, func(cluster *v1beta1.NatsCluster) {
 		switch action {
@@ -23,7 +22,7 @@ func Act(ctx context.Context, writer client.Client, cluster *v1beta1.NatsCluster
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("%s the finalizer of %s: %w", action, cluster.Name, err)
+		return fmt.Errorf("%s on %s: %w", action, cluster.Name, err)
 	}
 	return nil
 }

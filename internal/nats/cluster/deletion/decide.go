@@ -10,25 +10,25 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// An Action is one write of the finalizer.
+// Action is a change to the finalizer.
 type Action string
 
 const (
-	// Hold puts it on.
-	Hold Action = "Hold"
-	// Release takes it off, and with it the object goes.
-	Release Action = "Release"
+	// AddFinalizer protects the cluster from deletion.
+	Hold Action = "AddFinalizer"
+	// RemoveFinalizer allows the deletion to complete.
+	Release Action = "RemoveFinalizer"
 )
 
-// Plan is what to do, or what is waited for.
+// Plan is the finalizer change to make, or the reason why deletion is blocked.
 type Plan struct {
-	// Action is empty where there is nothing to do.
+	// Action is empty if the finalizer needs no change.
 	Action Action
-	// Reason is a reason of the condition Deleting, with its message; empty unless the object is held while it is to go.
+	// Reason and Message fill the Deleting condition. They are empty unless deletion is blocked.
 	Reason, Message string
 }
 
-// Decide says whether the object is to be held.
+// Decide returns whether to add, keep or remove the finalizer.
 func Decide(w World) Plan {
 	switch {
 	case !w.Deleting && w.JetStream && !w.Held:
@@ -51,8 +51,7 @@ func Decide(w World) Plan {
 	return w.onStreams()
 }
 
-// goneAlone names the servers that have run and of which only the claim is left, while others may run. What they held nobody
-// can tell.
+// missingServers returns the servers that ran before but have no StatefulSet or Pod. Their PVCs may contain streams.
 func (w World) goneAlone(servers observe.Servers) []string {
 	var gone []string
 	for _, name := range slices.Sorted(maps.Keys(w.EverUp)) {
@@ -63,7 +62,7 @@ func (w World) goneAlone(servers observe.Servers) []string {
 	return gone
 }
 
-// onStreams says whether streams hold the object.
+// checkStreams allows deletion only if the cluster is known to have no streams.
 func (w World) onStreams() Plan {
 	streams, known := w.Streams.Get()
 	switch {
@@ -76,12 +75,12 @@ func (w World) onStreams() Plan {
 	if len(streams) == 1 {
 		held = "1 stream is"
 	}
-	return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: fmt.Sprintf("%s on NATS cluster %s: %s; move or delete them, or let it go all the same with: %s",
+	return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. To delete the cluster anyway, run: %s",
 		held, w.Cluster, msgfmt.Names(streams), w.order())}
 }
 
 func (w World) notObserved(why string) Plan {
-	return Plan{Reason: v1beta1.ReasonObservationFailed, Message: fmt.Sprintf("which streams are on NATS cluster %s is not known: %s; if that does not come back, let it go all the same with: %s",
+	return Plan{Reason: v1beta1.ReasonObservationFailed, Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. To delete the cluster anyway, run: %s",
 		w.Cluster, why, w.order())}
 }
 
@@ -89,7 +88,7 @@ func (w World) order() string {
 	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=", w.Cluster, w.Namespace, v1beta1.AnnotationForceDelete)
 }
 
-// neverUp says that no server has ever run, and none does.
+// neverUp reports whether no server is running or has ever run.
 func (w World) neverUp(servers observe.Servers) bool {
 	return !slices.ContainsFunc(servers, func(server observe.Server) bool { return w.EverUp[server.Name] || !server.Stopped() })
 }

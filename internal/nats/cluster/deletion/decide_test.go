@@ -12,14 +12,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// server is one that runs.
+// server returns a running server.
 func server(name string) observe.Server {
 	return observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}, Pod: &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
 		{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
 	}}}}
 }
 
-// deleted is a NatsCluster that is to go and holds no stream.
+// deleted returns the input for a terminating NatsCluster without streams.
 func deleted(changes ...func(*World)) World {
 	w := World{
 		Cluster: "demo", Namespace: "apps", JetStream: true, Held: true, Deleting: true,
@@ -51,40 +51,40 @@ func TestDecide(t *testing.T) {
 	forced := func(w *World) { w.Forced = true }
 	stays := func(w *World) { w.Deleting = false }
 	release, remains := Plan{Action: Release}, func(message string) Plan {
-		return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: message + "; move or delete them, or let it go all the same with: " + order}
+		return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: message + ". Move or delete the streams. To delete the cluster anyway, run: " + order}
 	}
 	unknown := func(why string) Plan {
-		return Plan{Reason: v1beta1.ReasonObservationFailed, Message: "which streams are on NATS cluster demo is not known: " + why +
-			"; if that does not come back, let it go all the same with: " + order}
+		return Plan{Reason: v1beta1.ReasonObservationFailed, Message: "Cannot list the streams on NATS cluster demo: " + why +
+			". To delete the cluster anyway, run: " + order}
 	}
 	for name, tc := range map[string]struct {
 		world World
 		want  Plan
 	}{
-		"new":                              {deleted(stays, func(w *World) { w.Held = false }), Plan{Action: Hold}},
-		"new, without JetStream":           {deleted(stays, func(w *World) { w.Held, w.JetStream = false, false }), Plan{}},
-		"held, and stays":                  {deleted(stays, streams("a/b")), Plan{}},
-		"held, and stays, and is forced":   {deleted(stays, forced), Plan{}},
-		"goes, and somebody else holds it": {deleted(func(w *World) { w.Held = false }, streams("a/b")), Plan{}},
+		"new":                                 {deleted(stays, func(w *World) { w.Held = false }), Plan{Action: Hold}},
+		"new, without JetStream":              {deleted(stays, func(w *World) { w.Held, w.JetStream = false, false }), Plan{}},
+		"not being deleted":                   {deleted(stays, streams("a/b")), Plan{}},
+		"forced but not being deleted":        {deleted(stays, forced), Plan{}},
+		"being deleted without the finalizer": {deleted(func(w *World) { w.Held = false }, streams("a/b")), Plan{}},
 
-		"no stream":               {deleted(), release},
-		"one stream":              {deleted(streams("orders/ORDERS")), remains("1 stream is on NATS cluster demo: orders/ORDERS")},
-		"many streams":            {deleted(streams("a", "b", "c", "d", "e", "f", "g")), remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more")},
-		"a silent server":         {deleted(silent), unknown("demo-1 does not answer")},
-		"unknown servers":         {deleted(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list")},
-		"unknown, forced":         {deleted(silent, forced), release},
-		"streams, forced":         {deleted(streams("a"), forced), release},
-		"no server left":          {deleted(silent, servers(observe.Server{Name: "demo-0", Claim: &corev1.PersistentVolumeClaim{}})), release},
-		"a Pod is left":           {deleted(silent, servers(observe.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")), unknown("demo-1 does not answer")},
-		"never up":                {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release},
-		"one was up":              {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")), unknown("demo-1 does not answer")},
-		"one is up, on no record": {deleted(silent, servers(server("demo-0")), up()), unknown("demo-1 does not answer")},
+		"no stream":                             {deleted(), release},
+		"one stream":                            {deleted(streams("orders/ORDERS")), remains("1 stream is on NATS cluster demo: orders/ORDERS")},
+		"many streams":                          {deleted(streams("a", "b", "c", "d", "e", "f", "g")), remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more")},
+		"a silent server":                       {deleted(silent), unknown("demo-1 does not answer")},
+		"unknown servers":                       {deleted(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list")},
+		"unknown, forced":                       {deleted(silent, forced), release},
+		"streams, forced":                       {deleted(streams("a"), forced), release},
+		"no server left":                        {deleted(silent, servers(observe.Server{Name: "demo-0", Claim: &corev1.PersistentVolumeClaim{}})), release},
+		"a Pod is left":                         {deleted(silent, servers(observe.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")), unknown("demo-1 does not answer")},
+		"never up":                              {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release},
+		"one was up":                            {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")), unknown("demo-1 does not answer")},
+		"running server not recorded in status": {deleted(silent, servers(server("demo-0")), up()), unknown("demo-1 does not answer")},
 
-		"no stream, and one has but its claim":             {deleted(servers(server("demo-0"), claim), up("demo-0", "demo-1")), unknown("demo-1 cannot answer without a Pod")},
-		"no stream, and two have nothing":                  {deleted(servers(server("demo-0")), up("demo-2", "demo-1")), unknown("demo-1, demo-2 cannot answer without a Pod")},
-		"no stream, and one that never ran has nothing":    {deleted(servers(server("demo-0"), claim), up("demo-0")), release},
+		"no stream, one server has only its PVC":           {deleted(servers(server("demo-0"), claim), up("demo-0", "demo-1")), unknown("demo-1 cannot answer without a Pod")},
+		"no stream, two servers are missing":               {deleted(servers(server("demo-0")), up("demo-2", "demo-1")), unknown("demo-1, demo-2 cannot answer without a Pod")},
+		"no stream, the missing server never ran":          {deleted(servers(server("demo-0"), claim), up("demo-0")), release},
 		"no stream, and one has a StatefulSet without Pod": {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", StatefulSet: &appsv1.StatefulSet{}})), release},
-		"no stream, and one has but a Pod":                 {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", Pod: &corev1.Pod{}})), release},
+		"no stream, one Pod is orphaned":                   {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", Pod: &corev1.Pod{}})), release},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tc.want, Decide(tc.world)); diff != "" {

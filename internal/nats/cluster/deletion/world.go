@@ -5,20 +5,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide uses.
 type World struct {
-	// Cluster is the NatsCluster's name, and Namespace where it is.
+	// Cluster and Namespace identify the NatsCluster.
 	Cluster, Namespace string
-	// JetStream says that it runs it.
+	// JetStream is true if the spec enables JetStream.
 	JetStream bool
-	// Held says that the finalizer is on the object, and Deleting that the object is to go.
+	// HasFinalizer and Deleting are true if the NatsCluster has the finalizer and a deletion timestamp, respectively.
 	Held, Deleting bool
-	// Forced says that a person has set force-delete.
+	// Forced is true if the force-delete annotation is set.
 	Forced bool
-	// Servers are the servers' objects.
+	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
-	// EverUp are the servers that are on record as having run.
+	// EverUp marks the servers that status records as having run.
 	EverUp map[string]bool
-	// Streams are the streams that any server holds, as account/stream, sorted. It is unknown while a server does not answer.
+	// Streams lists all streams as account/stream, sorted. It is unknown if any server does not respond.
 	Streams fact.Fact[[]string]
 }

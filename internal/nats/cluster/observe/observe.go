@@ -1,5 +1,5 @@
-// Package observe reads what the API server says of a NatsCluster's servers. Every concern of the cluster
-// controller decides on these facts, so there is one reading of them and one meaning of "Ready at its template".
+// Package observe reads the Kubernetes objects of a NatsCluster's servers. All reconcile steps share this snapshot and
+// its definition of readiness.
 package observe
 
 import (
@@ -28,7 +28,7 @@ import (
 // Container is the name of the container that runs nats-server.
 const Container = "nats"
 
-// A Server is the objects of one server; nil is an object that does not exist.
+// Server holds the Kubernetes objects of one server. A nil field means that the object does not exist.
 type Server struct {
 	Name        string
 	Ordinal     int
@@ -36,30 +36,29 @@ type Server struct {
 	ConfigMap   *corev1.ConfigMap
 	Pod         *corev1.Pod
 	Claim       *corev1.PersistentVolumeClaim
-	// Lacks is a Secret that the Pod mounts and that does not exist; empty where there is none, and while it runs.
+	// MissingSecret names a mounted Secret that does not exist. It is set only while the server is stopped.
 	Lacks string
-	// alone says that what runs beside nats-server does not count.
+	// ignoreSidecars makes readiness depend only on the nats container.
 	alone bool
 }
 
-// Itself is the server without what runs beside it in its Pod: that is Ready then if nats-server is. Of a node that is gone the kubelet's
-// last word stands, so only a server that answers may be taken so.
+// WithoutSidecars returns a copy that counts as ready if its nats container is ready. Use it only for a server that
+// responds, because container statuses go stale when a Kubernetes node is lost.
 func (s Server) Itself() Server {
 	s.alone = true
 	return s
 }
 
-// ready says that the server's Pod, which exists, is Ready.
+// ready reports whether the Pod is ready. The Pod must exist.
 func (s Server) ready() bool {
 	status := s.container()
 	return pods.Ready(s.Pod) || s.alone && status != nil && status.Ready
 }
 
-// Servers are a NatsCluster's servers by ordinal, lowest first: every server of which at least one object
-// exists.
+// Servers lists every server that has at least one object, sorted by ordinal.
 type Servers []Server
 
-// Get is the server of that name; one without objects if it has none.
+// Get returns the named server, or a Server without objects if it is not listed.
 func (s Servers) Get(name string) Server {
 	for _, server := range s {
 		if server.Name == name {
@@ -69,18 +68,17 @@ func (s Servers) Get(name string) Server {
 	return Server{Name: name}
 }
 
-// Running are the servers that may have a process: those with a StatefulSet, or with a Pod that has lost it.
+// Running returns the servers that may have a process: those with a StatefulSet or an orphaned Pod.
 func (s Servers) Running() Servers {
 	return slices.DeleteFunc(slices.Clone(s), func(server Server) bool { return server.StatefulSet == nil && server.Pod == nil })
 }
 
-// Existing are the servers that have a StatefulSet.
+// Existing returns the servers that have a StatefulSet.
 func (s Servers) Existing() Servers {
 	return slices.DeleteFunc(slices.Clone(s), func(server Server) bool { return server.StatefulSet == nil })
 }
 
-// Read lists the servers' objects with four requests, or none at all where reader is a cache. A StatefulSet or
-// ConfigMap that the NatsCluster does not control is left out: it is not one of its servers.
+// Read lists the servers' objects by label. It omits StatefulSets and ConfigMaps that the cluster does not control.
 func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster) fact.Fact[Servers] {
 	var (
 		sets       appsv1.StatefulSetList
@@ -93,13 +91,13 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 	)
 	for _, list := range []client.ObjectList{&sets, &configs, &pods, &claims} {
 		if err := reader.List(ctx, list, namespaced, inCluster); err != nil {
-			return fact.Unknown[Servers](fmt.Sprintf("the API server did not list the servers' objects: %v", err))
+			return fact.Unknown[Servers](fmt.Sprintf("cannot list the servers' objects: %v", err))
 		}
 	}
 	at := func(name, prefix, suffix string) *Server {
 		ordinal, ok := ordinalOf(name, prefix+cluster.Name+"-", suffix)
 		if !ok {
-			return &Server{} // not a server's object: filled in and forgotten
+			return &Server{} // not a server's object, so discard it
 		}
 		if byOrdinal[ordinal] == nil {
 			byOrdinal[ordinal] = &Server{Name: fmt.Sprintf("%s-%d", cluster.Name, ordinal), Ordinal: ordinal}
@@ -130,8 +128,8 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 	return fact.Known(servers)
 }
 
-// FindLacking looks whether the Secrets exist that the Pods mount which do not run: no kubelet gives that as a reason. live is the API
-// server, since Secrets are not cached.
+// FindMissingSecrets sets MissingSecret on stopped servers, because Pod status does not report that cause. live must
+// bypass the cache, which has no Secrets.
 func (s Servers) FindLacking(ctx context.Context, live client.Reader) {
 	for i, server := range s {
 		if server.Pod == nil || !server.Stopped() {
@@ -149,8 +147,8 @@ func (s Servers) FindLacking(ctx context.Context, live client.Reader) {
 	}
 }
 
-// ReadNamed is Read, completed by the StatefulSets and Pods of those servers that no list shows, since they have lost their
-// labels: with two more requests for each server that seems to have neither.
+// ReadNamed is like Read, but also finds StatefulSets and Pods that lost their labels. It sends two extra requests for
+// each named server that appears to have neither.
 func ReadNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, names []string) fact.Fact[Servers] {
 	listed := Read(ctx, reader, cluster)
 	servers, known := listed.Get()
@@ -163,7 +161,7 @@ func ReadNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsC
 			continue
 		}
 		if err := server.readNamed(ctx, reader, cluster); err != nil {
-			return fact.Unknown[Servers](fmt.Sprintf("the API server did not give the objects of %s: %v", name, err))
+			return fact.Unknown[Servers](fmt.Sprintf("cannot read the objects of %s: %v", name, err))
 		}
 		if server.StatefulSet != nil || server.Pod != nil {
 			servers = append(slices.DeleteFunc(servers, func(s Server) bool { return s.Name == name }), server)
@@ -173,8 +171,8 @@ func ReadNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsC
 	return fact.Known(servers)
 }
 
-// FindClaims completes servers by the claims, for those that are still to be made, which no list shows, since they have lost their labels, with a
-// request for each: a StatefulSet takes up whatever has the name. One without any mark of ours may have been made by hand, and holds nobody.
+// FindPVCs adds unlabelled PVCs to the named servers that have no StatefulSet yet, because a new StatefulSet reuses any
+// PVC with the right name. It treats a PVC without the controller's annotations as pre-provisioned and skips it.
 func FindClaims(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers Servers, names []string) fact.Fact[Servers] {
 	found := slices.Clone(servers)
 	for _, name := range names {
@@ -187,7 +185,7 @@ func FindClaims(ctx context.Context, reader client.Reader, cluster *v1beta1.Nats
 		case apierrors.IsNotFound(err):
 			continue
 		case err != nil:
-			return fact.Unknown[Servers](fmt.Sprintf("the API server did not give the claim of %s: %v", name, err))
+			return fact.Unknown[Servers](fmt.Sprintf("cannot read the PVC of %s: %v", name, err))
 		}
 		if claim.Annotations[v1beta1.AnnotationStandalone] == "" && claim.Annotations[v1beta1.AnnotationSystemAccount] == "" {
 			continue
@@ -200,7 +198,6 @@ func FindClaims(ctx context.Context, reader client.Reader, cluster *v1beta1.Nats
 	return fact.Known(found)
 }
 
-// readNamed reads the server's StatefulSet and Pod by their names.
 func (s *Server) readNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster) error {
 	s.Ordinal, _ = ordinalOf(s.Name, cluster.Name+"-", "")
 	set, pod := &appsv1.StatefulSet{}, &corev1.Pod{}
@@ -219,7 +216,7 @@ func (s *Server) readNamed(ctx context.Context, reader client.Reader, cluster *v
 	return nil
 }
 
-// ordinalOf reads the number between prefix and suffix, as the renderer writes it.
+// ordinalOf parses the canonical decimal number between prefix and suffix.
 func ordinalOf(name, prefix, suffix string) (int, bool) {
 	digits, hasPrefix := strings.CutPrefix(name, prefix)
 	digits, hasSuffix := strings.CutSuffix(digits, suffix)
@@ -227,8 +224,7 @@ func ordinalOf(name, prefix, suffix string) (int, bool) {
 	return ordinal, hasPrefix && hasSuffix && err == nil && ordinal >= 0 && strconv.Itoa(ordinal) == digits
 }
 
-// TemplateRevision is the revision that the server's Pod template was written for, empty without one. A reload brings a
-// newer one to the process and leaves this as it is.
+// TemplateRevision returns the Pod template's revision, or "" without a StatefulSet. A reload does not change it.
 func (s Server) TemplateRevision() string {
 	if s.StatefulSet == nil {
 		return ""
@@ -236,7 +232,7 @@ func (s Server) TemplateRevision() string {
 	return s.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationConfigRevision]
 }
 
-// ImageTag is the tag of the image that the server's StatefulSet runs, which is nats-server's version; empty without one.
+// ImageTag returns the nats-server image tag, which is its version, or "" without a StatefulSet.
 func (s Server) ImageTag() string {
 	if s.StatefulSet == nil {
 		return ""
@@ -244,7 +240,7 @@ func (s Server) ImageTag() string {
 	return ImageTag(s.StatefulSet)
 }
 
-// ImageTag is the tag of the image that a StatefulSet of a server runs; empty where a digest alone names it.
+// ImageTag returns the image tag of the nats container, or "" if the image has no tag.
 func ImageTag(set *appsv1.StatefulSet) string {
 	for _, container := range set.Spec.Template.Spec.Containers {
 		if container.Name == Container {
@@ -256,7 +252,7 @@ func ImageTag(set *appsv1.StatefulSet) string {
 	return ""
 }
 
-// Minor is the minor version that a version is of, such as "2.16"; what cannot be read is its own.
+// Minor returns the major and minor version, such as "2.16". It returns an unparsable version unchanged.
 func Minor(of string) string {
 	parsed, err := version.ParseSemantic(of)
 	if err != nil {
@@ -265,8 +261,8 @@ func Minor(of string) string {
 	return fmt.Sprintf("%d.%d", parsed.Major(), parsed.Minor())
 }
 
-// NotReady says why the server's Pod is not Ready at the StatefulSet's present template; empty when it is. The
-// text names states, not times or counts, so that it stays the same for as long as the state does.
+// NotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or
+// counters, so it changes only when the state does.
 func (s Server) NotReady() string {
 	set, pod := s.StatefulSet, s.Pod
 	switch {
@@ -275,25 +271,25 @@ func (s Server) NotReady() string {
 	case set == nil:
 		return s.NotServing()
 	case set.Status.ObservedGeneration < set.Generation:
-		return "the StatefulSet controller has not taken up the template of " + s.Name
+		return "the StatefulSet controller has not observed the template of " + s.Name
 	case pod != nil && pod.DeletionTimestamp == nil && !metav1.IsControlledBy(pod, set):
-		return fmt.Sprintf("Pod %s is not of the StatefulSet that is there now", pod.Name)
+		return fmt.Sprintf("Pod %s is not controlled by the current StatefulSet", pod.Name)
 	case pod != nil && pod.DeletionTimestamp == nil && pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
-		return fmt.Sprintf("Pod %s has the template before the last", pod.Name) + heldBack(set)
+		return fmt.Sprintf("Pod %s has an outdated template", pod.Name) + heldBack(set)
 	}
 	return s.NotServing()
 }
 
-// heldBack says that somebody keeps the StatefulSet from restarting its Pod, and how that ends; empty when nobody does.
+// partitionHint returns the command that clears a rolling-update partition, or "" if none is set.
 func heldBack(set *appsv1.StatefulSet) string {
 	rolling := set.Spec.UpdateStrategy.RollingUpdate
 	if rolling == nil || ptr.Deref(rolling.Partition, 0) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`, and a partition keeps it: kubectl patch statefulset %s -n %s --type merge -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'`, set.Name, set.Namespace)
+	return fmt.Sprintf(`, and a partition blocks its update: kubectl patch statefulset %s -n %s --type merge -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'`, set.Name, set.Namespace)
 }
 
-// NotServing says why the server's Pod is not Ready, at whatever template; empty when it is.
+// NotServing returns why the Pod is not ready, or "". Unlike NotReady, it accepts an outdated template.
 func (s Server) NotServing() string {
 	switch pod := s.Pod; {
 	case pod == nil:
@@ -308,8 +304,7 @@ func (s Server) NotServing() string {
 	return ""
 }
 
-// Orphaned says that the server's Pod runs without its StatefulSet, and was made of another template than one of that revision: a new
-// StatefulSet would adopt the Pod and restart it.
+// Orphaned reports whether the Pod runs without a StatefulSet and would be restarted by a new one at revision.
 func (s Server) Orphaned(revision string) bool {
 	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil || s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded {
 		return false
@@ -318,20 +313,20 @@ func (s Server) Orphaned(revision string) bool {
 	return marked || s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
 }
 
-// marks are annotations that a template is given to restart its Pod, here and by kubectl rollout restart, and that are not rendered.
+// restartAnnotations are added to a Pod template to force a restart. They are never rendered.
 var marks = []string{v1beta1.AnnotationFence, "kubectl.kubernetes.io/restartedAt"}
 
-// ClaimGoes says that the server's claim is being deleted: it is gone as soon as no Pod uses it.
+// PVCTerminating reports whether the PVC is being deleted. It disappears as soon as no Pod uses it.
 func (s Server) ClaimGoes() bool { return s.Claim != nil && s.Claim.DeletionTimestamp != nil }
 
-// Stopped says that no nats-server runs in the server's Pod, if there is one: a new template takes nothing away.
+// Stopped reports whether the server has no running nats container.
 func (s Server) Stopped() bool {
 	status := s.container()
 	return s.Pod == nil || status == nil || status.State.Running == nil
 }
 
-// Stuck says that the server does not run and cannot come up with what it has: the kubelet or the scheduler has said so, the
-// StatefulSet has been scaled to nothing, or the Pod waits for a ConfigMap or a Secret that is gone, which no kubelet gives a reason for.
+// Stuck reports whether the server is stopped and cannot start without a change: the kubelet or scheduler reports a
+// persistent failure, the StatefulSet is scaled to zero, or a mounted ConfigMap or Secret is missing.
 func (s Server) Stuck() bool {
 	if !s.Stopped() || s.Pod != nil && s.Pod.DeletionTimestamp != nil {
 		return false
@@ -345,13 +340,14 @@ func (s Server) Stuck() bool {
 	return s.givenUp()
 }
 
-// givenUp says that the kubelet does not start the server until something is changed.
+// cannotStart reports whether the nats container is waiting because of a persistent failure.
 func (s Server) givenUp() bool {
 	status := s.container()
 	return status != nil && pods.GivenUp(*status)
 }
 
-// Began is when the container began in which nats-server was found ready, and so to have read its disk; zero where none was.
+// ContainerStart returns the start time of the nats container if it is ready, and zero otherwise. A ready container has
+// finished recovering its JetStream data.
 func (s Server) Began() time.Time {
 	status := s.container()
 	if status == nil || !status.Ready || status.State.Running == nil {
@@ -360,11 +356,11 @@ func (s Server) Began() time.Time {
 	return status.State.Running.StartedAt.Time
 }
 
-// HasRun says that nats-server has been started in the Pod that is there: what it keeps in that Pod may be of use.
+// HasRun reports whether nats-server has ever started in the current Pod, whose volumes may therefore contain data.
 func (s Server) HasRun() bool {
 	status := s.container()
 	return status != nil && (status.RestartCount > 0 || status.State.Running != nil || status.State.Terminated != nil || status.LastTerminationState.Terminated != nil)
 }
 
-// container is the state of the container that runs nats-server; nil while the Pod has none.
+// container returns the status of the nats container, or nil.
 func (s Server) container() *corev1.ContainerStatus { return pods.Container(s.Pod, Container) }

@@ -38,11 +38,11 @@ func TestRead(t *testing.T) {
 		&corev1.Pod{ObjectMeta: meta("demo-2-0", "")},
 		&corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-2-0", "")},
 		&corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-3-0", "")},
-		// Of a server's name, and somebody else's.
+		// Named like a server's objects, but not controlled by the cluster.
 		&appsv1.StatefulSet{ObjectMeta: meta("demo-0", "u2")},
 		&appsv1.StatefulSet{ObjectMeta: meta("demo-1", "")},
 		&corev1.ConfigMap{ObjectMeta: meta("demo-1-config", "u2")},
-		// Ours, and no server's.
+		// Labelled for the cluster, but not named like a server's objects.
 		&corev1.ConfigMap{ObjectMeta: meta("demo-02-config", "u1")},
 		&corev1.ConfigMap{ObjectMeta: meta("demo-x-config", "u1")},
 		&corev1.Pod{ObjectMeta: meta("demo-2-1", "")},
@@ -71,7 +71,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// TestReadNamed finds what has lost its labels, by its name; and nothing of somebody else's.
+// ReadNamed finds unlabelled objects by name and ignores foreign ones.
 func TestReadNamed(t *testing.T) {
 	bare := func(object client.Object) client.Object { object.SetLabels(nil); return object }
 	api := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(
@@ -80,7 +80,7 @@ func TestReadNamed(t *testing.T) {
 		bare(&appsv1.StatefulSet{ObjectMeta: meta("demo-2", "u1")}),
 		bare(&corev1.Pod{ObjectMeta: meta("demo-3-0", "")}),
 		bare(&appsv1.StatefulSet{ObjectMeta: meta("demo-1", "u2")}),
-		bare(&corev1.Pod{ObjectMeta: meta("demo-10-0", "")}), // of a server that a list shows
+		bare(&corev1.Pod{ObjectMeta: meta("demo-10-0", "")}), // its server is already listed
 	).Build()
 	var gets []string
 	counted := interceptor.NewClient(api, interceptor.Funcs{
@@ -92,9 +92,9 @@ func TestReadNamed(t *testing.T) {
 	servers, _ := ReadNamed(t.Context(), counted, demo, []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}).Get()
 	var got []string
 	for _, s := range servers {
-		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t claim=%t", s.Name, s.Ordinal, s.StatefulSet != nil, s.Pod != nil, s.Claim != nil))
+		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil, s.Pod != nil, s.Claim != nil))
 	}
-	want := []string{"demo-2 2 set=true pod=false claim=false", "demo-3 3 set=false pod=true claim=true", "demo-10 10 set=true pod=false claim=false"}
+	want := []string{"demo-2 2 set=true pod=false PVC=false", "demo-3 3 set=false pod=true PVC=true", "demo-10 10 set=true pod=false PVC=false"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("servers (-want +got):\n%s", diff)
 	}
@@ -116,7 +116,7 @@ func TestReadNamed(t *testing.T) {
 	}
 }
 
-// A claim that has lost its labels is found by its name before a server is made.
+// An unlabelled PVC is found by name before its server is created.
 func TestFindClaims(t *testing.T) {
 	bare := &corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-1-0", "")}
 	bare.Labels, bare.Annotations = nil, map[string]string{v1beta1.AnnotationStandalone: "true"}
@@ -132,7 +132,7 @@ func TestFindClaims(t *testing.T) {
 		return errors.New("no answer")
 	}})
 	if _, known := FindClaims(t.Context(), fails, demo, there, []string{"demo-1"}).Get(); known {
-		t.Error("without an answer the claims are known")
+		t.Error("without an answer the PVCs are known")
 	}
 }
 
@@ -161,7 +161,7 @@ func scheme(t *testing.T) *runtime.Scheme {
 	return scheme
 }
 
-// whole is a server whose Pod is Ready at its template.
+// healthy returns a server whose Pod is ready and up to date.
 func whole() Server {
 	return Server{
 		Name:        "demo-1",
@@ -189,19 +189,19 @@ func TestNotReady(t *testing.T) {
 		change func(*Server)
 		want   string
 	}{
-		"whole":          {func(*Server) {}, ""},
+		"healthy":        {func(*Server) {}, ""},
 		"nothing at all": {func(s *Server) { s.StatefulSet, s.Pod = nil, nil }, "demo-1 does not exist yet"},
 		"no StatefulSet": {func(s *Server) { s.StatefulSet = nil }, ""},
-		"no StatefulSet, and the Pod goes": {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} },
+		"no StatefulSet, Pod terminating": {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} },
 			"Pod demo-1-0 is shutting down"},
-		"of an earlier StatefulSet": {func(s *Server) { s.StatefulSet.UID = "new" }, "Pod demo-1-0 is not of the StatefulSet that is there now"},
-		"of nobody":                 {func(s *Server) { s.Pod.OwnerReferences = nil }, "Pod demo-1-0 is not of the StatefulSet that is there now"},
-		"of an earlier StatefulSet, and it goes": {func(s *Server) { s.StatefulSet.UID, s.Pod.DeletionTimestamp = "new", &metav1.Time{} },
+		"Pod of an earlier StatefulSet": {func(s *Server) { s.StatefulSet.UID = "new" }, "Pod demo-1-0 is not controlled by the current StatefulSet"},
+		"Pod without an owner":          {func(s *Server) { s.Pod.OwnerReferences = nil }, "Pod demo-1-0 is not controlled by the current StatefulSet"},
+		"terminating Pod of an earlier StatefulSet": {func(s *Server) { s.StatefulSet.UID, s.Pod.DeletionTimestamp = "new", &metav1.Time{} },
 			"Pod demo-1-0 is shutting down"},
-		"template not taken up": {func(s *Server) { s.StatefulSet.Generation = 3 }, "the StatefulSet controller has not taken up the template of demo-1"},
+		"template not observed": {func(s *Server) { s.StatefulSet.Generation = 3 }, "the StatefulSet controller has not observed the template of demo-1"},
 		"no Pod":                {func(s *Server) { s.Pod = nil }, "Pod demo-1-0 does not exist yet"},
 		"shutting down":         {func(s *Server) { s.Pod.DeletionTimestamp = &metav1.Time{} }, "Pod demo-1-0 is shutting down"},
-		"the template before":   {func(s *Server) { s.Pod.Labels = nil }, "Pod demo-1-0 has the template before the last"},
+		"outdated template":     {func(s *Server) { s.Pod.Labels = nil }, "Pod demo-1-0 has an outdated template"},
 		"not Ready":             {unready, "Pod demo-1-0 is not Ready"},
 		"no condition at all":   {func(s *Server) { s.Pod.Status.Conditions = nil }, "Pod demo-1-0 is not Ready"},
 		"no node": {func(s *Server) {
@@ -249,31 +249,31 @@ func TestStoppedAndStuck(t *testing.T) {
 		change         func(*Server)
 		stopped, stuck bool
 	}{
-		"it runs":               {running, false, false},
-		"not yet looked at":     {func(*Server) {}, true, false},
-		"no Pod":                {func(s *Server) { s.Pod = nil }, true, false},
-		"it is being made":      {waits("ContainerCreating"), true, false},
-		"the image is missing":  {waits("ImagePullBackOff"), true, true},
-		"the image was not had": {waits("ErrImagePull"), true, true},
-		"it crashes":            {waits("CrashLoopBackOff"), true, true},
-		"a Secret is missing":   {waits("CreateContainerConfigError"), true, true},
-		"it has just crashed":   {container(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), true, false},
-		"its ConfigMap is gone": {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
-		"a Secret is gone":      {func(s *Server) { waits("ContainerCreating")(s); s.Lacks = "certificate" }, true, true},
-		"gone while it runs":    {func(s *Server) { running(s); s.ConfigMap = nil }, false, false},
-		"gone, and the Pod too": {func(s *Server) { s.Pod, s.ConfigMap = nil, nil }, true, false},
-		"it crashes, and goes":  {func(s *Server) { waits("CrashLoopBackOff")(s); s.Pod.DeletionTimestamp = &metav1.Time{} }, true, false},
-		"no node for it": {func(s *Server) {
+		"it runs":                         {running, false, false},
+		"no container status":             {func(*Server) {}, true, false},
+		"no Pod":                          {func(s *Server) { s.Pod = nil }, true, false},
+		"container creating":              {waits("ContainerCreating"), true, false},
+		"the image is missing":            {waits("ImagePullBackOff"), true, true},
+		"image pull failed":               {waits("ErrImagePull"), true, true},
+		"it crashes":                      {waits("CrashLoopBackOff"), true, true},
+		"a Secret is missing":             {waits("CreateContainerConfigError"), true, true},
+		"it has just crashed":             {container(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), true, false},
+		"its ConfigMap is gone":           {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
+		"a Secret is gone":                {func(s *Server) { waits("ContainerCreating")(s); s.Lacks = "certificate" }, true, true},
+		"ConfigMap deleted while running": {func(s *Server) { running(s); s.ConfigMap = nil }, false, false},
+		"ConfigMap and Pod deleted":       {func(s *Server) { s.Pod, s.ConfigMap = nil, nil }, true, false},
+		"crashing and terminating":        {func(s *Server) { waits("CrashLoopBackOff")(s); s.Pod.DeletionTimestamp = &metav1.Time{} }, true, false},
+		"unschedulable": {func(s *Server) {
 			s.Pod.Status.Conditions[0] = corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable"}
 		}, true, true},
-		"held back by a gate": {func(s *Server) {
+		"scheduling gate": {func(s *Server) {
 			s.Pod.Status.Conditions[0] = corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "SchedulingGated"}
 		}, true, false},
-		"scaled to nothing":      {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0)) }, true, true},
-		"about to be scaled so":  {func(s *Server) { running(s); s.StatefulSet.Spec.Replicas = new(int32(0)) }, false, false},
-		"one, as it should be":   {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(1)) }, true, false},
-		"neither set nor Pod":    {func(s *Server) { s.Pod, s.StatefulSet = nil, nil }, true, false},
-		"no set, and it crashes": {func(s *Server) { waits("CrashLoopBackOff")(s); s.StatefulSet = nil }, true, true},
+		"scaled to zero":                {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0)) }, true, true},
+		"scaled to zero, still running": {func(s *Server) { running(s); s.StatefulSet.Spec.Replicas = new(int32(0)) }, false, false},
+		"one replica, no Pod":           {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(1)) }, true, false},
+		"neither set nor Pod":           {func(s *Server) { s.Pod, s.StatefulSet = nil, nil }, true, false},
+		"no set, and it crashes":        {func(s *Server) { waits("CrashLoopBackOff")(s); s.StatefulSet = nil }, true, true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -286,18 +286,17 @@ func TestStoppedAndStuck(t *testing.T) {
 	}
 }
 
-// TestHasRun: a store in a Pod that has run is there for as long as the Pod.
 func TestHasRun(t *testing.T) {
 	waits, ended := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}
 	for name, tc := range map[string]struct {
 		status corev1.ContainerStatus
 		want   bool
 	}{
-		"it never ran":              {corev1.ContainerStatus{State: waits}, false},
-		"it runs":                   {corev1.ContainerStatus{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}, true},
-		"its machine was restarted": {corev1.ContainerStatus{State: ended}, true},
-		"and it waits since":        {corev1.ContainerStatus{State: waits, LastTerminationState: ended}, true},
-		"or only its count tells":   {corev1.ContainerStatus{State: waits, RestartCount: 1}, true},
+		"it never ran":                {corev1.ContainerStatus{State: waits}, false},
+		"it runs":                     {corev1.ContainerStatus{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}, true},
+		"terminated":                  {corev1.ContainerStatus{State: ended}, true},
+		"waiting after a termination": {corev1.ContainerStatus{State: waits, LastTerminationState: ended}, true},
+		"restart count only":          {corev1.ContainerStatus{State: waits, RestartCount: 1}, true},
 	} {
 		tc.status.Name = Container
 		server := Server{Pod: &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{tc.status}}}}
@@ -321,16 +320,16 @@ func TestOrphaned(t *testing.T) {
 			s.StatefulSet = nil
 			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new"}
 		}, false},
-		"one that was restarted by hand": {func(s *Server) {
+		"restarted by kubectl": {func(s *Server) {
 			s.StatefulSet = nil
 			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new", "kubectl.kubernetes.io/restartedAt": "x"}
 		}, true},
-		"one that was restarted by us": {func(s *Server) {
+		"restarted by the controller": {func(s *Server) {
 			s.StatefulSet = nil
 			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new", v1beta1.AnnotationFence: "1"}
 		}, true},
 		"a Pod that was evicted":          {func(s *Server) { s.StatefulSet, s.Pod.Status.Phase = nil, corev1.PodFailed }, false},
-		"a Pod that goes":                 {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} }, false},
+		"terminating Pod":                 {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} }, false},
 		"neither a StatefulSet nor a Pod": {func(s *Server) { s.StatefulSet, s.Pod = nil, nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

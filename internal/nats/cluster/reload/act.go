@@ -16,19 +16,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// A Reloader asks a process to read its configuration again: sysapi.Client, or a fake of it.
+// Reloader requests configuration reloads. sysapi.Client implements it.
 type Reloader interface {
-	// Reload asks the process with that ID. The error is sysapi.ErrRefused where the process said no.
+	// Reload reloads the process with the given server ID. It returns sysapi.ErrRefused if the server rejects it.
 	Reload(ctx context.Context, id string) error
 }
 
-// Act brings about all but the restarts. reloader is nil without a system user, and then nothing is asked. An error of one server does
-// not keep the others waiting.
+// Act applies every change in the plan except restarts. It continues after an error on one server. reloader is nil
+// without system credentials, and no reload is requested then.
 func Act(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, w World, plan Plan, now time.Time) error {
 	var errs []error
 	for _, change := range plan.Changes {
 		server := w.Servers.Get(change.Server)
-		wanted, _ := w.Rendered.Server(change.Server) // a change is of a planned server
+		wanted, _ := w.Rendered.Server(change.Server) // changes exist only for planned servers
 		switch change.Need {
 		case Rewrite:
 			errs = append(errs, put(ctx, applier, cluster, Carry(wanted.ConfigMap, server.ConfigMap), server))
@@ -38,7 +38,7 @@ func Act(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster
 			errs = append(errs, ask(ctx, applier, reloader, cluster, w, wanted, server))
 		case Restart:
 			if change.Renew && reloader != nil {
-				_ = reloader.Reload(ctx, w.Processes[change.Server].ID) // its restart, which must not wait for this, does so in any case
+				_ = reloader.Reload(ctx, w.Processes[change.Server].ID) // best effort: the pending restart also loads it
 			}
 		case Nothing:
 		}
@@ -54,8 +54,8 @@ func put(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 	return applier.ApplyAt(ctx, cluster, desired, at)
 }
 
-// ask has the process read its configuration. Silence is asked again at the next pass, until the window closes; a refusal
-// is put on record, and then the server waits for its restart.
+// requestReload reloads the server. An unanswered request is retried on the next reconcile until the window ends. A
+// rejection is recorded on the ConfigMap, which schedules a restart.
 func ask(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, w World, wanted render.Server, server observe.Server) error {
 	process, answers := w.Processes[server.Name]
 	if reloader == nil || !answers {
@@ -68,7 +68,8 @@ func ask(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster
 	return put(ctx, applier, cluster, toRestart(wanted.ConfigMap, fmt.Sprintf("reload failed: %v", err)), server)
 }
 
-// Carry is the rendered ConfigMap with what the present one says about how its revision reaches the process.
+// WithApplyState returns a copy of rendered with the reload and restart annotations of present, provided that both have
+// the same revision.
 func Carry(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
 	if present == nil || present.Annotations[v1beta1.AnnotationConfigRevision] != rendered.Annotations[v1beta1.AnnotationConfigRevision] {
@@ -89,7 +90,7 @@ func toReload(rendered *corev1.ConfigMap, now time.Time) *corev1.ConfigMap {
 	return out
 }
 
-// maxReason bounds what a server's own words may take of an annotation and of the status.
+// maxReason limits a server's error text in annotations and status, in bytes.
 const maxReason = 512
 
 func toRestart(rendered *corev1.ConfigMap, reason string) *corev1.ConfigMap {

@@ -9,13 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 )
 
-// A rule says whether a process takes over, by a reload, a key whose value goes from old to next; nil is a key that is
-// not set.
+// rule reports whether a change from old to next can be reloaded. nil means that the key is unset.
 type rule func(old, next any) bool
 
 func always(any, any) bool { return true }
 
-// raised holds for a limit that is set before and after and does not shrink: nothing that is stored is too much then.
+// raised allows a limit that stays set and does not shrink, so existing data still fits.
 func raised(old, next any) bool {
 	before, ok := old.(json.Number)
 	after, alsoOK := next.(json.Number)
@@ -27,9 +26,8 @@ func raised(old, next any) bool {
 	return errFrom == nil && errTo == nil && to >= from
 }
 
-// allowed has, by minor version of nats-server, the keys of a rendered configuration that a reload takes over. It was
-// read from what nats-server of that minor compares at a reload, and a test changes each key of a rendered
-// configuration on a real server of each version and compares.
+// allowed lists the reloadable configuration keys by nats-server minor version. It follows the server's reload code,
+// and an integration test checks each key against real servers.
 var allowed = map[string]map[string]rule{
 	"2.15": {
 		"server_tags":                always,
@@ -42,17 +40,16 @@ var allowed = map[string]map[string]rule{
 	},
 }
 
-// ClientCertificate and RouteCertificate stand in the allow-list for what is in the files of a certificate and its key, beside the
-// keys, which are the files' names.
+// ClientCertificate and RouteCertificate are pseudo-keys in the allowlist for the content of the certificate files. The
+// real configuration keys hold only file paths.
 const (
 	ClientCertificate = "tls, the files' content"
 	RouteCertificate  = "cluster.tls, the files' content"
 )
 
-// silent are the keys of which no process that runs takes notice, and which need not be brought to one.
+// startupOnly lists the keys that a server reads only at startup and that need neither a reload nor a restart.
 var silent = []string{"resolver_preload"}
 
-// minor is major and minor of a version.
 func minor(version string) string {
 	parts := strings.SplitN(version, ".", 3)
 	if len(parts) < 2 {
@@ -61,21 +58,20 @@ func minor(version string) string {
 	return parts[0] + "." + parts[1]
 }
 
-// Reloads says whether a server of that version takes the change of a key, down to the second level, over by a reload. Values
-// are as encoding/json decodes them, numbers as json.Number; nil is a key that is not set.
+// CanReload reports whether the given server version can reload a change to path, a key at most two levels deep. Values
+// are decoded JSON with numbers as json.Number; nil means unset.
 func Reloads(version, path string, old, next any) bool {
 	may, listed := allowed[minor(version)][path]
 	return listed && may(old, next)
 }
 
-// A difference is one key whose values differ.
 type difference struct {
 	path      string
 	old, next any // nil where the key is not set
 }
 
-// differences compares two configurations key by key, down to the second level, in the order of the keys. The keys that
-// are silent are left out. A configuration that is not JSON differs as a whole.
+// differences returns the changed keys, sorted and at most two levels deep, ignoring startupOnly keys. Invalid JSON
+// counts as a single difference.
 func differences(running, rendered string) []difference {
 	old, errOld := parse(running)
 	next, errNext := parse(rendered)
@@ -87,7 +83,7 @@ func differences(running, rendered string) []difference {
 		if slices.Contains(silent, key) {
 			continue
 		}
-		// server_metadata is one value, whose keys are nobody's settings.
+		// The keys inside server_metadata are not settings, so compare it as one value.
 		inner, isMap := old[key].(map[string]any)
 		other, alsoMap := next[key].(map[string]any)
 		if key == "server_metadata" || !isMap || !alsoMap {
@@ -111,7 +107,7 @@ func appendIfDiffers(found []difference, path string, old, next any) []differenc
 func parse(text string) (map[string]any, error) {
 	var out map[string]any
 	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber() // bytes do not fit into a float
+	decoder.UseNumber() // float64 would round large byte counts
 	err := decoder.Decode(&out)
 	return out, err
 }

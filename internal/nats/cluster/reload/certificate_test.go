@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// renewed is another certificate of the routes, by the same CA.
+// renewed renews the route certificate with the same CA.
 func renewed(in *render.Input) {
 	in.RoutesTLS.Digest, in.RoutesTLS.Ends = "second", ends.Add(time.Hour)
 }
@@ -21,7 +21,7 @@ func otherAuthority(in *render.Input) { in.RoutesTLS.Authorities = "another" }
 
 func sameEnd(in *render.Input) { in.RoutesTLS.Ends = ends }
 
-// under has the clients' listener have a certificate too, in both Worlds.
+// withClientTLS is like newInput, with a client certificate before and after the changes.
 func under(t *testing.T, changes ...func(*render.Input)) World {
 	t.Helper()
 	certificate := func(in *render.Input) {
@@ -62,31 +62,31 @@ func TestDecideOnCertificates(t *testing.T) {
 		want   Need
 		reason string
 	}{
-		"nothing new":                 {world: under(t), want: Nothing},
-		"of the routes":               {world: world(t, renewed), want: Reload},
-		"of the clients":              {world: under(t, clientRenewed), want: Reload},
-		"of both":                     {world: under(t, renewed, clientRenewed), want: Reload},
-		"and tags":                    {world: world(t, renewed, tags), want: Reload},
-		"and a lowered limit":         {world: world(t, renewed, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
-		"nobody to ask":               {world: func() World { w := world(t, renewed); w.Credentials = false; return w }(), want: Restart, reason: "a certificate is restart-only without auth.systemCredentials"},
-		"a version that is not known": {world: world(t, renewed).process(func(p *settled.ServerFacts) { p.Version = "2.16.0" }), want: Restart, reason: "a certificate is restart-only"},
-		"with another CA":             {world: world(t, renewed, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only"},
-		"another CA alone":            {world: world(t, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only"},
-		"with the same end":           {world: world(t, renewed, sameEnd), want: Restart, reason: "a certificate that ends when the one before it does is restart-only"},
-		"shown already":               {world: world(t, renewed).process(func(p *settled.ServerFacts) { p.RouteCertificateEnds = ends.Add(time.Hour) }), want: Reload},
-		"a server that is silent":     {world: func() World { w := world(t, renewed); delete(w.Processes, "demo-0"); return w }(), want: Reload},
-		"asked for a moment ago":      {world: world(t, renewed).given(time.Second).loaded().process(old), want: Confirm},
-		"not shown for long":          {world: world(t, renewed).given(window).loaded().process(old), want: Confirm},
-		"not shown for too long":      {world: world(t, renewed).given(window + time.Second).loaded().process(old), want: Restart, reason: late},
-		"not shown to clients":        {world: under(t, clientRenewed).given(window + time.Second).loaded().process(oldClient), want: Restart, reason: late},
-		"shown":                       {world: world(t, renewed).given(time.Hour).loaded(), want: Nothing},
-		"both shown":                  {world: under(t, renewed, clientRenewed).given(time.Hour).loaded(), want: Nothing},
-		"credentials taken away, late": {world: func() World {
+		"nothing new":                                    {world: under(t), want: Nothing},
+		"route certificate renewed":                      {world: world(t, renewed), want: Reload},
+		"client certificate renewed":                     {world: under(t, clientRenewed), want: Reload},
+		"both renewed":                                   {world: under(t, renewed, clientRenewed), want: Reload},
+		"renewed with new tags":                          {world: world(t, renewed, tags), want: Reload},
+		"renewed with a lowered limit":                   {world: world(t, renewed, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
+		"no credentials":                                 {world: func() World { w := world(t, renewed); w.Credentials = false; return w }(), want: Restart, reason: "a certificate is restart-only without auth.systemCredentials"},
+		"a version that is not known":                    {world: world(t, renewed).process(func(p *settled.ServerFacts) { p.Version = "2.16.0" }), want: Restart, reason: "a certificate is restart-only"},
+		"with another CA":                                {world: world(t, renewed, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only"},
+		"another CA alone":                               {world: world(t, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only"},
+		"unchanged expiry":                               {world: world(t, renewed, sameEnd), want: Restart, reason: "a certificate with an unchanged expiry time is restart-only"},
+		"already loaded":                                 {world: world(t, renewed).process(func(p *settled.ServerFacts) { p.RouteCertificateEnds = ends.Add(time.Hour) }), want: Reload},
+		"a server that is silent":                        {world: func() World { w := world(t, renewed); delete(w.Processes, "demo-0"); return w }(), want: Reload},
+		"reload just requested":                          {world: world(t, renewed).given(time.Second).loaded().process(old), want: Confirm},
+		"not loaded at the end of the window":            {world: world(t, renewed).given(window).loaded().process(old), want: Confirm},
+		"not loaded after the window":                    {world: world(t, renewed).given(window + time.Second).loaded().process(old), want: Restart, reason: late},
+		"client certificate not loaded after the window": {world: under(t, clientRenewed).given(window + time.Second).loaded().process(oldClient), want: Restart, reason: late},
+		"loaded":      {world: world(t, renewed).given(time.Hour).loaded(), want: Nothing},
+		"both loaded": {world: under(t, renewed, clientRenewed).given(time.Hour).loaded(), want: Nothing},
+		"credentials removed, window expired": {world: func() World {
 			w := world(t, renewed).given(time.Hour).loaded().process(old)
 			w.Credentials = false
 			return w
 		}(), want: Restart, reason: late},
-		"shown, but not the rest": {world: world(t, renewed).given(time.Second).loaded().process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), want: Confirm},
+		"certificate loaded, configuration not loaded": {world: world(t, renewed).given(time.Second).loaded().process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), want: Confirm},
 		"a template for another certificate": {world: edit(world(t), func(s *observe.Server) {
 			s.StatefulSet = s.StatefulSet.DeepCopy()
 			s.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationRouteCertificate] = "edited"
@@ -101,8 +101,7 @@ func TestDecideOnCertificates(t *testing.T) {
 	}
 }
 
-// TestRenewedWhileARestartWaits: a rollout may be paused for longer than a certificate lives. What renewed it is on the server's disk already, and
-// the process is asked to read that.
+// A rollout can stay paused beyond a certificate's lifetime, so a renewed certificate is reloaded meanwhile.
 func TestRenewedWhileARestartWaits(t *testing.T) {
 	newer := spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })
 	mounts := func(secret string) func(*World) {
@@ -119,14 +118,14 @@ func TestRenewedWhileARestartWaits(t *testing.T) {
 		change func(*World)
 		want   bool
 	}{
-		"renewed":                      {world(t, newer, renewed), func(*World) {}, true},
-		"not renewed":                  {world(t, newer), func(*World) {}, false},
-		"by another CA":                {world(t, newer, renewed, otherAuthority), func(*World) {}, false},
-		"without a system user":        {world(t, newer, renewed), func(w *World) { w.Credentials = false }, false},
-		"in another Secret":            {world(t, newer, renewed), mounts("other"), false},
-		"silent":                       {world(t, newer, renewed), func(w *World) { w.Processes = nil }, false},
-		"it would read something else": {world(t, newer, renewed).process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), func(*World) {}, false},
-		"it shows it already":          {world(t, newer, renewed).process(func(p *settled.ServerFacts) { p.RouteCertificateEnds = ends.Add(time.Hour) }), func(*World) {}, false},
+		"renewed":               {world(t, newer, renewed), func(*World) {}, true},
+		"not renewed":           {world(t, newer), func(*World) {}, false},
+		"by another CA":         {world(t, newer, renewed, otherAuthority), func(*World) {}, false},
+		"without a system user": {world(t, newer, renewed), func(w *World) { w.Credentials = false }, false},
+		"in another Secret":     {world(t, newer, renewed), mounts("other"), false},
+		"silent":                {world(t, newer, renewed), func(w *World) { w.Processes = nil }, false},
+		"ConfigMap differs from the running configuration": {world(t, newer, renewed).process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), func(*World) {}, false},
+		"already loaded": {world(t, newer, renewed).process(func(p *settled.ServerFacts) { p.RouteCertificateEnds = ends.Add(time.Hour) }), func(*World) {}, false},
 	} {
 		mounts("demo-routes-tls")(&tc.world)
 		tc.change(&tc.world)

@@ -14,10 +14,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// window is how long a reload may take, the kubelet's two minutes included, before the server is restarted instead.
+// window is the time allowed for a reload before falling back to a restart. It includes up to two minutes for the
+// kubelet to update the mounted ConfigMap.
 const window = 3 * time.Minute
 
-// Decide says what each planned server that exists needs.
+// Decide returns the change that each existing, planned server needs.
 func Decide(w World, now time.Time) Plan {
 	var plan Plan
 	for _, wanted := range w.Rendered.Servers {
@@ -31,8 +32,8 @@ func Decide(w World, now time.Time) Plan {
 	return plan
 }
 
-// renews says that the process shows a certificate that was renewed since in the Secret that its Pod mounts. Its restart may be a long time coming,
-// and what it has to read for that is on its disk already.
+// canRenewEarly reports whether a server awaiting a restart can reload a renewed certificate from its mounted Secret.
+// The restart may be blocked until after the old certificate expires.
 func (w World) renews(wanted render.Server, server observe.Server) bool {
 	process, answers := w.Processes[server.Name]
 	if !w.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil || process.ConfigDigest != Digest(server.ConfigMap.Data[render.ConfigKey]) ||
@@ -53,7 +54,7 @@ func (w World) need(wanted render.Server, server observe.Server, now time.Time) 
 	}
 	given := given(server)
 	if given.apply != v1beta1.ApplyReload && !startedWith(server) {
-		// Its restart was decided on before, and the ConfigMap written, which the process does not run.
+		// An earlier reconcile chose a restart and wrote the ConfigMap, but not yet the Pod template.
 		if given.reason != "" {
 			return Restart, given.reason
 		}
@@ -74,17 +75,18 @@ func (w World) need(wanted render.Server, server observe.Server, now time.Time) 
 	case given.apply == v1beta1.ApplyReload:
 		return w.confirm(server, given, now)
 	case w.strayed(server, given):
-		return Restart, "the process was started with a configuration that somebody had changed"
+		return Restart, "the process started with a manually edited configuration"
 	}
 	return Nothing, ""
 }
 
-// edited says that the process may have loaded what somebody has made of its ConfigMap, and can reload: of the same revision nobody else makes another text.
+// edited reports whether a manual ConfigMap edit can be reverted by a reload. At the target revision, any difference is
+// a manual edit, and the process may have loaded it.
 func (w World) edited(changed []difference) bool { return len(changed) > 0 && w.Credentials }
 
-// missing is what a server needs whose ConfigMap somebody has deleted. The next Pod would wait for it, and may come before the rollout is let
-// go on: where the process runs what is rendered, it is put back at once. What the process has reloaded since its start only it can say, and the
-// ConfigMap has to say that it was reloaded: the template is for what it was started with.
+// needWithoutConfigMap handles a deleted ConfigMap. A replacement Pod could not start without it, so it is restored
+// immediately if the process runs the rendered configuration. If the process reached that configuration by a reload,
+// the ConfigMap must record the reload, because the Pod template has an older revision.
 func (w World) missing(wanted render.Server, server observe.Server) (Need, string) {
 	process, answers := w.Processes[server.Name]
 	switch {
@@ -97,14 +99,13 @@ func (w World) missing(wanted render.Server, server observe.Server) (Need, strin
 	return Restart, fmt.Sprintf("ConfigMap %s does not exist", wanted.ConfigMap.Name)
 }
 
-// strayed says that the server's Pod is the one that its StatefulSet asks for, and that its process still runs something else
-// than its ConfigMap, which was put back since.
+// drifted reports whether an up-to-date Pod runs a different revision than its ConfigMap has.
 func (w World) strayed(server observe.Server, given handed) bool {
 	process, answers := w.Processes[server.Name]
 	return answers && process.ConfigRevision != given.revision && server.NotReady() == ""
 }
 
-// podReason is what of the Pod asks for a restart.
+// podReason returns why the Pod template change needs a restart, or "" if it is unchanged.
 func (w World) podReason(wanted render.Server, server observe.Server) string {
 	if w.Pods[server.Name] {
 		return ""
@@ -116,17 +117,17 @@ func (w World) podReason(wanted render.Server, server observe.Server) string {
 	return "the StatefulSet spec is restart-only"
 }
 
-// startedWith says that the server's Pod template is for what its ConfigMap has.
+// startedWith reports whether the Pod template matches the server's current ConfigMap.
 func startedWith(server observe.Server) bool { return madeFor(server, server.ConfigMap) }
 
-// madeFor says that the server's Pod template is for what that ConfigMap has.
+// templateMatches reports whether the Pod template has the ConfigMap's revision and certificate digests.
 func madeFor(server observe.Server, of *corev1.ConfigMap) bool {
 	config, template := of.Annotations, server.StatefulSet.Spec.Template.Annotations
 	return !slices.ContainsFunc(render.StartedWith, func(key string) bool { return config[key] != template[key] })
 }
 
-// certificateReason is what of the certificates asks for a restart. A server's report tells two certificates apart by their ends
-// alone, and nothing tells whom it trusts: what could not be proved is not reloaded.
+// certificateReason returns why a certificate change needs a restart, or "". A server reports only the expiry time of
+// its certificates and nothing about its CAs. Changes that cannot be verified that way need a restart.
 func (w World) certificateReason(wanted render.Server, server observe.Server) string {
 	next, has := wanted.ConfigMap.Annotations, server.ConfigMap.Annotations
 	if next[v1beta1.AnnotationRouteAuthorities] != has[v1beta1.AnnotationRouteAuthorities] {
@@ -140,28 +141,27 @@ func (w World) certificateReason(wanted render.Server, server observe.Server) st
 			return "a certificate is restart-only"
 		case !w.Credentials:
 			return "a certificate is restart-only without auth.systemCredentials"
-		case answers && of.shows() && (has[of.ends] == "" || has[of.ends] == next[of.ends]): // or else it is the new one
-			return "a certificate that ends when the one before it does is restart-only"
+		case answers && of.shows() && (has[of.ends] == "" || has[of.ends] == next[of.ends]): // otherwise already reloaded
+			return "a certificate with an unchanged expiry time is restart-only"
 		}
 	}
 	return ""
 }
 
-// A listener is one that has a certificate.
+// listener describes the certificate of one TLS listener.
 type listener struct {
 	path, annotation string
-	// ends is the annotation that says when it ends.
+	// expiryAnnotation is the ConfigMap annotation that holds the expiry time.
 	ends string
-	// secret has it, and mounted is the one that a Pod has for it.
+	// secret is the desired Secret name, and mounted returns the name that a Pod uses.
 	secret  string
 	mounted func(*corev1.Pod) string
-	// wanted is when the certificate ends that it is to show, and shown when the one does that it shows.
+	// wanted and presented are the expiry times of the desired and the reported certificate.
 	wanted, shown time.Time
 }
 
 func (l listener) shows() bool { return l.shown.Equal(l.wanted) }
 
-// listeners are those that have a certificate, with what the process reports of them.
 func (w World) listeners(process settled.ServerFacts) []listener {
 	var found []listener
 	if to := w.Rendered.ClientTLS; to != nil {
@@ -173,12 +173,12 @@ func (w World) listeners(process settled.ServerFacts) []listener {
 	return found
 }
 
-// showsCertificates says that the process shows what it is to show.
+// certificatesCurrent reports whether every TLS listener presents the desired certificate.
 func (w World) showsCertificates(process settled.ServerFacts) bool {
 	return !slices.ContainsFunc(w.listeners(process), func(l listener) bool { return !l.shows() })
 }
 
-// configReason is what of the configuration asks for a restart.
+// configReason returns why the changed keys need a restart, or "".
 func (w World) configReason(server observe.Server, changed []difference) string {
 	var restartOnly, all []string
 	for _, change := range changed {
@@ -207,7 +207,7 @@ func paths(of []string, are string) string {
 	return fmt.Sprintf("%s %s %s", strings.Join(of, ", "), verb, are)
 }
 
-// version is that of the process that would be asked, or, while it is silent, of the image that it was started from.
+// version returns the version that the process reports, or the image tag if it does not respond.
 func (w World) version(server observe.Server) string {
 	if process, answers := w.Processes[server.Name]; answers {
 		return process.Version
@@ -215,8 +215,8 @@ func (w World) version(server observe.Server) string {
 	return server.ImageTag()
 }
 
-// confirm looks at whether the process runs the ConfigMap that it was given, and shows the certificates. One that does not answer may be on its way up
-// again, and then reads it. One that reports the revision runs all of it but what no reload brings to it.
+// confirm checks whether a pending reload has completed. An unresponsive server may be restarting and will then read
+// the ConfigMap anyway. A server that reports the revision has applied every reloadable setting.
 func (w World) confirm(server observe.Server, given handed, now time.Time) (Need, string) {
 	process, answers := w.Processes[server.Name]
 	shows := w.showsCertificates(process)
@@ -229,20 +229,20 @@ func (w World) confirm(server observe.Server, given handed, now time.Time) (Need
 	case late && !shows:
 		return Restart, "reload failed: the server did not load its new certificate within three minutes"
 	case !w.Credentials:
-		return Nothing, "" // there is nobody to ask
+		return Nothing, "" // a reload cannot be requested
 	case w.unreached(server) && now.Sub(given.since) > window:
-		return Restart, "reload failed: the controller reaches no server to ask for it"
+		return Restart, "reload failed: the controller cannot reach any server"
 	}
 	return Confirm, ""
 }
 
-// unreached says that nobody answers the controller, though the server is up: such as for a certificate that the controller does not trust,
-// which the new one is to replace.
+// unreachable reports whether the Pod is ready but no server responds. One cause is an untrusted certificate that the
+// pending change would replace.
 func (w World) unreached(server observe.Server) bool {
 	return len(w.Processes) == 0 && server.NotReady() == ""
 }
 
-// handed is what a server's ConfigMap says about how it is to reach the process.
+// applyState is the reload or restart progress recorded in a ConfigMap's annotations.
 type handed struct {
 	revision string
 	apply    v1beta1.ApplyMethod
@@ -257,7 +257,7 @@ func given(server observe.Server) handed {
 		apply:    v1beta1.ApplyMethod(annotations[v1beta1.AnnotationConfigApply]),
 		reason:   annotations[v1beta1.AnnotationRestartReason],
 	}
-	// A time that cannot be read is long ago: the server is restarted through the gate.
+	// An invalid time counts as expired, which leads to a gated restart.
 	out.since, _ = time.Parse(time.RFC3339, annotations[v1beta1.AnnotationReloadSince])
 	return out
 }

@@ -19,10 +19,10 @@ import (
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// ends is when the certificate of the routes ends.
+// expiry is the NotAfter time of the initial certificates.
 var ends = now.Add(time.Hour)
 
-// input is a NatsCluster of two servers under a NATS operator.
+// renderInput returns a two-server NatsCluster with a NATS operator.
 func input(changes ...func(*render.Input)) render.Input {
 	in := render.Input{
 		Cluster: &v1beta1.NatsCluster{
@@ -57,7 +57,7 @@ func rendered(t *testing.T, changes ...func(*render.Input)) render.Output {
 	return out
 }
 
-// world is two servers that run what is rendered for them, then the spec as changed.
+// newInput returns two servers that run the original spec, with changes applied to the desired state.
 func world(t *testing.T, changes ...func(*render.Input)) World {
 	t.Helper()
 	before, after := rendered(t), rendered(t, changes...)
@@ -79,7 +79,7 @@ func world(t *testing.T, changes ...func(*render.Input)) World {
 	return w
 }
 
-// given has the first server's ConfigMap be what is rendered now, to be reloaded since then.
+// reloadRequested updates the first server's ConfigMap as if a reload was requested since ago.
 func (w World) given(since time.Duration) World {
 	server := &w.Servers[0]
 	server.ConfigMap = toReload(w.Rendered.Servers[0].ConfigMap, now.Add(-since))
@@ -87,7 +87,7 @@ func (w World) given(since time.Duration) World {
 	return w
 }
 
-// loaded has the first server's process report what its ConfigMap says.
+// loaded makes the first server report the content of its ConfigMap.
 func (w World) loaded() World {
 	process := w.Processes["demo-0"]
 	process.ConfigRevision = w.Rendered.Revision
@@ -100,7 +100,7 @@ func (w World) loaded() World {
 	return w
 }
 
-// strayed has the first server's process run something else than its ConfigMap, in the Pod of its StatefulSet's template.
+// drifted makes the first server report a wrong revision from an up-to-date Pod.
 func strayed(w World, ready corev1.ConditionStatus) World {
 	server := &w.Servers[0]
 	server.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}}}
@@ -111,7 +111,7 @@ func strayed(w World, ready corev1.ConditionStatus) World {
 	return w
 }
 
-// unreached is a server that was given a reload so long ago, and that nobody can ask.
+// unreachable returns a pending reload in a cluster where no server responds.
 func unreached(t *testing.T, ago time.Duration, ready corev1.ConditionStatus) World {
 	t.Helper()
 	w := strayed(world(t, tags), ready).given(ago)
@@ -141,27 +141,27 @@ func TestDecide(t *testing.T) {
 		want   Need
 		reason string
 	}{
-		"nothing differs":                        {world: world(t), want: Nothing},
-		"started with what somebody had written": {world: strayed(world(t), corev1.ConditionTrue), want: Restart, reason: "the process was started with a configuration that somebody had changed"},
-		"the same, and it does not answer": {world: func() World {
+		"nothing differs": {world: world(t), want: Nothing},
+		"drifted process": {world: strayed(world(t), corev1.ConditionTrue), want: Restart, reason: "the process started with a manually edited configuration"},
+		"drifted and unresponsive": {world: func() World {
 			w := strayed(world(t), corev1.ConditionTrue)
 			delete(w.Processes, "demo-0")
 			return w
 		}(), want: Nothing},
-		"the same, while it is on its way up": {world: strayed(world(t), corev1.ConditionFalse), want: Nothing},
+		"drifted and not ready": {world: strayed(world(t), corev1.ConditionFalse), want: Nothing},
 
-		"tags":                          {world: world(t, tags), want: Reload},
-		"tags taken away":               {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), want: Reload},
-		"routes to one more server":     {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Replicas = 3 })), want: Reload},
-		"a raised memory store":         {world: world(t, memory("2Gi")), want: Reload},
-		"a raised file store":           {world: world(t, file("20Gi")), want: Reload},
-		"a lowered memory store":        {world: world(t, memory("512Mi")), want: Restart, reason: "jetstream.max_memory_store is restart-only"},
-		"a lowered file store":          {world: world(t, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
-		"both lowered":                  {world: world(t, memory("512Mi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store, jetstream.max_memory_store are restart-only"},
-		"one raised and one lowered":    {world: world(t, memory("2Gi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
-		"a memory store left to itself": {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxMemoryStore = nil })), want: Restart, reason: "jetstream.max_memory_store is restart-only"},
-		"another operator JWT":          {world: world(t, func(in *render.Input) { in.Trust.OperatorJWT = "again" }), want: Restart, reason: "operator is restart-only"},
-		"another resolver":              {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Auth.Resolver = v1beta1.ResolverCache })), want: Restart, reason: "resolver.allow_delete, resolver.interval, resolver.type are restart-only"},
+		"tags":                       {world: world(t, tags), want: Reload},
+		"tags removed":               {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), want: Reload},
+		"routes to one more server":  {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Replicas = 3 })), want: Reload},
+		"a raised memory store":      {world: world(t, memory("2Gi")), want: Reload},
+		"a raised file store":        {world: world(t, file("20Gi")), want: Reload},
+		"a lowered memory store":     {world: world(t, memory("512Mi")), want: Restart, reason: "jetstream.max_memory_store is restart-only"},
+		"a lowered file store":       {world: world(t, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
+		"both lowered":               {world: world(t, memory("512Mi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store, jetstream.max_memory_store are restart-only"},
+		"one raised and one lowered": {world: world(t, memory("2Gi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
+		"memory limit unset":         {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxMemoryStore = nil })), want: Restart, reason: "jetstream.max_memory_store is restart-only"},
+		"another operator JWT":       {world: world(t, func(in *render.Input) { in.Trust.OperatorJWT = "again" }), want: Restart, reason: "operator is restart-only"},
+		"another resolver":           {world: world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Auth.Resolver = v1beta1.ResolverCache })), want: Restart, reason: "resolver.allow_delete, resolver.interval, resolver.type are restart-only"},
 		"TLS for clients": {world: world(t, func(in *render.Input) {
 			in.Cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "cert"}}
 			in.ClientTLS = &render.Certificate{SecretName: "cert", Digest: "first", Ends: ends}
@@ -172,10 +172,10 @@ func TestDecide(t *testing.T) {
 			s.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1")}
 		})), want: Restart, reason: "the StatefulSet spec is restart-only"},
 		"another Pod and tags": {world: world(t, tags, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })), want: Restart, reason: "version 2.15.2 -> 2.15.3 is restart-only"},
-		"a StatefulSet that somebody edited": {world: func() World { w := world(t); w.Pods["demo-0"] = false; return w }(), want: Restart,
+		"a StatefulSet that a user edited": {world: func() World { w := world(t); w.Pods["demo-0"] = false; return w }(), want: Restart,
 			reason: "the StatefulSet spec is restart-only"},
 
-		"tags, and nobody to ask with": {world: func() World { w := world(t, tags); w.Credentials = false; return w }(), want: Restart,
+		"tags without credentials": {world: func() World { w := world(t, tags); w.Credentials = false; return w }(), want: Restart,
 			reason: "server_tags is restart-only without auth.systemCredentials"},
 		"tags on a minor version that is not known": {world: func() World {
 			w := world(t, tags)
@@ -191,44 +191,44 @@ func TestDecide(t *testing.T) {
 			return edit(w, func(s *observe.Server) { s.StatefulSet.Spec.Template.Spec.Containers[0].Image = "nats:2.14.9" })
 		}(), want: Restart, reason: "server_tags is restart-only"},
 
-		"a new JWT of the system account":                    {world: world(t, preload), want: Rewrite},
-		"a new JWT of the system account, and nobody to ask": {world: func() World { w := world(t, preload); w.Credentials = false; return w }(), want: Rewrite},
-		"a new JWT of the system account, and tags":          {world: world(t, preload, tags), want: Reload},
-		"a ConfigMap whose labels somebody edited":           {world: func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), want: Rewrite},
-		"a configuration that somebody edited":               {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `"pid_file": "`, `"pid_file": "/tmp`) }), want: Restart, reason: "pid_file is restart-only"},
-		"tags that somebody edited": {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) {
+		"a new JWT of the system account":            {world: world(t, preload), want: Rewrite},
+		"new system account JWT without credentials": {world: func() World { w := world(t, preload); w.Credentials = false; return w }(), want: Rewrite},
+		"a new JWT of the system account, and tags":  {world: world(t, preload, tags), want: Reload},
+		"a ConfigMap whose labels a user edited":     {world: func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), want: Rewrite},
+		"a configuration that a user edited":         {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `"pid_file": "`, `"pid_file": "/tmp`) }), want: Restart, reason: "pid_file is restart-only"},
+		"tags that a user edited": {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) {
 			s.ConfigMap = with(s.ConfigMap, `"zone:`, `"zoned:`)
 		}), want: Reload},
-		"a configuration that somebody broke":   {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `{`, `[`) }), want: Restart, reason: "the configuration file is restart-only"},
-		"a configuration that somebody deleted": {world: edit(world(t), func(s *observe.Server) { s.ConfigMap = nil }), want: Rewrite},
-		"one that was reloaded, deleted": {world: func() World {
+		"a configuration that a user broke":   {world: edit(func() World { w := world(t); w.Configs["demo-0"] = false; return w }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `{`, `[`) }), want: Restart, reason: "the configuration file is restart-only"},
+		"a configuration that a user deleted": {world: edit(world(t), func(s *observe.Server) { s.ConfigMap = nil }), want: Rewrite},
+		"ConfigMap deleted after a reload": {world: func() World {
 			w := world(t, tags).given(time.Hour).loaded()
 			w.Servers[0].ConfigMap = nil
 			return w
 		}(), want: Reload},
-		"one that was to be reloaded, deleted": {world: func() World {
+		"ConfigMap deleted during a reload": {world: func() World {
 			w := world(t, tags).given(time.Hour)
 			w.Servers[0].ConfigMap = nil
 			return w
 		}(), want: Restart, reason: "ConfigMap demo-0-config does not exist"},
-		"and another one is wanted": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"a": "b"} })), func(s *observe.Server) {
+		"ConfigMap deleted and spec changed": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"a": "b"} })), func(s *observe.Server) {
 			s.ConfigMap = nil
 		}), want: Restart, reason: "ConfigMap demo-0-config does not exist"},
-		"a restart that was cut short after its ConfigMap": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), func(s *observe.Server) { s.ConfigMap = rendered(t, tags).Servers[0].ConfigMap }), want: Restart, reason: "the StatefulSet spec is restart-only"},
-		"a restart that was cut short, and what it was for": {world: edit(world(t, tags), func(s *observe.Server) {
+		"restart interrupted after the ConfigMap write": {world: edit(world(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), func(s *observe.Server) { s.ConfigMap = rendered(t, tags).Servers[0].ConfigMap }), want: Restart, reason: "the StatefulSet spec is restart-only"},
+		"interrupted restart keeps its reason": {world: edit(world(t, tags), func(s *observe.Server) {
 			s.ConfigMap = toRestart(rendered(t, tags).Servers[0].ConfigMap, "reload failed: no")
 		}), want: Restart, reason: "reload failed: no"},
-		"a reload that was asked for a moment ago":           {world: world(t, tags).given(time.Second), want: Confirm},
-		"a reload that is over":                              {world: world(t, tags).given(time.Second).loaded(), want: Nothing},
-		"a reload that was over long ago":                    {world: world(t, tags).given(time.Hour).loaded(), want: Nothing},
-		"a reload that may still come":                       {world: world(t, tags).given(window), want: Confirm},
-		"a reload that did not come":                         {world: world(t, tags).given(window + time.Second), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
+		"reload just requested":                              {world: world(t, tags).given(time.Second), want: Confirm},
+		"reload complete":                                    {world: world(t, tags).given(time.Second).loaded(), want: Nothing},
+		"reload completed long ago":                          {world: world(t, tags).given(time.Hour).loaded(), want: Nothing},
+		"reload at the end of the window":                    {world: world(t, tags).given(window), want: Confirm},
+		"reload timed out":                                   {world: world(t, tags).given(window + time.Second), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
 		"a reload of a server that does not answer any more": {world: func() World { w := world(t, tags).given(time.Hour); delete(w.Processes, "demo-0"); return w }(), want: Confirm},
-		"a reload where the controller reaches nobody":       {world: unreached(t, window+time.Second, corev1.ConditionTrue), want: Restart, reason: "reload failed: the controller reaches no server to ask for it"},
-		"the same, a moment ago":                             {world: unreached(t, window, corev1.ConditionTrue), want: Confirm},
-		"the same, of a server that is down":                 {world: unreached(t, time.Hour, corev1.ConditionFalse), want: Confirm},
+		"no server reachable after the window":               {world: unreached(t, window+time.Second, corev1.ConditionTrue), want: Restart, reason: "reload failed: the controller cannot reach any server"},
+		"no server reachable within the window":              {world: unreached(t, window, corev1.ConditionTrue), want: Confirm},
+		"no server reachable and Pod not ready":              {world: unreached(t, time.Hour, corev1.ConditionFalse), want: Confirm},
 		"a reload, and the credentials are gone":             {world: func() World { w := world(t, tags).given(time.Second); w.Credentials = false; return w }(), want: Nothing},
-		"a reload since nobody knows when":                   {world: edit(world(t, tags).given(0), func(s *observe.Server) { s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x" }), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
+		"invalid reload timestamp":                           {world: edit(world(t, tags).given(0), func(s *observe.Server) { s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x" }), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
 		"reloaded, and then a new JWT of the system account": {world: func() World {
 			w := world(t, tags).given(time.Hour).loaded()
 			w.Rendered = rendered(t, tags, preload)
@@ -263,7 +263,6 @@ func with(config *corev1.ConfigMap, old, next string) *corev1.ConfigMap {
 	return out
 }
 
-// A server that is not planned, or does not exist yet, is nobody's business here.
 func TestOnlyPlannedServersThatExist(t *testing.T) {
 	w := world(t)
 	w.Servers[0].StatefulSet = nil

@@ -7,15 +7,15 @@ import (
 	"fmt"
 )
 
-// Digest is what a nats-server that has loaded this configuration reports as config_digest: the SHA-256 of what it parsed,
-// written as JSON. It is empty for a text that is not JSON, which no server of ours is given.
+// Digest returns the config_digest that nats-server reports after loading config: the SHA-256 of the parsed
+// configuration encoded as JSON. It returns "" if config is not JSON.
 func Digest(config string) string {
 	parsed, err := parse(config)
 	if err != nil {
 		return ""
 	}
 	var out bytes.Buffer
-	// An Encoder, as nats-server's own: it ends with a line feed, and escapes what HTML would take for markup.
+	// Use an Encoder, as nats-server does, to get the same trailing newline and HTML escaping.
 	if err := json.NewEncoder(&out).Encode(parsed); err != nil {
 		return ""
 	}

@@ -7,51 +7,51 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide uses.
 type World struct {
-	// Rendered is what the spec asks for.
+	// Rendered holds the desired objects.
 	Rendered render.Output
-	// Servers are the servers' objects.
+	// Servers holds the Kubernetes objects of each server.
 	Servers observe.Servers
-	// Pods are the servers whose StatefulSet is as rendered but for the revision and the certificates, by a comparison that knows
-	// what the API server fills in, and Configs those whose ConfigMap is.
+	// Pods and Configs mark the servers whose StatefulSet and ConfigMap, respectively, match the rendered ones. The
+	// StatefulSet comparison ignores API server defaults, the revision and the certificate digests.
 	Pods, Configs map[string]bool
-	// Processes are what the servers that answer report, by name.
+	// Processes holds the state reported by each responding server, by name.
 	Processes map[string]settled.ServerFacts
-	// Credentials say that there is a system user to ask with.
+	// Credentials is true if spec.auth.systemCredentials is set.
 	Credentials bool
 }
 
-// A Need is what brings a server to what is rendered for it.
+// Need is the kind of update that a server requires.
 type Need string
 
 const (
-	// Nothing is needed by a server that runs it, or has what it will run at its next start.
+	// Nothing means that the server is up to date, or will be after its next start.
 	Nothing Need = "Nothing"
-	// Rewrite writes the ConfigMap, of which nothing concerns a process that runs.
+	// Rewrite updates the ConfigMap in a way that does not affect the running process.
 	Rewrite Need = "Rewrite"
-	// Reload writes the ConfigMap, and then the process is asked to read it.
+	// Reload updates the ConfigMap and marks it as awaiting a reload.
 	Reload Need = "Reload"
-	// Confirm asks the process again to read the ConfigMap that it was given.
+	// Confirm requests the reload, repeatedly, until the server reports the new configuration.
 	Confirm Need = "Confirm"
-	// Restart is the rollout's to bring about.
+	// Restart leaves the update to the rollout.
 	Restart Need = "Restart"
 )
 
-// A Change is what one server needs.
+// Change is the update that one server requires.
 type Change struct {
 	Server string
 	Need   Need
 	// Reason is why it needs a restart, for status.config.restartReason.
 	Reason string
-	// Renew says that the process is to read its configuration again while it waits for its restart: the files of a certificate were renewed.
+	// Renew requests a reload of a renewed certificate while the server waits for its restart.
 	Renew bool
 }
 
 // Plan has one Change for each planned server that exists, lowest ordinal first.
 type Plan struct{ Changes []Change }
 
-// Of is the change of that server.
+// Of returns the change for the named server. Its Need is Nothing if the server is not in the plan.
 func (p Plan) Of(server string) Change {
 	for _, change := range p.Changes {
 		if change.Server == server {
@@ -61,7 +61,7 @@ func (p Plan) Of(server string) Change {
 	return Change{Server: server, Need: Nothing}
 }
 
-// Restarts are the servers that need a restart, and why.
+// Restarts maps each server that needs a restart to the reason.
 func (p Plan) Restarts() map[string]string {
 	found := map[string]string{}
 	for _, change := range p.Changes {
@@ -72,7 +72,7 @@ func (p Plan) Restarts() map[string]string {
 	return found
 }
 
-// Pending names the servers that do not yet run what they were given, or are about to be given, to reload.
+// Pending returns the servers with a reload that is planned or not yet confirmed.
 func (p Plan) Pending() []string {
 	var names []string
 	for _, change := range p.Changes {
@@ -83,7 +83,7 @@ func (p Plan) Pending() []string {
 	return names
 }
 
-// Given says whether the server was given that revision to reload.
+// Requested reports whether the server's ConfigMap marks revision as applied by reload.
 func Given(server observe.Server, revision string) bool {
 	if server.ConfigMap == nil {
 		return false

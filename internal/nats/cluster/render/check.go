@@ -18,7 +18,7 @@ import (
 const (
 	maxNameLength = 40
 	maxReplicas   = 64
-	// defaultRepository is the servers' image where spec.image names no repository.
+	// defaultRepository is used if spec.image.repository is unset.
 	defaultRepository = "nats"
 )
 
@@ -30,8 +30,8 @@ var (
 	tagValue        = regexp.MustCompile(`^[A-Za-z0-9_.-]{0,63}$`)
 )
 
-// check looks again at what the schema promises and the objects rest on, and at what it cannot say. It answers
-// with the first field that is in the way.
+// check repeats the schema validation that rendering relies on and adds rules that the schema cannot express. It
+// returns the first error.
 func check(cluster *v1beta1.NatsCluster) error {
 	spec := cluster.Spec
 	for _, err := range []error{
@@ -69,7 +69,7 @@ func checkImages(spec v1beta1.NatsClusterSpec) error {
 		pattern     *regexp.Regexp
 		optional    bool
 	}{
-		{"spec.version", spec.Version, imageTag, false}, // a build suffix (+…) is a version, but no image tag
+		{"spec.version", spec.Version, imageTag, false}, // build metadata (+...) is valid semver but not a valid tag
 		{"spec.image.repository", spec.Image.Repository, imageRepository, true},
 		{"spec.image.digest", spec.Image.Digest, imageDigest, true},
 		{"spec.exporter.image.repository", exporter.Repository, imageRepository, true},
@@ -80,13 +80,12 @@ func checkImages(spec v1beta1.NatsClusterSpec) error {
 			continue
 		}
 		if !part.pattern.MatchString(part.value) {
-			return &UnsupportedError{Path: part.path, Message: fmt.Sprintf("%q cannot be part of an image's name", part.value)}
+			return &UnsupportedError{Path: part.path, Message: fmt.Sprintf("%q is not valid in an image reference", part.value)}
 		}
 	}
 	return nil
 }
 
-// serverImage is the image of nats-server; its tag is always the version.
 func serverImage(spec v1beta1.NatsClusterSpec) string {
 	repository := spec.Image.Repository
 	if repository == "" {
@@ -95,7 +94,7 @@ func serverImage(spec v1beta1.NatsClusterSpec) string {
 	return imageRef(repository, spec.Version, spec.Image.Digest)
 }
 
-// checkTags keeps anything that nats-server's parser could read as something else out of its configuration.
+// checkTags rejects characters that the nats-server configuration parser could interpret.
 func checkTags(tags map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		if !tagKey.MatchString(key) || !tagValue.MatchString(tags[key]) {
@@ -138,20 +137,20 @@ func checkPeer(path string, peer networkingv1.NetworkPolicyPeer) error {
 	selects := peer.PodSelector != nil || peer.NamespaceSelector != nil
 	switch {
 	case peer.IPBlock == nil && !selects:
-		return &UnsupportedError{Path: path, Message: "names nobody: set podSelector, namespaceSelector or ipBlock"}
+		return &UnsupportedError{Path: path, Message: "is empty: set podSelector, namespaceSelector or ipBlock"}
 	case peer.IPBlock == nil:
 		return nil
 	case selects:
 		return &UnsupportedError{Path: path, Message: "ipBlock cannot be combined with a selector"}
 	}
 	if _, err := netip.ParsePrefix(peer.IPBlock.CIDR); err != nil {
-		return &UnsupportedError{Path: path + ".ipBlock.cidr", Message: fmt.Sprintf("%q is no address range", peer.IPBlock.CIDR)}
+		return &UnsupportedError{Path: path + ".ipBlock.cidr", Message: fmt.Sprintf("%q is not a valid CIDR", peer.IPBlock.CIDR)}
 	}
 	return nil
 }
 
-// checkClaim finds what a StatefulSet takes and then fails to make claims of, for as long as nobody reads its
-// events.
+// checkPVCTemplate rejects templates that a StatefulSet accepts but cannot create usable PVCs from. Those failures
+// would appear only in events.
 func checkClaim(jetstream *v1beta1.JetStream) error {
 	if jetstream == nil || jetstream.VolumeClaimTemplate == nil {
 		return nil
@@ -166,10 +165,10 @@ func checkClaim(jetstream *v1beta1.JetStream) error {
 		return err
 	}
 	if storage, ok := resources.Requests[corev1.ResourceStorage]; !ok || storage.IsZero() {
-		return &UnsupportedError{Path: pathStorage, Message: "is needed: a claim asks for a size"}
+		return &UnsupportedError{Path: pathStorage, Message: "is required and must be greater than zero"}
 	}
 	if mode := template.Spec.VolumeMode; mode != nil && *mode == corev1.PersistentVolumeBlock {
-		return &UnsupportedError{Path: path + ".spec.volumeMode", Message: "must be Filesystem: JetStream keeps files"}
+		return &UnsupportedError{Path: path + ".spec.volumeMode", Message: "must be Filesystem: JetStream cannot use a raw block device"}
 	}
 	return nil
 }

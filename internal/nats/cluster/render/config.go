@@ -17,14 +17,14 @@ import (
 // /varz shows it as metadata.config_revision.
 const metadataRevision = "config_revision"
 
-// config is nats.conf. nats-server reads JSON, and refuses a key that it does not know.
+// config is nats.conf. nats-server accepts JSON and rejects unknown keys.
 type config struct {
 	ServerName string `json:"server_name"`
 	Listen     string `json:"listen"`
 	// HTTP is the port of the monitoring listener, on the address of the client listener.
 	HTTP    int    `json:"http"`
 	PIDFile string `json:"pid_file"`
-	// Lame duck: clients are left alone for the grace period and then told to go over the rest of the duration.
+	// In lame duck mode the server waits for the grace period, then disconnects clients over the remaining duration.
 	LameDuckDuration    string            `json:"lame_duck_duration"`
 	LameDuckGracePeriod string            `json:"lame_duck_grace_period"`
 	ServerTags          []string          `json:"server_tags,omitempty"`
@@ -32,28 +32,27 @@ type config struct {
 	TLS                 *tlsConfig        `json:"tls,omitempty"`
 	Cluster             *clusterConfig    `json:"cluster,omitempty"`
 	JetStream           *jetStreamConfig  `json:"jetstream,omitempty"`
-	// Operator is its JWT. SystemAccount is a public key.
+	// Operator is the NATS operator JWT. SystemAccount is a public key.
 	Operator        string            `json:"operator,omitempty"`
 	SystemAccount   string            `json:"system_account,omitempty"`
 	Resolver        *resolverConfig   `json:"resolver,omitempty"`
 	ResolverPreload map[string]string `json:"resolver_preload,omitempty"`
 }
 
-// resolverConfig is where a server keeps the JWTs of accounts. A full resolver has all of them, and drops one when it is
-// told to; a cache has those that were used of late.
+// resolverConfig configures the storage of account JWTs. A full resolver stores all accounts, and a cache resolver only
+// recently used ones.
 type resolverConfig struct {
 	Type        string `json:"type"`
 	Dir         string `json:"dir"`
 	AllowDelete bool   `json:"allow_delete,omitempty"`
-	// Interval is how often the server compares what it has with another one. It does not do so when it starts.
+	// Interval is the period for syncing accounts with other servers. There is no sync at startup.
 	Interval string `json:"interval,omitempty"`
 }
 
 type tlsConfig struct {
 	CertFile string `json:"cert_file"`
 	KeyFile  string `json:"key_file"`
-	// CAFile is what routes are checked against, both ways. The client listener has none: it asks for no
-	// certificate, and nats-server reads a CA there only to check one.
+	// CAFile verifies route peers. The client listener does not request client certificates and needs none.
 	CAFile string `json:"ca_file,omitempty"`
 }
 
@@ -71,7 +70,7 @@ type jetStreamConfig struct {
 	SyncInterval   string `json:"sync_interval,omitempty"`
 }
 
-// configFor is the configuration of one server, without the revision.
+// configFor returns one server's configuration, without the revision.
 func configFor(p plan, ordinal int) config {
 	out := config{
 		ServerName:          ServerName(p.cluster.Name, ordinal),
@@ -114,12 +113,12 @@ func configFor(p plan, ordinal int) config {
 	return out
 }
 
-// accountInterval is how often servers compare their accounts where one that is restarted comes back with none; nats-server's own is a
-// minute, in which all of them may have been restarted.
+// accountInterval is the account sync period for servers without a PVC, which restart with no accounts. A whole rollout
+// could finish within the default of one minute.
 const accountInterval = 10 * time.Second
 
-// LearnsAccounts is for how long a server has to run after its start to have the accounts that were pushed to the others; 0 where it keeps
-// them on a claim, or there is nobody to learn them from.
+// AccountSyncTime returns the uptime that a restarted server needs to fetch account JWTs from its peers. It returns 0
+// if no sync is needed or possible, for example with a PVC or a single server.
 func LearnsAccounts(cluster *v1beta1.NatsCluster) time.Duration {
 	spec := cluster.Spec
 	if spec.Auth == nil || spec.Auth.Resolver == v1beta1.ResolverCache || spec.Replicas == 1 || spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
@@ -135,7 +134,7 @@ func resolverFor(kind v1beta1.ResolverKind) *resolverConfig {
 	return &resolverConfig{Type: "full", Dir: dirResolver, AllowDelete: true}
 }
 
-// preload has a server know its system account before it reaches another server.
+// preload supplies the system account JWT, which a server needs before it can reach its peers.
 func (t *Trust) preload() map[string]string {
 	if t == nil {
 		return nil
@@ -147,9 +146,8 @@ func tlsAt(dir string) *tlsConfig {
 	return &tlsConfig{CertFile: dir + "/" + corev1.TLSCertKey, KeyFile: dir + "/" + corev1.TLSPrivateKeyKey}
 }
 
-// routes names every server, the one that reads it too: nats-server drops the route to itself, but takes the
-// number of routes for the size of the meta group that it founds. A list without the reader would found it one
-// server too small.
+// routes lists every server, including the one being configured. nats-server ignores the route to itself but uses the
+// number of routes as the initial size of the meta group.
 func routes(cluster *v1beta1.NatsCluster) []string {
 	out := make([]string, 0, cluster.Spec.Replicas)
 	for ordinal := range int(cluster.Spec.Replicas) {
@@ -158,7 +156,6 @@ func routes(cluster *v1beta1.NatsCluster) []string {
 	return out
 }
 
-// tags are the server tags, sorted by key.
 func tags(from map[string]string) []string {
 	out := make([]string, 0, len(from))
 	for _, key := range slices.Sorted(maps.Keys(from)) {
@@ -167,14 +164,14 @@ func tags(from map[string]string) []string {
 	return out
 }
 
-// encode writes the configuration as nats-server reads it: indented, for whoever looks into the ConfigMap.
+// encode returns the configuration as indented JSON.
 func (c config) encode() []byte {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", "  ")
 	if err := encoder.Encode(c); err != nil {
-		// The type holds strings, numbers and lists of strings: there is nothing that JSON cannot say.
+		// Unreachable: every field type can be encoded.
 		panic(fmt.Sprintf("encode nats.conf: %v", err))
 	}
 	return out.Bytes()

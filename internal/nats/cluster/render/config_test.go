@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// natsConf is what tests look at in a rendered configuration.
+// natsConf holds the configuration fields that the tests check.
 type natsConf struct {
 	ServerName string     `json:"server_name"`
 	Metadata   metadata   `json:"server_metadata"`

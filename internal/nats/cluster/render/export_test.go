@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ConfigKeys are the keys that a rendered nats.conf may have, down to the second level.
+// ConfigKeys returns every key that a rendered nats.conf can have, at most two levels deep.
 func ConfigKeys() []string {
 	var keys []string
 	for name, kind := range fieldsOf(reflect.TypeFor[config]()) {

@@ -11,15 +11,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// exporter is the Prometheus exporter beside each server, as it will run.
+// exporter is the resolved configuration of the Prometheus exporter sidecar.
 type exporter struct {
 	enabled   bool
 	image     string
 	resources corev1.ResourceRequirements
 }
 
-// exporterOf fills the spec's gaps with the installation's defaults. The default digest belongs to the default
-// repository and tag: beside another of either it would silently win over them.
+// exporterOf applies the installation's defaults to spec. The default digest is used only with the default image,
+// because it would override a custom repository or tag.
 func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, error) {
 	if !on(spec.Enabled) {
 		return exporter{}, nil
@@ -31,8 +31,8 @@ func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, err
 	image.Repository = cmp.Or(image.Repository, defaults.Repository)
 	image.Tag = cmp.Or(image.Tag, defaults.Tag)
 	if image.Repository == "" {
-		return exporter{}, &UnsupportedError{Path: "spec.exporter.image.repository", Message: "is needed: the installation " +
-			"names no exporter image; set it, or exporter.enabled to false"}
+		return exporter{}, &UnsupportedError{Path: "spec.exporter.image.repository", Message: "is required: the installation " +
+			"has no default exporter image; set this field, or set exporter.enabled to false"}
 	}
 	out := exporter{
 		enabled: true,

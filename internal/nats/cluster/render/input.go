@@ -13,20 +13,18 @@ import (
 
 // Input is everything that the objects depend on.
 type Input struct {
-	// Cluster is the NatsCluster; only its name, namespace and spec are looked at.
+	// Cluster is the NatsCluster. Only its name, namespace and spec are used.
 	Cluster *v1beta1.NatsCluster
-	// ControllerNamespace is where the cluster controller runs; empty outside a Pod, and then the NetworkPolicy
-	// admits the monitoring port from nowhere.
+	// ControllerNamespace may reach the monitoring port. If it is empty, the NetworkPolicy closes that port.
 	ControllerNamespace string
-	// Exporter is the exporter's image where spec.exporter.image says nothing.
+	// Exporter supplies defaults for spec.exporter.image.
 	Exporter ExporterDefaults
-	// ClientTLS is the certificate of spec.tls; nil without that, and while the certificate is waited for. In the
-	// latter case the objects are rendered with the Secret's name, and must not be written: their revision
-	// does not know the certificate.
+	// ClientTLS is the certificate for spec.tls, or nil if TLS is off or the certificate is not ready. In the latter
+	// case the revision is incomplete, and the servers' objects must not be written.
 	ClientTLS *Certificate
-	// RoutesTLS is the certificate of the route listener, as ClientTLS. It is not looked at with one server.
+	// RoutesTLS is like ClientTLS, for the route listener. It is ignored for a single server.
 	RoutesTLS *Certificate
-	// Trust is whom the servers trust; nil without spec.auth.
+	// Trust is the trusted NATS operator, or nil without spec.auth.
 	Trust *Trust
 }
 
@@ -34,39 +32,39 @@ type Input struct {
 type Trust struct {
 	// OperatorJWT is the operator's JWT.
 	OperatorJWT string
-	// SystemAccount is the public key of the system account, and SystemAccountJWT its JWT. The latter is no part of
-	// the revision: servers that run take a new one as a claims update.
+	// SystemAccount and SystemAccountJWT are the system account's public key and JWT. The JWT is not part of the
+	// revision, because running servers receive it as a claims update.
 	SystemAccount, SystemAccountJWT string
 }
 
-// ExporterDefaults is the exporter's image as the installation names it. Digest may be empty.
+// ExporterDefaults is the default exporter image. Digest may be empty.
 type ExporterDefaults struct{ Repository, Tag, Digest string }
 
 // Certificate is a Secret of type kubernetes.io/tls that is ready to be mounted.
 type Certificate struct {
 	// SecretName is the Secret's name, in the NatsCluster's namespace.
 	SecretName string
-	// Digest identifies what the servers read of the Secret.
+	// Digest is a hash of the Secret data that the servers read.
 	Digest string
-	// Authorities identifies the keys that are trusted by ca.crt, which stay the same when only a CA's certificate is
-	// renewed; empty where ca.crt is not read.
+	// Authorities is a hash of the CA subjects and keys in ca.crt, so it survives a CA renewal. It is empty for the
+	// client listener.
 	Authorities string
-	// Ends is when the certificate ends.
+	// NotAfter is the certificate's expiry time.
 	Ends time.Time
-	// CA says that the Secret has ca.crt.
+	// CA is true if the Secret has ca.crt.
 	CA bool
 }
 
-// Output is what was rendered. The objects carry no owner reference: whoever writes them sets it.
+// Output holds the rendered objects. The caller sets their owner references.
 type Output struct {
-	// Revision names everything that a restart brings to the servers: 10 hexadecimal digits.
+	// Revision is a hash of the configuration, Pod templates and certificates, as 10 hexadecimal digits.
 	Revision string
 	// Shared are the Services, the PodDisruptionBudget and, unless spec.monitor.networkPolicy is false, the
 	// NetworkPolicy.
 	Shared []client.Object
 	// Servers has one entry per planned server, lowest ordinal first.
 	Servers []Server
-	// Limits are JetStream's limits per server as rendered; one that is left to nats-server is nil.
+	// Limits are the JetStream limits per server. A nil limit uses the nats-server default.
 	Limits v1beta1.JetStreamEffectiveLimits
 	// Endpoints are the addresses of the NATS cluster.
 	Endpoints v1beta1.Endpoints
@@ -74,7 +72,7 @@ type Output struct {
 	ClientTLS, RoutesTLS *Certificate
 }
 
-// Server is the planned server of that name; false when none is planned.
+// Server returns the named server and whether it is planned.
 func (o Output) Server(name string) (Server, bool) {
 	for _, server := range o.Servers {
 		if server.Name == name {
@@ -84,7 +82,7 @@ func (o Output) Server(name string) (Server, bool) {
 	return Server{}, false
 }
 
-// Server is what one server runs from.
+// Server holds the rendered objects of one server.
 type Server struct {
 	// Name is the server's name, which is also its StatefulSet's.
 	Name string
@@ -96,12 +94,12 @@ type Server struct {
 	StatefulSet *appsv1.StatefulSet
 }
 
-// StartedWith are the annotations of a Pod template that say what its servers start with and may come to by a reload as well. A
-// ConfigMap has the same ones.
+// StartedWith lists the Pod template annotations that record the revision and certificates at startup. The ConfigMap
+// has the same annotations, and a reload updates only those.
 var StartedWith = []string{v1beta1.AnnotationConfigRevision, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationRouteCertificate}
 
-// StatefulSetLike is the server's StatefulSet under the revision and with the certificates of another one's Pod template, as it
-// is rendered again and again while a reload brings newer ones to the process.
+// StatefulSetLike returns the rendered StatefulSet with the StartedWith annotations of other. Comparing the result with
+// other ignores changes that a reload can apply.
 func (s Server) StatefulSetLike(other *appsv1.StatefulSet) *appsv1.StatefulSet {
 	set, annotations := s.StatefulSet.DeepCopy(), other.Spec.Template.Annotations
 	for _, key := range StartedWith {
@@ -113,13 +111,13 @@ func (s Server) StatefulSetLike(other *appsv1.StatefulSet) *appsv1.StatefulSet {
 	return set
 }
 
-// UnsupportedError says that a spec cannot be carried out as it stands.
+// UnsupportedError reports a spec that cannot be rendered.
 type UnsupportedError struct {
-	// Path is the field that is in the way, from the object's root.
+	// Path is the offending field, such as spec.replicas.
 	Path string
-	// Message says what is wrong with it and what to do.
+	// Message describes the problem and how to fix it.
 	Message string
 }
 
-// Error is the path and the message.
+// Error implements error.
 func (e *UnsupportedError) Error() string { return e.Path + ": " + e.Message }

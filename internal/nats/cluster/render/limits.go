@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// Shares of what a server is given, in percent. The rest of the memory is for connections and the Go runtime,
-// the rest of the disk for what the file system and JetStream's own indexes take. Without a claim a server that is over its limit does
-// not meet a full disk: the kubelet evicts it, with all that it stores, and the others fill at the same pace.
+// Limits as percentages of a server's resources. The remaining memory is for connections and the Go runtime, and the
+// remaining disk for filesystem and index overhead. Ephemeral storage gets a larger margin: exceeding it evicts the Pod
+// with its data, and all replicas fill at the same rate.
 const (
 	percentMemoryStore  = 75
 	percentFileStore    = 95
@@ -29,7 +29,7 @@ type limits struct {
 	goMemory int64 // GOMEMLIMIT
 }
 
-// limitsOf derives the limits, and puts the spec's own in their place where it has any.
+// limitsOf derives limits from the server's resources and applies the overrides in the spec.
 func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	limit, err := quantityAt(spec.Resources.Limits, corev1.ResourceMemory, "spec.resources.limits.memory")
 	if err != nil {
@@ -58,9 +58,8 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	if out.memory, err = override(own.MaxMemoryStore, out.memory, pathMaxMemory); err != nil {
 		return limits{}, err
 	}
-	// The file store may be larger than the claim asks for: a claim can be expanded after it was made, and a
-	// volume can be larger than its claim. The memory limit is what it says, and the kernel holds it by ending
-	// the server.
+	// The file store may exceed the PVC request, because the volume can be larger or expanded later. The memory limit
+	// is enforced by the OOM killer.
 	if limit > 0 && out.memory > limit {
 		return limits{}, &UnsupportedError{Path: pathMaxMemory, Message: "is more than resources.limits.memory: " +
 			"the server would be killed before the store is full; lower it, or raise the limit"}
@@ -69,7 +68,8 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	return out, err
 }
 
-// scratchOf is how much a server without a claim may store before the kubelet evicts it; zero where nothing says it, or there is a claim.
+// ephemeralLimit returns the bytes that a server without a PVC can store before eviction. It returns zero with a PVC or
+// without a limit.
 func scratchOf(spec v1beta1.NatsClusterSpec) (int64, error) {
 	if spec.JetStream.VolumeClaimTemplate != nil {
 		return 0, nil
@@ -86,7 +86,7 @@ func scratchOf(spec v1beta1.NatsClusterSpec) (int64, error) {
 	return min(least, most), err
 }
 
-// sizeLimit is that of the store's volume in a partial Pod spec; nil where it has none. What is wrong with the spec mergePod says.
+// sizeLimit returns the data volume's sizeLimit in a partial Pod spec, or nil. mergePod reports invalid specs.
 func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
 	var pod corev1.PodSpec
 	if patch == nil || json.Unmarshal(patch.Raw, &pod) != nil {
@@ -106,7 +106,7 @@ const (
 	pathMaxFile   = "spec.jetstream.limits.maxFileStore"
 )
 
-// override is own in bytes where it is set, otherwise derived.
+// override returns own in bytes if it is set, and derived otherwise.
 func override(own *resource.Quantity, derived int64, path string) (int64, error) {
 	if own == nil {
 		return derived, nil
@@ -114,7 +114,7 @@ func override(own *resource.Quantity, derived int64, path string) (int64, error)
 	return bytesOf(*own, path)
 }
 
-// quantityAt is that resource in bytes, zero when it is not in the list.
+// quantityAt returns the named resource in bytes, or zero if it is unset.
 func quantityAt(list corev1.ResourceList, name corev1.ResourceName, path string) (int64, error) {
 	quantity, ok := list[name]
 	if !ok {
@@ -123,21 +123,21 @@ func quantityAt(list corev1.ResourceList, name corev1.ResourceName, path string)
 	return bytesOf(quantity, path)
 }
 
-// bytesOf refuses what is no number of bytes. Fractions of a byte are rounded up.
+// bytesOf converts a quantity to bytes, rounding up. It rejects negative and overflowing values.
 func bytesOf(quantity resource.Quantity, path string) (int64, error) {
 	switch {
 	case quantity.Sign() < 0:
 		return 0, &UnsupportedError{Path: path, Message: "must not be negative"}
-	case quantity.CmpInt64(math.MaxInt64) >= 0: // the parser cuts larger ones to exactly this
-		return 0, &UnsupportedError{Path: path, Message: "is too large: it is a number of bytes below 8Ei"}
+	case quantity.CmpInt64(math.MaxInt64) >= 0: // the parser clamps larger values to MaxInt64
+		return 0, &UnsupportedError{Path: path, Message: "is too large: must be less than 8Ei"}
 	}
 	return quantity.Value(), nil
 }
 
-// percent is that share of n, rounded down, without overflow.
+// percent returns share percent of n, rounded down, without overflow.
 func percent(n, share int64) int64 { return n/100*share + n%100*share/100 }
 
-// effective are JetStream's limits as the status shows them.
+// effective returns the limits for status.jetstream.limits.
 func (l limits) effective() v1beta1.JetStreamEffectiveLimits {
 	var out v1beta1.JetStreamEffectiveLimits
 	if l.memory > 0 {
@@ -149,7 +149,6 @@ func (l limits) effective() v1beta1.JetStreamEffectiveLimits {
 	return out
 }
 
-// goMemoryLimit is the container's environment that tells the Go runtime when to work harder.
 func (l limits) goMemoryLimit() []corev1.EnvVar {
 	if l.goMemory == 0 {
 		return nil

@@ -14,15 +14,14 @@ import (
 
 const pathPodSpec = "spec.podTemplate.spec"
 
-// mergePod lays podTemplate.spec over the rendered Pod as kubectl's strategic merge does. It is strict: a field
-// that Kubernetes does not know is refused rather than lost, and so is what would take from the server something
-// it cannot run safely without.
+// mergePod applies podTemplate.spec as a strategic merge patch. It rejects unknown fields and changes that would make
+// the server unsafe to run.
 func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec, error) {
 	raw, fields, err := patchOf(patch)
 	if err != nil || len(fields) == 0 {
 		return base, err
 	}
-	// Affinities would be joined; the rendered one is only a default.
+	// A custom affinity replaces the default instead of merging with it.
 	if _, ok := fields["affinity"]; ok {
 		base.Affinity = nil
 	}
@@ -38,7 +37,7 @@ func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec,
 	return merged, nil
 }
 
-// rank orders the containers: the rendered ones, then the others as they come.
+// rank sorts the rendered containers before user-defined ones.
 func rank(container corev1.Container) int {
 	switch container.Name {
 	case containerNATS:
@@ -49,30 +48,30 @@ func rank(container corev1.Container) int {
 	return 2
 }
 
-// patchOf reads the patch strictly and returns it, as JSON and as its top-level fields. No patch has no fields.
+// patchOf validates the patch and returns it as JSON and as a map. Both are nil if patch is nil.
 func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 	if patch == nil {
 		return nil, nil, nil
 	}
 	raw, err := patch.MarshalJSON()
 	if err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is no JSON object: %v", err)}
+		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	var fields map[string]any
 	if err := strictly(raw, &fields); err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is no JSON object: %v", err)}
+		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	plain, err := json.Marshal(withoutDirectives(fields))
 	if err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
 	}
 	if err := strictly(plain, &corev1.PodSpec{}); err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is no partial Pod spec: %v", err)}
+		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a valid partial Pod spec: %v", err)}
 	}
 	return raw, fields, nil
 }
 
-// strictly reads JSON into v and refuses fields that are there twice or that v does not have, by their path.
+// unmarshalStrict decodes JSON and rejects duplicate or unknown fields.
 func strictly(data []byte, v any) error {
 	strict, err := kjson.UnmarshalStrict(data, v)
 	if err == nil && len(strict) > 0 {
@@ -81,8 +80,7 @@ func strictly(data []byte, v any) error {
 	return err
 }
 
-// withoutDirectives drops the keys that only steer the merge ($patch, $setElementOrder/… and so on), which no Pod
-// has.
+// withoutDirectives removes strategic merge directives such as $patch and $setElementOrder.
 func withoutDirectives(v any) any {
 	switch v := v.(type) {
 	case map[string]any:

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// patched is the first server's Pod under that podTemplate.spec.
+// patched renders the first server's Pod with the given podTemplate.spec.
 func patched(change func(*v1beta1.NatsClusterSpec), json string) (corev1.PodSpec, error) {
 	out, err := render.Render(with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 		spec.PodTemplate.Spec = patch(json)
@@ -30,7 +30,7 @@ func patched(change func(*v1beta1.NatsClusterSpec), json string) (corev1.PodSpec
 func TestPodTemplateMerge(t *testing.T) {
 	cases := map[string]struct {
 		patch string
-		// want changes the rendered Pod into what the merge gives.
+		// want turns the default Pod into the expected result.
 		want func(*corev1.PodSpec)
 	}{
 		"empty": {`{}`, func(*corev1.PodSpec) {}},
@@ -119,27 +119,27 @@ func TestPodTemplateMayBoundTheStore(t *testing.T) {
 func TestPodTemplateRefused(t *testing.T) {
 	nats := func(fields string) string { return `{"containers":[{"name":"nats",` + fields + `}]}` }
 	cases := map[string]struct {
-		patch string
-		path  string // below spec.podTemplate.spec
-		says  string
+		patch    string
+		path     string // below spec.podTemplate.spec
+		wantText string
 	}{
-		"no object":                {`[]`, "", "no JSON object"},
+		"no object":                {`[]`, "", "not a JSON object"},
 		"an unknown field":         {`{"containers":[{"name":"nats","imagePullPolicies":"Always"}]}`, "", `"containers[0].imagePullPolicies"`},
 		"a field's wrong case":     {`{"NodeSelector":{}}`, "", `"NodeSelector"`},
-		"a field's wrong type":     {`{"priority":"high"}`, "", "no partial Pod spec"},
+		"a field's wrong type":     {`{"priority":"high"}`, "", "not a valid partial Pod spec"},
 		"a field twice":            {`{"priority":1,"priority":2}`, "", "duplicate"},
 		"a container with no name": {`{"containers":[{"image":"x"}]}`, "", "cannot be merged"},
 		"an unknown directive":     {`{"containers":[{"name":"nats","$patch":"explode"}]}`, "", "cannot be merged"},
 		"never restarted":          {`{"restartPolicy":"Never"}`, ".restartPolicy", "Always"},
 		"hostname":                 {`{"hostname":"x"}`, ".hostname", "StatefulSet"},
 		"subdomain":                {`{"subdomain":"x"}`, ".subdomain", "StatefulSet"},
-		"deadline":                 {`{"activeDeadlineSeconds":10}`, ".activeDeadlineSeconds", "end the servers"},
+		"deadline":                 {`{"activeDeadlineSeconds":10}`, ".activeDeadlineSeconds", "terminate the servers"},
 		"ephemeral containers":     {`{"ephemeralContainers":[{"name":"x"}]}`, ".ephemeralContainers", "template"},
 		"short grace":              {`{"terminationGracePeriodSeconds":149}`, ".terminationGracePeriodSeconds", "150"},
 		"no grace":                 {`{"terminationGracePeriodSeconds":null}`, ".terminationGracePeriodSeconds", "150"},
-		"the host's DNS":           {`{"dnsPolicy":"Default"}`, ".dnsPolicy", "names of Services"},
+		"the host's DNS":           {`{"dnsPolicy":"Default"}`, ".dnsPolicy", "Service names"},
 		"the host's network":       {`{"hostNetwork":true}`, ".dnsPolicy", "ClusterFirstWithHostNet"},
-		"the host's network, said": {`{"hostNetwork":true,"dnsPolicy":"ClusterFirst"}`, ".dnsPolicy", "ClusterFirstWithHostNet"},
+		"host network with explicit ClusterFirst": {`{"hostNetwork":true,"dnsPolicy":"ClusterFirst"}`, ".dnsPolicy", "ClusterFirstWithHostNet"},
 		"nats removed":             {nats(`"$patch":"delete"`), ".containers[nats]", "removed"},
 		"exporter removed":         {`{"containers":[{"name":"exporter","$patch":"delete"}]}`, ".containers[exporter]", "removed"},
 		"all containers removed":   {`{"containers":null}`, ".containers[nats]", "removed"},
@@ -158,7 +158,7 @@ func TestPodTemplateRefused(t *testing.T) {
 		"a mount over the streams": {nats(`"volumeMounts":[{"mountPath":"/data/jetstream/","name":"mine"}]`), ".containers[nats].volumeMounts", "hide"},
 		"a volume replaced":        {`{"volumes":[{"name":"config","configMap":{"name":"mine"}}]}`, ".volumes[config]", "replaced"},
 		"a volume of another kind": {`{"volumes":[{"name":"pid","emptyDir":null,"hostPath":{"path":"/x"}}]}`, ".volumes[pid]", "replaced"},
-		"the claim's volume":       {`{"volumes":[{"name":"data","emptyDir":{}}]}`, ".volumes[data]", "claim"},
+		"the PVC's volume":         {`{"volumes":[{"name":"data","emptyDir":{}}]}`, ".volumes[data]", "PVC"},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestPodTemplateRefused(t *testing.T) {
 			if !errors.As(err, &unsupported) {
 				t.Fatalf("error %v, want an UnsupportedError", err)
 			}
-			if want := "spec.podTemplate.spec" + test.path; unsupported.Path != want || !strings.Contains(unsupported.Message, test.says) {
-				t.Errorf("says %q, want %s and %q", unsupported, want, test.says)
+			if want := "spec.podTemplate.spec" + test.path; unsupported.Path != want || !strings.Contains(unsupported.Message, test.wantText) {
+				t.Errorf("says %q, want %s and %q", unsupported, want, test.wantText)
 			}
 		})
 	}

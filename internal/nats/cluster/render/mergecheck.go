@@ -10,11 +10,11 @@ import (
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 )
 
-// minGracePeriod is the shortest grace period in seconds that holds two minutes of lame duck and the shutdown.
+// minGracePeriod, in seconds, covers two minutes of lame duck mode and the shutdown.
 const minGracePeriod = 150
 
-// checkMerged refuses what podTemplate may not change: what the controller's promises rest on (the configuration,
-// the version, the lame duck, the derived limits), and what a StatefulSet overwrites or refuses.
+// checkMerged rejects podTemplate changes to the configuration, version, shutdown hook and derived limits, and to
+// fields that a StatefulSet overwrites or forbids.
 func checkMerged(base, merged corev1.PodSpec) error {
 	for _, rule := range slices.Concat(podRules(merged), containerRules(base, merged), volumeRules(base, merged)) {
 		if rule.broken {
@@ -24,7 +24,7 @@ func checkMerged(base, merged corev1.PodSpec) error {
 	return nil
 }
 
-// rule is something that podTemplate must keep.
+// rule is one podTemplate constraint and whether it is violated.
 type rule struct {
 	field   string
 	broken  bool
@@ -32,27 +32,27 @@ type rule struct {
 }
 
 func podRules(merged corev1.PodSpec) []rule {
-	const byStatefulSet = "is set by the StatefulSet: the servers find each other by it; leave it out"
+	const byStatefulSet = "is set by the StatefulSet and used for server discovery; remove it"
 	grace := merged.TerminationGracePeriodSeconds
 	return []rule{
 		{"restartPolicy", merged.RestartPolicy != "" && merged.RestartPolicy != corev1.RestartPolicyAlways, "must be Always"},
 		{"hostname", merged.Hostname != "", byStatefulSet},
 		{"subdomain", merged.Subdomain != "", byStatefulSet},
-		{"activeDeadlineSeconds", merged.ActiveDeadlineSeconds != nil, "would end the servers; leave it out"},
-		{"ephemeralContainers", len(merged.EphemeralContainers) > 0, "cannot be part of a template; leave it out"},
+		{"activeDeadlineSeconds", merged.ActiveDeadlineSeconds != nil, "would terminate the servers; remove it"},
+		{"ephemeralContainers", len(merged.EphemeralContainers) > 0, "cannot be part of a template; remove it"},
 		{
 			"terminationGracePeriodSeconds", grace == nil || *grace < minGracePeriod,
 			fmt.Sprintf("must be at least %d: a server has two minutes to move its clients, and then shuts down", minGracePeriod),
 		},
 		{
 			"dnsPolicy", !resolvesServices(merged),
-			"does not resolve the names of Services, by which the servers find each other; with hostNetwork " +
+			"does not resolve Service names, which server discovery needs; with hostNetwork " +
 				"set ClusterFirstWithHostNet",
 		},
 	}
 }
 
-// resolvesServices says that the Pod asks the cluster's DNS. ClusterFirst means the node's on the host's network.
+// resolvesServices reports whether the Pod can use cluster DNS. With hostNetwork, ClusterFirst uses the node's DNS.
 func resolvesServices(spec corev1.PodSpec) bool {
 	switch spec.DNSPolicy {
 	case corev1.DNSDefault:
@@ -77,12 +77,12 @@ func containerRules(base, merged corev1.PodSpec) []rule {
 	want, got := containerNamed(base, containerNATS), containerNamed(merged, containerNATS)
 	at := func(field string) string { return fmt.Sprintf("containers[%s].%s", containerNATS, field) }
 	rules = []rule{
-		{at("image"), got.Image != want.Image, "is set by spec.image and spec.version; leave it out"},
-		{at("command"), !slices.Equal(got.Command, want.Command), "may not be changed: it names the configuration"},
-		{at("args"), len(got.Args) > 0, "may not be set: the flags of nats-server win over its configuration"},
+		{at("image"), got.Image != want.Image, "is set by spec.image and spec.version; remove it"},
+		{at("command"), !slices.Equal(got.Command, want.Command), "may not be changed: it selects the configuration file"},
+		{at("args"), len(got.Args) > 0, "may not be set: nats-server flags override the managed configuration"},
 		{
 			at("resources"), !apiequality.Semantic.DeepEqual(got.Resources, want.Resources),
-			"is set by spec.resources, from which GOMEMLIMIT and JetStream's memory follow; leave it out",
+			"is set by spec.resources, which also determines GOMEMLIMIT and the JetStream memory limit; remove it",
 		},
 		{at("lifecycle"), !sameStop(want.Lifecycle, got.Lifecycle), "may not change how a server is stopped, only add postStart"},
 		{
@@ -106,7 +106,7 @@ func containerRules(base, merged corev1.PodSpec) []rule {
 	return append(rules, rule{
 		at("volumeMounts"),
 		slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(path.Clean(m.MountPath), dirData+"/") }),
-		"may not hide what is below " + dirData + ": the streams are there",
+		"may not mount below " + dirData + ": that could hide stream data",
 	})
 }
 
@@ -123,7 +123,7 @@ func samePort(a, b corev1.ContainerPort) bool {
 	return a.Name == b.Name && a.ContainerPort == b.ContainerPort && a.Protocol == b.Protocol
 }
 
-// sameStop says that the container is stopped as before, whatever happens after its start.
+// sameStop reports whether two lifecycles are equal apart from postStart.
 func sameStop(want, got *corev1.Lifecycle) bool {
 	if got == nil {
 		return false
@@ -135,7 +135,7 @@ func sameStop(want, got *corev1.Lifecycle) bool {
 
 func volumeRules(base, merged corev1.PodSpec) []rule {
 	var rules []rule
-	claimed := true // the rendered Pod has no data volume where a claim provides it
+	claimed := true // with a PVC, the rendered Pod has no data volume
 	for _, want := range base.Volumes {
 		claimed = claimed && want.Name != volumeData
 		rules = append(rules, rule{
@@ -147,7 +147,7 @@ func volumeRules(base, merged corev1.PodSpec) []rule {
 	return append(rules, rule{
 		fmt.Sprintf("volumes[%s]", volumeData),
 		claimed && slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return v.Name == volumeData }),
-		"is the claim's: the StatefulSet would put the claim in its place; choose another name",
+		"is reserved for the JetStream PVC; choose another name",
 	})
 }
 

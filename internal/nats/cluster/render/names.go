@@ -15,16 +15,16 @@ import (
 // ConfigKey is the ConfigMap's key that holds a server's configuration.
 const ConfigKey = "nats.conf"
 
-// KeyCA is the key beside tls.crt and tls.key of a Secret under which the CA of the peers lies.
+// KeyCA is the key of the CA bundle in a TLS Secret.
 const KeyCA = "ca.crt"
 
-// Ports of a server; a container port and a Service port of one name have the same number.
+// Server ports. Containers and Services use the same names and numbers.
 const (
-	// PortClient is where a server's clients connect.
+	// PortClient accepts NATS client connections.
 	PortClient  = 4222
 	portRoute   = 6222
 	portMetrics = 7777
-	// PortMonitor is where a server's HTTP monitoring answers; it has no authentication.
+	// PortMonitor serves HTTP monitoring without authentication.
 	PortMonitor = 8222
 
 	nameClient  = "client"
@@ -46,12 +46,12 @@ const (
 	dirResolver  = dirData + "/resolver"
 )
 
-// ServerName is the name of the server with that ordinal, and of its StatefulSet.
+// ServerName returns the name of a server and of its StatefulSet.
 func ServerName(cluster string, ordinal int) string {
 	return cluster + "-" + strconv.Itoa(ordinal)
 }
 
-// ServerNames are the names of all servers that the spec asks for, lowest ordinal first.
+// ServerNames returns the names of all planned servers, sorted by ordinal.
 func ServerNames(cluster *v1beta1.NatsCluster) []string {
 	names := make([]string, 0, cluster.Spec.Replicas)
 	for ordinal := range int(cluster.Spec.Replicas) {
@@ -60,10 +60,10 @@ func ServerNames(cluster *v1beta1.NatsCluster) []string {
 	return names
 }
 
-// RoutesSecretName is the Secret of the route certificate that the controller keeps itself.
+// RoutesSecretName returns the name of the Secret for the self-signed route certificate.
 func RoutesSecretName(cluster string) string { return cluster + "-routes-tls" }
 
-// RoutesSecret is the Secret with the certificate of the routes that the spec asks for; empty for routes without TLS.
+// RoutesSecret returns the name of the route certificate Secret, or "" if route TLS is disabled.
 func RoutesSecret(cluster *v1beta1.NatsCluster) string {
 	routes := cluster.Spec.Routes.TLS
 	if !ptr.Deref(routes.Enabled, true) {
@@ -72,18 +72,17 @@ func RoutesSecret(cluster *v1beta1.NatsCluster) string {
 	return cmp.Or(routes.SecretRef.Name, RoutesSecretName(cluster.Name))
 }
 
-// ClientHost is the name of the client Service, for which the client listener's certificate has to be valid.
+// ClientHost returns the client Service's host name, which the client certificate must cover.
 func ClientHost(cluster *v1beta1.NatsCluster) string {
 	return fmt.Sprintf("%s.%s.svc", cluster.Name, cluster.Namespace)
 }
 
-// RouteDomain is the domain of the names under which the servers dial each other.
+// RouteDomain returns the parent domain of all route host names.
 func RouteDomain(cluster *v1beta1.NatsCluster) string {
 	return fmt.Sprintf("%s.%s.svc", headlessName(cluster), cluster.Namespace)
 }
 
-// RouteHost is the name under which the other servers dial that server, and under which its certificate has to
-// be valid.
+// RouteHost returns the host name that peers use to dial a server. The route certificate must cover it.
 func RouteHost(cluster *v1beta1.NatsCluster, ordinal int) string {
 	return fmt.Sprintf("%s-0.%s", ServerName(cluster.Name, ordinal), RouteDomain(cluster))
 }
@@ -92,7 +91,7 @@ func headlessName(cluster *v1beta1.NatsCluster) string { return cluster.Name + "
 
 func configMapName(server string) string { return server + "-config" }
 
-// Labels are the labels of every object of a NatsCluster.
+// Labels returns the labels shared by all objects of a NatsCluster.
 func Labels(cluster string) map[string]string {
 	return map[string]string{
 		"app.kubernetes.io/name":       "nats",
@@ -102,22 +101,18 @@ func Labels(cluster string) map[string]string {
 	}
 }
 
-// serverLabels are the labels of the objects of one server.
 func serverLabels(cluster, server string) map[string]string {
 	return podspec.Overlay(Labels(cluster), map[string]string{v1beta1.LabelServer: server})
 }
 
-// selectServers selects the Pods of every server.
 func selectServers(cluster string) map[string]string {
 	return map[string]string{v1beta1.LabelCluster: cluster}
 }
 
-// selectServer selects the Pod of one server.
 func selectServer(cluster, server string) map[string]string {
 	return map[string]string{v1beta1.LabelCluster: cluster, v1beta1.LabelServer: server}
 }
 
-// meta is the metadata of an object that the servers share.
 func meta(cluster *v1beta1.NatsCluster, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, Namespace: cluster.Namespace, Labels: Labels(cluster.Name)}
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// peer is somebody who dials a server.
+// peer is a source of connections to a server.
 type peer struct {
-	namespace string // empty for somebody outside of Kubernetes
+	namespace string // empty outside Kubernetes
 	labels    map[string]string
 	ip        string
 }
@@ -28,8 +28,7 @@ var (
 	impostor   = peer{namespace: "elsewhere", labels: map[string]string{v1beta1.LabelCluster: "demo"}, ip: "10.1.0.5"}
 )
 
-// admits reads an ingress policy as Kubernetes defines it: what no rule admits is refused, and a rule without
-// peers admits everybody.
+// admits evaluates an ingress policy: traffic needs a matching rule, and a rule without peers matches all sources.
 func admits(t *testing.T, policy *networkingv1.NetworkPolicy, port int32, from peer) bool {
 	t.Helper()
 	for _, rule := range policy.Spec.Ingress {
@@ -82,53 +81,53 @@ func selects(t *testing.T, selector *metav1.LabelSelector, of map[string]string)
 
 func TestNetworkPolicyAdmits(t *testing.T) {
 	const client, route, monitor, metrics, other = 4222, 6222, 8222, 7777, 9999
-	everybody := []peer{outside, prometheus, controller, server, neighbour, impostor}
+	peers := []peer{outside, prometheus, controller, server, neighbour, impostor}
 	names := []string{"outside", "prometheus", "controller", "server", "neighbour", "impostor"}
 	scrape := []networkingv1.NetworkPolicyPeer{
 		{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": "monitoring"}}},
 		{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.0/24"}},
 	}
-	all, nobody := "yyyyyy", "------"
+	all, none := "yyyyyy", "------"
 	cases := map[string]struct {
 		change func(*render.Input, *v1beta1.NatsClusterSpec)
 		want   map[int32]string // one letter per peer, in the order above
 	}{
 		"default": {
 			func(*render.Input, *v1beta1.NatsClusterSpec) {},
-			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: "--y---", other: nobody},
+			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: "--y---", other: none},
 		},
 		"exporter.from": {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Exporter.From = scrape },
-			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: "yyy---", other: nobody},
+			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: "yyy---", other: none},
 		},
 		"no exporter": {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.Exporter.From, spec.Exporter.Enabled = scrape, new(false)
 			},
-			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: nobody, other: nobody},
+			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: none, other: none},
 		},
 		"controller outside of a Pod": {
 			func(in *render.Input, _ *v1beta1.NatsClusterSpec) { in.ControllerNamespace = "" },
-			map[int32]string{client: all, route: "---y--", monitor: nobody, metrics: nobody, other: nobody},
+			map[int32]string{client: all, route: "---y--", monitor: none, metrics: none, other: none},
 		},
 		"controller outside of a Pod, exporter.from": {
 			func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 				in.ControllerNamespace, spec.Exporter.From = "", scrape
 			},
-			map[int32]string{client: all, route: "---y--", monitor: nobody, metrics: "yy----", other: nobody},
+			map[int32]string{client: all, route: "---y--", monitor: none, metrics: "yy----", other: none},
 		},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			policy := find[*networkingv1.NetworkPolicy](t, mustRender(t, with(test.change)).Shared)
 			if len(policy.Spec.PolicyTypes) != 1 || policy.Spec.PolicyTypes[0] != networkingv1.PolicyTypeIngress {
-				t.Errorf("policy types %v: the servers dial out freely, and are dialled as the rules say", policy.Spec.PolicyTypes)
+				t.Errorf("policy types %v, want only Ingress", policy.Spec.PolicyTypes)
 			}
 			if !selects(t, &policy.Spec.PodSelector, server.labels) || selects(t, &policy.Spec.PodSelector, neighbour.labels) {
-				t.Errorf("the policy is not over exactly the servers: %v", policy.Spec.PodSelector)
+				t.Errorf("the policy does not select exactly the servers: %v", policy.Spec.PodSelector)
 			}
 			for port, want := range test.want {
-				for i, from := range everybody {
+				for i, from := range peers {
 					if got := admits(t, policy, port, from); got != (want[i] == 'y') {
 						t.Errorf("port %d from %s: admitted %v", port, names[i], got)
 					}

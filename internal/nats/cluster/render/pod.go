@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// Names in a rendered Pod, which podTemplate merges by.
+// Container and volume names. podTemplate uses them as merge keys.
 const (
 	containerNATS     = "nats"
 	containerExporter = "exporter"
@@ -25,12 +25,11 @@ const (
 
 const (
 	natsUser = 1000 // UID, GID and fsGroup
-	// gracePeriod is how long the kubelet leaves a server to end, in seconds: two minutes of lame duck and the
-	// shutdown after it fit well.
+	// gracePeriod, in seconds, covers two minutes of lame duck mode and the shutdown with a wide margin.
 	gracePeriod = 300
 )
 
-// podSpec is the Pod of one server, before podTemplate. It meets the restricted Pod Security Standard.
+// podSpec returns a server's Pod spec before podTemplate is applied. It meets the restricted Pod Security Standard.
 func podSpec(p plan, server string) corev1.PodSpec {
 	spec := corev1.PodSpec{
 		AutomountServiceAccountToken:  new(false),
@@ -51,7 +50,7 @@ func natsContainer(p plan) corev1.Container {
 	return corev1.Container{
 		Name:  containerNATS,
 		Image: serverImage(p.cluster.Spec),
-		// The program is found by PATH: the official images keep it in different places, and have no shell.
+		// Resolve the binary through PATH: its location differs between the official images.
 		Command: []string{"nats-server", "--config", dirConfig + "/" + ConfigKey},
 		Env:     p.limits.goMemoryLimit(),
 		Ports: []corev1.ContainerPort{
@@ -64,28 +63,25 @@ func natsContainer(p plan) corev1.Container {
 		StartupProbe:    startup,
 		ReadinessProbe:  readiness,
 		LivenessProbe:   liveness,
-		// The signal begins the lame duck and the command ends; the kubelet's SIGTERM that follows is ignored by a
-		// server in lame duck, which ends by itself when its clients have been moved.
+		// The hook starts lame duck mode and returns. The server then ignores the kubelet's SIGTERM and exits once its
+		// clients have disconnected.
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{
 			Command: []string{"nats-server", "--signal", "ldm=" + filePID},
 		}}},
 	}
 }
 
-// probes ask nats-server three questions.
+// probes returns the probes of the nats container.
 //
-// Startup, /healthz: has this server caught up? With JetStream that needs a meta leader, and each stream and
-// consumer held here to be current, so a Pod is not Ready, and the disruption budget spent, until the server is
-// as good as before. It cannot lock the servers of a new cluster out of each other: their StatefulSets are
-// written together, none waits for another's Pod, and the headless Service publishes their addresses before they
-// are Ready. While half of the servers are missing no server passes; a server that has already started goes on
-// serving, as this probe is over. After a day the kubelet starts the container again: one that has lost its power reads its
-// streams from their beginning, which takes hours where there is much, and would never end if it began anew every few
-// minutes. The second between probes is what a start may wait too long.
+// The startup probe passes once there is a meta leader and every local stream and consumer is current. A Pod that is
+// catching up therefore counts against the PodDisruptionBudget. A new cluster cannot deadlock, because its servers
+// start in parallel and the headless Service publishes unready addresses. Without quorum no starting server passes, but
+// started servers keep serving. The probe allows one day, because recovery after a power loss can take hours and starts
+// over with each restart.
 //
-// Readiness: does it take clients? Liveness: does it, and is JetStream still on (nats-server turns it off when its
-// disk fails)? Neither looks at streams: a stream without a leader is no reason to turn clients away, and much
-// less to restart.
+// Readiness checks that the server accepts clients. Liveness also checks that JetStream is enabled, since nats-server
+// disables it after a disk failure. Neither checks streams: a leaderless stream is no reason to reject clients or
+// restart.
 func probes() (startup, readiness, liveness *corev1.Probe) {
 	startup = probe("/healthz", 1, 24*60*60)
 	readiness = probe("/healthz?js-server-only=true", 2, 3)
@@ -93,8 +89,7 @@ func probes() (startup, readiness, liveness *corev1.Probe) {
 	return startup, readiness, liveness
 }
 
-// probe leaves a server five seconds to answer: one second, the default, is short for a busy one with thousands of
-// streams to look at.
+// probe uses a five-second timeout. The default of one second is too short with thousands of streams.
 func probe(path string, period, failures int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{
@@ -110,8 +105,7 @@ func containerPort(name string, port int32) corev1.ContainerPort {
 	return corev1.ContainerPort{Name: name, ContainerPort: port, Protocol: corev1.ProtocolTCP}
 }
 
-// volumes are what a server reads and writes, and where. The volume of a claim is not among them: the StatefulSet
-// controller adds it.
+// volumes returns the server's volumes and mounts. The StatefulSet controller adds the PVC volume.
 func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 	var (
 		out    []corev1.Volume
@@ -140,13 +134,13 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 	return out, mounts
 }
 
-// ClientCertificate is the Secret with the certificate that the server in a Pod has for clients; empty where it listens in the clear.
+// ClientCertificate returns the name of the client TLS Secret that the Pod mounts, or "".
 func ClientCertificate(pod *corev1.Pod) string { return secretOf(pod.Spec, volumeClientTLS) }
 
-// RouteCertificate is the Secret with the certificate that the server in a Pod has for routes; empty where it has none.
+// RouteCertificate returns the name of the route TLS Secret that the Pod mounts, or "".
 func RouteCertificate(pod *corev1.Pod) string { return secretOf(pod.Spec, volumeRoutesTLS) }
 
-// RoutesSecretOf is the Secret with the certificate that a server's StatefulSet gives it for routes; empty for none.
+// RoutesSecretOf returns the name of the route TLS Secret in the StatefulSet's template, or "".
 func RoutesSecretOf(set *appsv1.StatefulSet) string {
 	return secretOf(set.Spec.Template.Spec, volumeRoutesTLS)
 }

@@ -31,18 +31,18 @@ import (
 // A keyChange is a change of one key on a running server.
 type keyChange struct {
 	what string
-	// to is the new value; nil takes the key away.
+	// to is the new value; nil removes the key.
 	to any
-	// reload says that the allow-list has it.
+	// reload is true if the allowlist should contain the change.
 	reload bool
-	// seen reads from /varz what the change should show in; nil where nothing shows it.
+	// seen is the /varz path that reflects the change, or nil.
 	seen []string
 }
 
-// signedAnew stands for the server's own operator's JWT with one more signing key.
+// resigned stands for the current operator JWT with an additional signing key.
 type signedAnew struct{}
 
-// renewal stands for another certificate in the files of that folder, whose names stay.
+// renewal stands for new content in the certificate files in dir.
 type renewal struct{ dir string }
 
 // keyChanges has a row for each key that is rendered.
@@ -58,7 +58,7 @@ func keyChanges(b box) map[string][]keyChange {
 		"lame_duck_grace_period": {{what: "changed", to: "5s"}},
 		"server_tags": {
 			{what: "changed", to: []string{"zone:c"}, reload: true, seen: []string{"tags"}},
-			{what: "taken away", to: nil, reload: true, seen: []string{"tags"}},
+			{what: "removed", to: nil, reload: true, seen: []string{"tags"}},
 		},
 		"server_metadata":        {{what: "changed", to: map[string]string{"config_revision": "other"}, reload: true, seen: []string{"metadata"}}},
 		"tls.cert_file":          {{what: "changed", to: b.path("/etc/nats-client-tls/ca.crt")}},
@@ -72,17 +72,17 @@ func keyChanges(b box) map[string][]keyChange {
 			{what: "one more", to: []string{"nats-route://127.0.0.1:2", "nats-route://127.0.0.1:3", "nats-route://127.0.0.1:4"}, reload: true, seen: []string{"cluster", "urls"}},
 			{what: "one less", to: []string{"nats-route://127.0.0.1:2"}, reload: true, seen: []string{"cluster", "urls"}},
 		},
-		"cluster.tls":         {{what: "taken away", to: nil, seen: []string{"cluster", "tls_required"}}},
+		"cluster.tls":         {{what: "removed", to: nil, seen: []string{"cluster", "tls_required"}}},
 		"jetstream.store_dir": {{what: "changed", to: b.path("/data/other"), seen: []string{"jetstream", "config", "store_dir"}}},
 		"jetstream.max_memory_store": {
 			{what: "raised", to: 8 << 30, reload: true, seen: memory},
 			{what: "lowered", to: 1 << 20, seen: memory},
-			{what: "taken away", to: nil, seen: memory},
+			{what: "removed", to: nil, seen: memory},
 		},
 		"jetstream.max_file_store": {
 			{what: "raised", to: 40 << 30, reload: true, seen: file},
 			{what: "lowered", to: 1 << 20, seen: file},
-			{what: "taken away", to: nil, seen: file},
+			{what: "removed", to: nil, seen: file},
 		},
 		"jetstream.sync_interval": {
 			{what: "always", to: "always", seen: []string{"jetstream", "config", "sync_always"}},
@@ -90,19 +90,19 @@ func keyChanges(b box) map[string][]keyChange {
 		},
 		"operator": {
 			{what: "another", to: other.JWT, seen: []string{"trusted_operators_jwt"}},
-			{what: "signed anew", to: signedAnew{}, seen: []string{"trusted_operators_jwt"}},
+			{what: "re-signed", to: signedAnew{}, seen: []string{"trusted_operators_jwt"}},
 		},
 		"system_account":        {{what: "another", to: other.System.Key, seen: []string{"system_account"}}},
 		"resolver.type":         {{what: "cache", to: "cache"}},
 		"resolver.dir":          {{what: "changed", to: b.path("/data/other")}},
-		"resolver.allow_delete": {{what: "taken away", to: nil}},
+		"resolver.allow_delete": {{what: "removed", to: nil}},
 		"resolver.interval":     {{what: "changed", to: "20s"}},
 		"resolver_preload":      {{what: "changed", to: map[string]string{}}},
 	}
 }
 
-// Every key that is rendered is changed on a running server of each version, which is then asked to reload. What the
-// allow-list has must be taken over; of the rest it is printed what the server did.
+// Changes every rendered key on a running server of each version and reloads it. Allowlisted changes must take effect.
+// The outcome of the others is printed.
 func TestRealServerReloads(t *testing.T) {
 	rows := keyChanges(newBox(t))
 	for _, key := range render.ConfigKeys() {
@@ -137,7 +137,7 @@ func tryReload(t *testing.T, b box, version, program, key string, change keyChan
 	cluster := config["cluster"].(map[string]any)
 	routes := freePorts(t)
 	cluster["listen"] = fmt.Sprintf("127.0.0.1:%d", routes)
-	cluster["routes"] = []string{"nats-route://127.0.0.1:2", "nats-route://127.0.0.1:3"} // nobody answers there
+	cluster["routes"] = []string{"nats-route://127.0.0.1:2", "nats-route://127.0.0.1:3"} // closed ports
 	write := func() string { return b.write(t, "demo-0", encode(t, config)) }
 	start(t, program, write())
 
@@ -175,7 +175,7 @@ func tryReload(t *testing.T, b box, version, program, key string, change keyChan
 	}
 }
 
-// renew replaces the certificate and the key in the box, and leaves the CA.
+// renew replaces the certificate and key in dir but keeps the CA.
 func (b box) renew(t *testing.T, dir string) {
 	t.Helper()
 	certificate, key := selfSigned(t, 2*time.Hour)
@@ -186,8 +186,7 @@ func (b box) renew(t *testing.T, dir string) {
 	}
 }
 
-// shown checks that the listener of that folder's certificate shows it to whoever connects, which is what the end of a certificate
-// in /varz is taken for.
+// checkPresented verifies with a TLS handshake that the listener presents the certificate in dir, as /varz claims.
 func (b box) shown(t *testing.T, dir string, client, routes int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(b.path(dir), "tls.crt"))
@@ -195,7 +194,7 @@ func (b box) shown(t *testing.T, dir string, client, routes int) {
 		t.Fatal(err)
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(text) // nobody else signed it
+	roots.AppendCertsFromPEM(text) // self-signed
 	port := routes
 	if dir == "/etc/nats-client-tls" {
 		port = client
@@ -208,7 +207,7 @@ func (b box) shown(t *testing.T, dir string, client, routes int) {
 	if err := connection.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
-	if port == client { // which says in the clear that it wants TLS
+	if port == client { // the client port sends a plaintext INFO line first
 		if _, err := bufio.NewReader(connection).ReadString('\n'); err != nil {
 			t.Fatal(err)
 		}
@@ -219,7 +218,6 @@ func (b box) shown(t *testing.T, dir string, client, routes int) {
 	}
 }
 
-// value is what the key is set to.
 func (c keyChange) value(operator *testjwt.Operator) any {
 	if _, is := c.to.(signedAnew); !is {
 		return c.to
@@ -228,7 +226,7 @@ func (c keyChange) value(operator *testjwt.Operator) any {
 	return operator.JWT
 }
 
-// verdict says in words what the server did.
+// verdict describes the result of a reload.
 func verdict(err error, visible, seen bool) string {
 	switch {
 	case err != nil:
@@ -278,7 +276,7 @@ func varz(t *testing.T, url string) map[string]any {
 	return out
 }
 
-// at is the value under that path, nil where there is none.
+// at returns the value at path, or nil.
 func at(from map[string]any, path []string) any {
 	value := from[path[0]]
 	if inner, is := value.(map[string]any); is && len(path) > 1 {
@@ -290,7 +288,7 @@ func at(from map[string]any, path []string) any {
 	return value
 }
 
-// set changes one key, or takes it away, and returns what it was.
+// set changes or removes a key and returns its previous value.
 func set(config map[string]any, path string, to any) any {
 	key, deeper, nested := strings.Cut(path, ".")
 	if nested {

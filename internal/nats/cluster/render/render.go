@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// plan is the Input, checked, with what follows from it.
+// plan is the validated Input with its derived values.
 type plan struct {
 	cluster             *v1beta1.NatsCluster
 	controllerNamespace string
@@ -16,18 +16,18 @@ type plan struct {
 	limits              limits
 	// clientTLS and routesTLS are the certificates to mount, nil where the listener has none.
 	clientTLS, routesTLS *Certificate
-	// trust is whom the servers trust, nil where they take everybody.
+	// trust is nil if authentication is disabled.
 	trust *Trust
 }
 
-// clustered says that there are servers to make routes to. One server runs alone: nats-server refuses a
-// clustered JetStream without routes, and cannot found a meta group of one.
+// clustered reports whether there is more than one server. A single server must run standalone, because clustered
+// JetStream requires routes and cannot form a meta group of one.
 func (p plan) clustered() bool { return p.cluster.Spec.Replicas > 1 }
 
-// keepsData says that the servers have something to store: streams, or the JWTs of accounts.
+// keepsData reports whether the servers store streams or account JWTs.
 func (p plan) keepsData() bool { return p.cluster.Spec.JetStream != nil || p.trust != nil }
 
-// claim is the template of each server's claim, nil where the store, if any, ends with the Pod.
+// pvc returns the PVC template, or nil if storage is ephemeral.
 func (p plan) claim() *v1beta1.VolumeClaimTemplate {
 	if p.cluster.Spec.JetStream == nil {
 		return nil
@@ -35,8 +35,7 @@ func (p plan) claim() *v1beta1.VolumeClaimTemplate {
 	return p.cluster.Spec.JetStream.VolumeClaimTemplate
 }
 
-// Render builds the objects of a NatsCluster. A spec that cannot be carried out gives an *UnsupportedError, which
-// names the field; there is no other error.
+// Render builds the objects of a NatsCluster. Every error is an *UnsupportedError that names the offending field.
 func Render(in Input) (Output, error) {
 	p, err := planOf(in)
 	if err != nil {
@@ -102,8 +101,8 @@ func planOf(in Input) (plan, error) {
 	if !p.clustered() || !on(spec.Routes.TLS.Enabled) {
 		return p, nil
 	}
-	// Without ca.crt nats-server would check its peers against the system's roots: any public certificate
-	// would be a server of this cluster.
+	// Without ca.crt, nats-server would verify peers against the system roots, and any publicly trusted certificate
+	// could join the cluster.
 	if in.RoutesTLS != nil && !in.RoutesTLS.CA {
 		return plan{}, &UnsupportedError{Path: "spec.routes.tls.secretRef", Message: "the Secret has no ca.crt, which the " +
 			"servers check each other against; add it"}
@@ -116,8 +115,8 @@ func planOf(in Input) (plan, error) {
 	return p, nil
 }
 
-// orNamed is the certificate, or one of that name that is still waited for: a listener that is to have TLS is
-// never rendered without it.
+// orPlaceholder substitutes a name-only certificate for one that is not ready, so that a TLS listener is never rendered
+// as plaintext.
 func orNamed(certificate *Certificate, name string) *Certificate {
 	if certificate != nil {
 		return certificate
@@ -125,7 +124,7 @@ func orNamed(certificate *Certificate, name string) *Certificate {
 	return &Certificate{SecretName: name}
 }
 
-// on reads a switch that is on when unset.
+// defaultTrue returns *b, or true if b is nil.
 func on(b *bool) bool { return b == nil || *b }
 
 func endpoints(p plan) v1beta1.Endpoints {

@@ -34,8 +34,7 @@ import (
 // serversVariable names the nats-server programs to try: 2.15.2=/path/to/one,2.15.3=/path/to/another.
 const serversVariable = "HOLDFAST_NATS_SERVERS"
 
-// realServers are the programs by version. A missing list is a failure: a configuration that no nats-server has
-// read is not tested.
+// realServers returns the nats-server binaries by version. It fails the test if none is configured.
 func realServers(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -51,7 +50,7 @@ func realServers(t *testing.T) map[string]string {
 	return out
 }
 
-// variants are specs that between them use every key of the configuration.
+// variants returns specs that together use every configuration key.
 func variants() map[string]render.Input {
 	secret := v1beta1.SecretReference{Name: "demo-cert"}
 	return map[string]render.Input{
@@ -62,7 +61,7 @@ func variants() map[string]render.Input {
 			spec.ServerTags = map[string]string{"zone": "b", "Rack.7": "", "0x1": "1e3"}
 		}),
 		"standalone": with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Replicas = 1 }),
-		"no jetstream, routes in the clear": with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+		"no jetstream, routes without TLS": with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 			spec.JetStream = nil
 			spec.Routes.TLS.Enabled = new(false)
 		}),
@@ -76,7 +75,7 @@ func variants() map[string]render.Input {
 	}
 }
 
-// trusting is the quickstart with a new operator, and accounts kept in one way or the other.
+// trusting returns the quickstart with a new NATS operator and the given resolver.
 func trusting(resolver v1beta1.ResolverKind) render.Input {
 	return with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 		spec.Auth, in.Trust = &v1beta1.Auth{Resolver: resolver}, trust(testjwt.NewOperator("main"))
@@ -104,8 +103,7 @@ func TestRealServerReadsConfig(t *testing.T) {
 	}
 }
 
-// A server that has really started reports the revision, the tags and the limits that were rendered, and ends by
-// itself in lame duck, as the Pod's preStop begins it.
+// A real server reports the rendered revision, tags and limits, and exits after the Pod's preStop command.
 func TestRealServerReportsRevision(t *testing.T) {
 	for version, program := range realServers(t) {
 		t.Run(version, func(t *testing.T) {
@@ -147,7 +145,7 @@ func TestRealServerReportsRevision(t *testing.T) {
 	}
 }
 
-// checkVarz compares what the server says of itself with what was rendered.
+// checkVarz compares /varz with the rendered configuration.
 func checkVarz(t *testing.T, url, version string, out render.Output) {
 	t.Helper()
 	var varz struct {
@@ -179,10 +177,10 @@ func checkVarz(t *testing.T, url, version string, out render.Output) {
 	}
 }
 
-// portShift is how far the monitoring port lies from the client port while a test runs: see move.
+// portShift is the offset of the monitoring port from the client port.
 const portShift = 1
 
-// box is a directory that stands for a container's root.
+// rootFS is a directory that stands in for a container's filesystem.
 type box struct{ root string }
 
 func newBox(t *testing.T) box {
@@ -206,7 +204,7 @@ func newBox(t *testing.T) box {
 
 func (b box) path(inContainer string) string { return b.root + inContainer }
 
-// move puts the configuration's paths into the box and, with a base, its listeners on loopback.
+// relocate rewrites the configuration's paths into the directory. If base is set, it also moves listeners to loopback.
 func (b box) move(config []byte, base int) []byte {
 	text := string(config)
 	for _, dir := range []string{"/var/run", "/data", "/etc"} {
@@ -228,7 +226,7 @@ func (b box) write(t *testing.T, name string, config []byte) string {
 	return path
 }
 
-// start runs nats-server until the test ends; the channel gets how it ended.
+// start runs nats-server until the test ends. The channel receives its exit error.
 func start(t *testing.T, program, config string) <-chan error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -253,7 +251,7 @@ func start(t *testing.T, program, config string) <-chan error {
 	return exited
 }
 
-// freePorts finds two neighbouring ports of loopback that nobody listens on.
+// freePorts returns the first of two consecutive free loopback ports.
 func freePorts(t *testing.T) int {
 	t.Helper()
 	for range 50 {
@@ -295,7 +293,7 @@ func get(t *testing.T, url string, into any) {
 	}
 }
 
-// certificateName is whom the certificates of a box are of.
+// certificateName is the DNS name in the test certificates.
 const certificateName = "demo.default.svc"
 
 func selfSigned(t *testing.T, life time.Duration) (certificate, key []byte) {

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/golden"
 )
 
-// quickstart is the first story's NatsCluster: three servers, 4Gi of memory and a claim of 20Gi each.
+// quickstart returns a three-server cluster with 4Gi of memory and a 20Gi PVC per server.
 func quickstart() render.Input {
 	return render.Input{
 		Cluster: &v1beta1.NatsCluster{
@@ -55,7 +55,7 @@ func quantities(pairs ...string) corev1.ResourceList {
 
 func patch(json string) *runtime.RawExtension { return &runtime.RawExtension{Raw: []byte(json)} }
 
-// with is the quickstart, changed.
+// with returns the quickstart with change applied.
 func with(change func(*render.Input, *v1beta1.NatsClusterSpec)) render.Input {
 	in := quickstart()
 	change(&in, &in.Cluster.Spec)
@@ -71,7 +71,7 @@ func mustRender(t *testing.T, in render.Input) render.Output {
 	return out
 }
 
-// documents are the objects of an Output as one would apply them by hand.
+// documents serializes the objects as multi-document YAML.
 func documents(t *testing.T, out render.Output) []byte {
 	t.Helper()
 	objects := slices.Clone(out.Shared)
@@ -125,18 +125,18 @@ func TestLimits(t *testing.T) {
 			func(s *v1beta1.NatsClusterSpec) { s.Resources.Limits = nil },
 			result{"", "19Gi", ""},
 		},
-		"no claim": {
+		"no PVC": {
 			func(s *v1beta1.NatsClusterSpec) { s.JetStream.VolumeClaimTemplate = nil },
 			result{"3Gi", "", "3865470566"},
 		},
-		"no claim, and a limit for what the Pod stores": {
+		"no PVC, ephemeral storage limit": {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.JetStream.VolumeClaimTemplate = nil
 				s.Resources.Limits[corev1.ResourceEphemeralStorage] = resource.MustParse("8Gi")
 			},
 			result{"3Gi", "6Gi", "3865470566"},
 		},
-		"no claim, and a lower one for its volume": {
+		"no PVC, lower emptyDir limit": {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.JetStream.VolumeClaimTemplate = nil
 				s.Resources.Limits[corev1.ResourceEphemeralStorage] = resource.MustParse("8Gi")
@@ -144,14 +144,14 @@ func TestLimits(t *testing.T) {
 			},
 			result{"3Gi", "3Gi", "3865470566"},
 		},
-		"no claim, and a limit for its volume alone": {
+		"no PVC, emptyDir limit only": {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.JetStream.VolumeClaimTemplate = nil
 				s.PodTemplate.Spec = &runtime.RawExtension{Raw: []byte(`{"volumes":[{"name":"other","emptyDir":{"sizeLimit":"1Gi"}},{"name":"data","emptyDir":{"sizeLimit":"4Gi"}}]}`)}
 			},
 			result{"3Gi", "3Gi", "3865470566"},
 		},
-		"a limit for what the Pod stores does not concern a claim": {
+		"ephemeral storage limit does not apply to a PVC": {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.Resources.Limits[corev1.ResourceEphemeralStorage] = resource.MustParse("1Gi")
 			},
@@ -161,7 +161,7 @@ func TestLimits(t *testing.T) {
 			func(s *v1beta1.NatsClusterSpec) { s.JetStream = nil },
 			result{"", "", "3865470566"},
 		},
-		"overridden, the file store beyond the claim": {
+		"overridden, the file store beyond the PVC": {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.JetStream.Limits = v1beta1.JetStreamLimits{
 					MaxMemoryStore: new(resource.MustParse("4Gi")), MaxFileStore: new(resource.MustParse("1Ti")),
@@ -258,7 +258,7 @@ func TestImages(t *testing.T) {
 	}
 }
 
-// A listener that is to have TLS is rendered with it while the certificate is still waited for.
+// A TLS listener is rendered with TLS even while its certificate is not ready.
 func TestTLSIsNeverDropped(t *testing.T) {
 	out := mustRender(t, with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 		in.RoutesTLS = nil
@@ -283,7 +283,7 @@ func TestTLSIsNeverDropped(t *testing.T) {
 	}
 }
 
-// The rendered labels, annotations and claim metadata win over a template's, and the rest is kept.
+// Rendered labels and annotations override the template's; other keys are kept.
 func TestTemplateMetadata(t *testing.T) {
 	mine := v1beta1.EmbeddedObjectMetadata{
 		Labels: map[string]string{v1beta1.LabelCluster: "other", v1beta1.LabelServer: "other", "team": "orders"},
@@ -318,11 +318,11 @@ func TestTemplateMetadata(t *testing.T) {
 	}
 	want = map[string]string{v1beta1.AnnotationConfigRevision: "other", v1beta1.AnnotationStandalone: "true", "note": "kept"}
 	if diff := cmp.Diff(want, claim.Annotations); diff != "" {
-		t.Errorf("claim annotations (-want +got):\n%s", diff)
+		t.Errorf("PVC annotations (-want +got):\n%s", diff)
 	}
 }
 
-// A claim that was made for a server of several is not marked as a lone server's.
+// PVCs of clustered servers have no standalone annotation.
 func TestStandaloneMark(t *testing.T) {
 	for _, server := range mustRender(t, quickstart()).Servers {
 		if _, ok := server.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations[v1beta1.AnnotationStandalone]; ok {
@@ -388,23 +388,23 @@ func TestUnsupported(t *testing.T) {
 		"file store beyond 8Ei": {
 			func(_ *render.Input, s *spec) { s.JetStream.Limits.MaxFileStore = &huge }, "spec.jetstream.limits.maxFileStore",
 		},
-		"claim without a size": {
+		"PVC without a size": {
 			func(_ *render.Input, s *spec) { s.JetStream.VolumeClaimTemplate.Spec.Resources.Requests = nil },
 			"spec.jetstream.volumeClaimTemplate.spec.resources.requests.storage",
 		},
-		"claim of a negative size": {
+		"PVC of a negative size": {
 			func(_ *render.Input, s *spec) {
 				s.JetStream.VolumeClaimTemplate.Spec.Resources.Requests = corev1.ResourceList{"storage": negative}
 			},
 			"spec.jetstream.volumeClaimTemplate.spec.resources.requests.storage",
 		},
-		"claim of a block device": {
+		"PVC of a block device": {
 			func(_ *render.Input, s *spec) {
 				s.JetStream.VolumeClaimTemplate.Spec.VolumeMode = ptr.To(corev1.PersistentVolumeBlock)
 			},
 			"spec.jetstream.volumeClaimTemplate.spec.volumeMode",
 		},
-		"claim label": {
+		"PVC label": {
 			func(_ *render.Input, s *spec) {
 				s.JetStream.VolumeClaimTemplate.Metadata.Labels = map[string]string{"a/b/c": ""}
 			},
@@ -418,13 +418,13 @@ func TestUnsupported(t *testing.T) {
 			func(_ *render.Input, s *spec) { s.PodTemplate.Metadata.Annotations = map[string]string{"-": ""} },
 			"spec.podTemplate.metadata.annotations",
 		},
-		"peer that is nobody": {
+		"empty peer": {
 			func(_ *render.Input, s *spec) {
 				s.Exporter.From = []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}, {}}
 			},
 			"spec.exporter.from[1]",
 		},
-		"peer that is two": {
+		"peer with selector and ipBlock": {
 			func(_ *render.Input, s *spec) {
 				s.Exporter.From = []networkingv1.NetworkPolicyPeer{{
 					PodSelector: &metav1.LabelSelector{}, IPBlock: &networkingv1.IPBlock{CIDR: "10.0.0.0/8"},

@@ -12,8 +12,8 @@ import (
 // digestLength is the number of hexadecimal digits of a digest in an annotation.
 const digestLength = 10
 
-// revisionOf names what a restart brings to the servers. It is one for all of them: a rollout has one target.
-// The claims are left out, as no restart changes those.
+// revisionOf hashes the configuration, StatefulSet specs and certificates of all servers into one rollout target. It
+// excludes PVC templates, which a restart cannot change.
 func revisionOf(p plan, servers []Server) string {
 	type part struct {
 		Config string
@@ -34,8 +34,7 @@ func revisionOf(p plan, servers []Server) string {
 	return digest.Of([]any{parts, certificates})[:digestLength]
 }
 
-// stamp writes the revision to a server's objects. The Pod template carries it, so that every new revision
-// restarts the Pod.
+// stamp annotates the server's objects with the revision. Applying a template with a new revision restarts the Pod.
 func stamp(server *Server, revision string) {
 	set := server.StatefulSet
 	for _, object := range []*metav1.ObjectMeta{&set.ObjectMeta, &set.Spec.Template.ObjectMeta, &server.ConfigMap.ObjectMeta} {

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// restarting draws everything of an Input that reaches a running server. Two that draw alike are the same spec.
+// drawInput draws random values for the fields that affect running servers.
 func restarting(t *rapid.T) render.Input {
 	in := quickstart()
 	spec := &in.Cluster.Spec
@@ -45,11 +45,11 @@ func restarting(t *rapid.T) render.Input {
 	return in
 }
 
-// reached is what of an Input reaches the servers, as text: the yardstick of the property below.
+// effectiveSpec serializes the parts of an Input that affect the servers. It is the oracle for the revision.
 func reached(t *rapid.T, in render.Input) string {
 	spec := *in.Cluster.Spec.DeepCopy()
 	routes := in.RoutesTLS.Digest
-	if spec.Replicas == 1 { // alone, it has no routes
+	if spec.Replicas == 1 { // a single server has no routes
 		spec.Routes, routes = v1beta1.Routes{}, ""
 	}
 	if !ptr.Deref(spec.Routes.TLS.Enabled, true) {
@@ -73,7 +73,7 @@ func drawn(t *rapid.T, in render.Input) render.Output {
 	return out
 }
 
-// Two specs have one revision exactly when no server would notice a difference between them.
+// Two specs share a revision exactly if they are equivalent for the servers.
 func TestRevisionIsWhatServersNotice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := restarting(t), restarting(t)
@@ -117,7 +117,7 @@ func changeOne(t *rapid.T, in *render.Input) {
 	changes[rapid.SampledFrom(slices.Sorted(maps.Keys(changes))).Draw(t, "change")]()
 }
 
-// What no server notices leaves the revision alone, and every server is rendered for the same one.
+// Changes that do not affect the servers keep the revision, and every object carries the same one.
 func TestRevisionIgnores(t *testing.T) {
 	want := mustRender(t, quickstart()).Revision
 	cases := map[string]func(*render.Input, *v1beta1.NatsClusterSpec){
@@ -131,7 +131,7 @@ func TestRevisionIgnores(t *testing.T) {
 			spec.Exporter.From = []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{}}}
 		},
 		"no network policy": func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Monitor.NetworkPolicy = new(false) },
-		"the claim": func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+		"the PVC": func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 			spec.JetStream.VolumeClaimTemplate.Spec.StorageClassName = new("fast")
 			spec.JetStream.VolumeClaimTemplate.Metadata.Labels = map[string]string{"a": "b"}
 		},
@@ -169,7 +169,7 @@ func TestRevisionIgnores(t *testing.T) {
 	}
 }
 
-// Render gives the same objects again, and does not write to its input.
+// Render is deterministic and does not modify its input.
 func TestRenderIsDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := restarting(t)
@@ -184,8 +184,7 @@ func TestRenderIsDeterministic(t *testing.T) {
 	})
 }
 
-// FuzzRender feeds specs that no schema has seen. Whatever comes, Render does not panic and either names the field
-// or renders servers that the rest of the controller can rely on.
+// FuzzRender renders unvalidated specs. Render must either name the invalid field or produce safe servers.
 func FuzzRender(f *testing.F) {
 	f.Add("demo", "2.15.3", int32(3), "4Gi", "20Gi", "zone", `{}`)
 	f.Add("demo", "2.15.3+x", int32(1), "-1", "0", "", `null`)
@@ -229,7 +228,7 @@ func fuzzed(quantity, name string) corev1.ResourceList {
 	return corev1.ResourceList{corev1.ResourceName(name): q}
 }
 
-// checkPod holds what the controller's promises rest on, whatever podTemplate says.
+// checkPod checks the invariants that podTemplate must not break.
 func checkPod(t *testing.T, pod corev1.PodSpec) {
 	t.Helper()
 	nats := pod.Containers[0]

@@ -11,7 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// clientService is what clients dial. The monitoring port has no authentication and is not on it.
+// clientService exposes only the client port, because the monitoring port is unauthenticated.
 func clientService(p plan) *corev1.Service {
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
@@ -24,8 +24,8 @@ func clientService(p plan) *corev1.Service {
 	}
 }
 
-// headlessService gives every Pod its name. Addresses are published before the Pods are Ready: a server is Ready
-// only after it has found the others by these names.
+// headlessService provides the Pods' DNS names. It publishes unready addresses, because a server becomes ready only
+// after it has reached its peers.
 func headlessService(p plan) *corev1.Service {
 	ports := []corev1.ServicePort{
 		servicePort(nameClient, PortClient),
@@ -52,8 +52,7 @@ func servicePort(name string, port int32) corev1.ServicePort {
 	return corev1.ServicePort{Name: name, Protocol: corev1.ProtocolTCP, Port: port, TargetPort: intstr.FromInt32(port)}
 }
 
-// disruptionBudget lets a drain take one server at a time. A Pod that is still catching up is not Ready, so it
-// counts as the one.
+// disruptionBudget allows one unavailable server. A Pod that is still catching up counts as unavailable.
 func disruptionBudget(p plan) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
@@ -65,10 +64,9 @@ func disruptionBudget(p plan) *policyv1.PodDisruptionBudget {
 	}
 }
 
-// networkPolicy admits clients from anywhere, routes from the servers, and the monitoring port, which has no
-// authentication, from the controller's namespace alone. The exporter republishes that port, so it is closed
-// too but to the peers that the spec names. The exporter itself reads over the Pod's loopback, and the kubelet's
-// probes come from the node: no policy governs either.
+// networkPolicy admits clients from anywhere and routes from the servers. The unauthenticated monitoring port is open
+// only to the controller's namespace. The exporter serves the same data, so its port additionally admits only
+// spec.exporter.from. Loopback traffic and kubelet probes are not subject to the policy.
 func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	var controller []networkingv1.NetworkPolicyPeer
 	if p.controllerNamespace != "" {
@@ -83,7 +81,7 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 		{Ports: policyPort(PortClient)},
 		{Ports: policyPort(portRoute), From: servers},
 	}
-	// A rule without peers admits everybody: with nobody to admit there must be no rule.
+	// A rule without peers admits all traffic, so omit it instead.
 	if len(controller) > 0 {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(PortMonitor), From: controller})
 	}

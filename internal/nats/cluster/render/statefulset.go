@@ -12,9 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-// configMap carries a server's configuration.
 func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
-	// Beside the configuration, because with it they reach a process that runs.
+	// A reload applies certificates together with the configuration, so the ConfigMap records them.
 	certificates := certificateAnnotations(p)
 	if p.routesTLS != nil {
 		certificates[v1beta1.AnnotationRouteAuthorities] = p.routesTLS.Authorities
@@ -35,8 +34,8 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 	}
 }
 
-// statefulSet runs one server (ADR 0004 of the nats-operator v1 design): its own StatefulSet lets it be restarted
-// alone, and keep its claim when others go.
+// statefulSet returns the StatefulSet of one server. One StatefulSet per server lets the controller restart or remove
+// each server independently (ADR 0002).
 func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	spec, err := mergePod(podSpec(p, server), p.cluster.Spec.PodTemplate.Spec)
 	if err != nil {
@@ -72,8 +71,8 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	return set, nil
 }
 
-// certificateAnnotations name the certificates. A Pod tells by them which ones it was started with; of the routes' it is asked by
-// the concern that keeps them: it replaces a lost CA only once every Pod trusts the new one.
+// certificateAnnotations returns the certificate digests, which record what a Pod started with. Package certificates
+// uses them to wait until every Pod trusts a new CA.
 func certificateAnnotations(p plan) map[string]string {
 	out := map[string]string{}
 	if p.routesTLS != nil {
@@ -85,7 +84,6 @@ func certificateAnnotations(p plan) map[string]string {
 	return out
 }
 
-// claimTemplate is the claim of one server's store.
 func claimTemplate(p plan, server string) corev1.PersistentVolumeClaim {
 	template := p.claim()
 	spec := *template.Spec.DeepCopy()

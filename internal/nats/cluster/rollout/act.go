@@ -18,23 +18,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// An Actor takes steps.
+// Actor performs rollout steps.
 type Actor struct {
-	// Applier writes.
+	// Applier writes the servers' objects.
 	Applier *apply.Applier
-	// Reread makes the World afresh: objects from the API server, a new observation of the servers.
+	// Reread builds a new Input from the API server and a new observation of the servers.
 	Reread func(ctx context.Context) World
 }
 
-// Act takes the step if the facts, read once more, still allow it. The journal must have been written before. The error
-// is a refusal of the API server.
+// Act re-reads the state and performs step if Decide still chooses it. Otherwise it returns an outcome that requeues.
+// The caller must journal the step first. The error reports a failed write other than a conflict.
 func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, step Step) (outcome.Outcome, error) {
 	world := a.Reread(ctx)
 	again := Decide(world, metav1.Time{})
 	if again.Step == nil || *again.Step != step {
-		return outcome.Moved(fmt.Sprintf("the facts moved before %s of %s", step.Kind, step.Server)), nil
+		return outcome.Moved(fmt.Sprintf("the cluster state changed before %s of %s", step.Kind, step.Server)), nil
 	}
-	servers, _ := world.Servers.Get() // known: a step was decided on them
+	servers, _ := world.Servers.Get() // known, or Decide would return no step
 	var err error
 	switch step.Kind {
 	case Restart:
@@ -44,22 +44,21 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out rende
 	}
 	switch {
 	case apierrors.IsConflict(err):
-		return outcome.Moved(fmt.Sprintf("%s was written by somebody else", step.Server)), nil
+		return outcome.Moved(fmt.Sprintf("%s was modified concurrently", step.Server)), nil
 	case err != nil:
 		return outcome.Continue(), fmt.Errorf("%s of %s: %w", step.Kind, step.Server, err)
 	}
 	return outcome.Continue(), nil
 }
 
-// restart writes the configuration, then the template: the StatefulSet restarts the Pod when the template
-// changes, and the new Pod must find the new configuration. Where the template is as it should be and the process is not, the
-// template gets a mark: otherwise nothing would restart it.
+// restart writes the ConfigMap before the Pod template, so that the new Pod starts with the new configuration. If the
+// template is already correct but the process has drifted, an annotation forces the restart.
 func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, world World, server observe.Server) error {
 	wanted, planned := out.Server(server.Name)
 	if !planned {
 		return fmt.Errorf("%s is not rendered", server.Name)
 	}
-	// A template that is refused must leave the configuration alone: a server that ends by itself comes back with it.
+	// Dry-run the template first. If it is rejected, a server that crashes must still find its old configuration.
 	if err := a.Applier.Try(ctx, cluster, wanted.StatefulSet); err != nil {
 		return err
 	}
@@ -76,14 +75,13 @@ func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out r
 	if server.StatefulSet != nil {
 		if same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet); same || err != nil {
 			strayed := world.strayed(server, wanted) && server.NotReady() == ""
-			return errors.Join(err, a.mark(ctx, cluster, server, strayed)) // nothing would be written, and an earlier write not be told
+			return errors.Join(err, a.mark(ctx, cluster, server, strayed)) // a no-op apply would not fence earlier writes
 		}
 	}
 	return a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set)
 }
 
-// strayed says that the server's process runs something else than it was ever given: another revision, or what somebody has made of its
-// ConfigMap, which may still name the revision that it was.
+// drifted reports whether the process runs another revision, or a manually edited ConfigMap that kept its revision.
 func (w World) strayed(server observe.Server, wanted render.Server) bool {
 	process, answers := w.Settled.Servers[server.Name]
 	if !answers || server.ConfigMap == nil {
@@ -93,7 +91,7 @@ func (w World) strayed(server observe.Server, wanted render.Server) bool {
 	return process.ConfigRevision != w.Target || had != has && process.ConfigDigest == reload.Digest(had)
 }
 
-// remove deletes the StatefulSet, and with it the Pod, and then the configuration.
+// remove deletes the StatefulSet or, once that is gone, the ConfigMap.
 func (a *Actor) remove(ctx context.Context, server observe.Server) error {
 	if server.StatefulSet != nil {
 		return a.Applier.Delete(ctx, server.StatefulSet, apply.At(server.StatefulSet))
@@ -101,12 +99,12 @@ func (a *Actor) remove(ctx context.Context, server observe.Server) error {
 	return a.Applier.Delete(ctx, server.ConfigMap, apply.At(server.ConfigMap))
 }
 
-// Fence makes every write fail that an earlier leader has sent for a step of the server and that has not arrived yet: it
-// carries a resourceVersion from before. The facts are read from the API server.
+// Fence changes the resourceVersion of the server's StatefulSet, so that in-flight writes from an earlier leader fail
+// their precondition.
 func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server string) error {
 	servers, known := a.Reread(ctx).Servers.Get()
 	if !known {
-		return fmt.Errorf("marking StatefulSet %s: the servers' objects are not known", server)
+		return fmt.Errorf("fencing StatefulSet %s: the servers' objects could not be read", server)
 	}
 	if live := servers.Get(server); live.StatefulSet != nil {
 		return a.mark(ctx, cluster, live, false)
@@ -114,8 +112,8 @@ func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server 
 	return nil // a write for a StatefulSet that is gone fails anyway
 }
 
-// mark changes the StatefulSet, and nothing that its Pod is made of unless the Pod is to be restarted. It is no part of what is
-// applied, and so has a field owner of its own.
+// annotateFence sets the fence annotation on the StatefulSet, and on its Pod template if restart is true. It uses a
+// separate field owner because the annotation is not rendered.
 func (a *Actor) mark(ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool) error {
 	if _, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {
 		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
@@ -123,7 +121,7 @@ func (a *Actor) mark(ctx context.Context, cluster *v1beta1.NatsCluster, server o
 			metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
 		}
 	}, client.FieldOwner(a.Applier.Owner+"-fence")); err != nil {
-		return fmt.Errorf("marking StatefulSet %s: %w", server.Name, err)
+		return fmt.Errorf("fencing StatefulSet %s: %w", server.Name, err)
 	}
 	return nil
 }

@@ -13,40 +13,38 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// A Plan is the next step, or what it waits for.
+// Plan is the next rollout step, or the gates that block it.
 type Plan struct {
-	// Step, when set, may be taken now.
+	// Step is the step to perform now, or nil.
 	Step *Step
-	// Next is the server that the gates are about: the next to be touched, empty when the last step has only to
-	// prove complete.
+	// Next is the next step, whether or not it is blocked. It is nil once the last step has begun.
 	Next *Step
-	// Gates are the facts that hold the next step back, in order.
+	// Gates lists the closed gates in reporting order.
 	Gates []gates.Gate
-	// Paused says that spec.rollout.paused holds the next step back, whatever the gates say.
+	// Paused is true if spec.rollout.paused blocks the next step.
 	Paused bool
-	// Forced says that a person has ordered the step, whatever the gates say.
+	// Forced is true if the force-step annotation overrides the gates.
 	Forced bool
-	// Fence is a server that was chosen for a step that did not come about, and that the journal is about to drop. Its
-	// StatefulSet has to be marked first: a write of that step may still be on its way.
+	// Fence names a server whose journalled step is being abandoned. Call Actor.Fence before writing Journal, because a
+	// write for that step may still be in flight.
 	Fence string
-	// Journal is what status.rollout must say before the step is taken; nil when no rollout is under way.
+	// Journal must be written to status.rollout before Step is performed. It is nil outside a rollout.
 	Journal *v1beta1.RolloutStatus
 }
 
-// view is the World as seen for one step.
+// view is the Input together with the step being evaluated.
 type view struct {
 	World
 	servers observe.Servers
-	// next is the server of the step, empty where there is none.
+	// next is the step's server, or "" if no step remains.
 	next string
-	// removes says that the step takes it away for good.
+	// removes is true if the step is a removal.
 	removes bool
-	// apart says that its step is under way: its own state does not count.
+	// inProgress is true if the step is already journalled. The gates then ignore that server's own health.
 	apart bool
 }
 
-// Decide says which server may be touched now, if any. now is used only as the time at which a gate is first
-// seen closed.
+// Decide returns the next rollout step and the gates that block it. now only timestamps a newly closed gate.
 func Decide(w World, now metav1.Time) Plan {
 	servers, known := w.Servers.Get()
 	if !known {
@@ -54,17 +52,17 @@ func Decide(w World, now metav1.Time) Plan {
 	}
 	waiting := order(w, servers)
 	if len(waiting) == 0 && w.current() == "" {
-		return Plan{} // nothing to do, and nothing begun that has to prove itself
+		return Plan{} // no step is pending or in progress
 	}
 	plan := next(w, servers, waiting)
-	if plan.Next != nil || len(plan.Gates) > 0 { // or else the last step has proved complete
+	if plan.Next != nil || len(plan.Gates) > 0 { // otherwise the rollout is complete
 		plan.Journal = journal(w, servers, waiting, plan, now)
 	}
 	plan.Fence = fence(w, servers, plan.Journal)
 	return plan
 }
 
-// next chooses the next step, if one is left, and says what holds it.
+// next chooses the next step and evaluates its gates.
 func next(w World, servers observe.Servers, waiting []Step) Plan {
 	v := view{World: w, servers: servers}
 	var plan Plan
@@ -83,12 +81,12 @@ func next(w World, servers observe.Servers, waiting []Step) Plan {
 	return plan
 }
 
-// halfGone says that the server's removal has begun: that is carried through, paused or not (nats-operator v1 design, 4.5 Removal).
+// removalStarted reports whether the step finishes a partial removal, which continues even while paused.
 func halfGone(servers observe.Servers, step Step) bool {
 	return step.Kind == Remove && servers.Get(step.Server).StatefulSet == nil
 }
 
-// current is the server whose step has begun and is not proved complete.
+// current returns the server whose step is journalled but not confirmed, or "".
 func (w World) current() string {
 	if w.Journal == nil {
 		return ""
@@ -96,10 +94,11 @@ func (w World) current() string {
 	return w.Journal.Current
 }
 
-// takesNothing says that a new template takes nothing away by that server, since it does not run: it has never been up; or
-// its own step is under way; or it cannot come up as it is, and no other was begun with that does not run either. A server
-// that is only about to come back keeps its template, and the gate waits for it: if the target is bad, it is one of those
-// that still work. Nor does one lose a store that is in its Pod, where it has run: the same Pod may come up again with it.
+// canSkipGates reports whether the server is stopped and can safely get a new template now. That is the case if it has
+// never run, its own step is in progress, or it is stuck while no other updated server is failing.
+//
+// A server that is merely restarting keeps its working template, in case the target is broken. So does a server with
+// data in its Pod, which may still recover.
 func (v view) takesNothing(name string) bool {
 	server := v.servers.Get(name)
 	if _, answers := v.Settled.Servers[name]; answers || !server.Stopped() {
@@ -113,24 +112,24 @@ func (v view) takesNothing(name string) bool {
 		return false
 	case current == "":
 		return true
-	case current == name: // its step was journalled and has not come about
+	case current == name: // journalled, but the template was not written
 		return !v.unproven(name)
 	}
 	return !v.servers.Get(current).Stopped() && !v.unproven(name)
 }
 
-// keeps says that the server's Pod may have a store in it that has served.
+// mayHoldEphemeralData reports whether replacing the Pod could lose data that the server has served.
 func (v view) keeps(server observe.Server) bool {
 	return v.goes(server) && server.HasRun() && (v.Served[server.Name] || !v.recorded())
 }
 
-// goes says that the server's store goes with its Pod: it is on no claim, or on one that is being deleted, which only the Pod holds up.
+// storageIsEphemeral reports whether deleting the Pod deletes its data: it has no PVC, or the PVC is terminating.
 func (v view) goes(server observe.Server) bool {
 	return v.Ephemeral || server.ClaimGoes()
 }
 
-// recorded says that it would be on record what a server has been: none is Ready that does not answer. Where the controller cannot ask
-// the servers at all, as behind a NetworkPolicy, they may have served for months.
+// historyReliable reports whether every ready server responds, so that EverUp and Served can be trusted. Servers that
+// the controller cannot reach, for example behind a NetworkPolicy, may have run for months unrecorded.
 func (v view) recorded() bool {
 	return !slices.ContainsFunc(v.Planned, func(name string) bool {
 		_, answers := v.Settled.Servers[name]
@@ -138,9 +137,9 @@ func (v view) recorded() bool {
 	})
 }
 
-// unproven says that a server other than that one was written for the target and does not say itself that it runs it. The
-// journal cannot tell: it names one server, and may have gone on from another on facts that were stale. Nor can the state of
-// a container: one that crashes runs for a moment each time. Ready it need not be: for that it may need the others.
+// otherUpdateUnconfirmed reports whether another server was updated but does not report the target revision. The
+// journal cannot show this, because it names one server and may have advanced on stale data. Container state cannot
+// either: a crash-looping container runs briefly. Readiness is not required, since it may depend on the other servers.
 func (v view) unproven(name string) bool {
 	return slices.ContainsFunc(v.Planned, func(other string) bool {
 		server := v.servers.Get(other)
@@ -148,8 +147,8 @@ func (v view) unproven(name string) bool {
 	})
 }
 
-// fence is the journalled server, if the journal is about to drop it, or the revision that it was chosen for, and its step has not come about:
-// its StatefulSet is not at that revision. One that is was written, and a write that was sent before that fails.
+// fence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
+// updated StatefulSet needs no fence, because its resourceVersion has already changed.
 func fence(w World, servers observe.Servers, next *v1beta1.RolloutStatus) string {
 	if w.current() == "" || next != nil && next.Current == w.current() && next.TargetRevision == w.Journal.TargetRevision {
 		return ""
@@ -161,9 +160,8 @@ func fence(w World, servers observe.Servers, next *v1beta1.RolloutStatus) string
 	return server.Name
 }
 
-// order lists what is still to be done: servers beyond the plan first, then restarts; the highest ordinal
-// first, and the meta leader's server last, since each step down is a pause for every stream that is created
-// or changed meanwhile.
+// pendingSteps returns removals and then restarts, each from the highest ordinal down. The meta leader restarts last,
+// because each election pauses stream creation and updates.
 func order(w World, servers observe.Servers) []Step {
 	var removals, restarts, last []Step
 	for _, server := range slices.Backward(servers) {
@@ -182,14 +180,13 @@ func order(w World, servers observe.Servers) []Step {
 	return slices.Concat(removals, restarts, last)
 }
 
-// needsRestart says whether the server has to be restarted to come to the target.
 func (w World) needsRestart(server observe.Server) bool {
 	_, needs := w.Restarts[server.Name]
 	return needs || server.Orphaned(w.Target)
 }
 
-// choose takes the server that a person names. Otherwise one goes first by which nothing is taken away, since it may be what
-// all the others wait for; then the journalled one while its step is undone; and then the order counts.
+// choose picks the next step. It prefers a forced restart, then a stopped server that can skip the gates (the others
+// may be waiting for it), then the journalled step, and finally the first pending one.
 func choose(v view, waiting []Step) (next *Step, forced bool) {
 	if i := slices.IndexFunc(waiting, func(s Step) bool { return s.Kind == Restart && s.Server == v.Force }); i >= 0 {
 		return &waiting[i], true
@@ -205,7 +202,7 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 	return &waiting[0], false
 }
 
-// journal is the status.rollout that goes with the plan.
+// journal returns status.rollout for the plan.
 func journal(w World, servers observe.Servers, waiting []Step, plan Plan, now metav1.Time) *v1beta1.RolloutStatus {
 	next := &v1beta1.RolloutStatus{TargetRevision: w.Target}
 	if w.Journal != nil {
@@ -233,8 +230,8 @@ func journal(w World, servers observe.Servers, waiting []Step, plan Plan, now me
 	return next
 }
 
-// minors are those that the journal has, that of the server's template, and the one that it is to get: a process may come and
-// go between two looks, and the template that it was started from is gone then.
+// minors adds the server's old and new minor versions to the journalled ones. A process can start and exit between two
+// polls, leaving no other record of the version that wrote its data.
 func minors(w World, server observe.Server, journalled []string) []string {
 	next := slices.Clone(journalled)
 	for _, version := range []string{server.ImageTag(), w.Version} {
@@ -245,7 +242,7 @@ func minors(w World, server observe.Server, journalled []string) []string {
 	return next
 }
 
-// since is how long the gate has been closed. It starts anew with each step and each target.
+// since returns when the gate closed. The time resets with each step and each target.
 func since(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
 	if old != nil && old.Gate != nil && old.TargetRevision == next.TargetRevision && old.Current == next.Current {
 		return old.Gate.Since
@@ -253,7 +250,7 @@ func since(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
 	return now
 }
 
-// checks are the gate to the next server, in the order in which they are reported.
+// checks lists the gates in reporting order.
 var checks = []gates.Check[view]{
 	{Name: string(v1beta1.GateSettled), Holds: notSettled},
 	{Name: string(v1beta1.GateReady), Holds: notReady},
@@ -261,30 +258,29 @@ var checks = []gates.Check[view]{
 	{Name: string(v1beta1.GateEvacuated), Holds: notEvacuated},
 }
 
-// notEvacuated blocks while the next server has the only copy of a stream on a disk that its Pod takes along, or may have: its silence is forgiven
-// elsewhere where its step is under way. A stream in memory is no reason: that it ends with the process is what was asked for.
+// notEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for
+// an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
 func notEvacuated(v view) (string, bool) {
 	process, answers := v.Settled.Servers[v.next]
-	server, sole, on := v.servers.Get(v.next), process.Sole, "on no claim"
+	server, sole, on := v.servers.Get(v.next), process.Sole, "on ephemeral storage"
 	if !v.Ephemeral {
-		on = "on a claim that is being deleted"
+		on = "on a PVC that is being deleted"
 	}
 	switch {
-	case !v.goes(server) || server.Pod == nil: // without a Pod there is no disk that would go
+	case !v.goes(server) || server.Pod == nil: // no Pod, so no data to lose
 		return "", false
 	case !answers && !v.EverUp[v.next] && !server.HasRun():
-		return "", false // it never had anything
+		return "", false // it has never stored data
 	case !answers || slices.Contains(v.Settled.Down, v.next):
-		return fmt.Sprintf("whether %s has the only copy of a stream, %s, is not known: it does not answer, or reads its disk", v.next, on), true
+		return fmt.Sprintf("%s may have the only replica of a stream %s: the server is unresponsive or still recovering", v.next, on), true
 	case len(sole) == 0:
 		return "", false
 	}
-	return fmt.Sprintf("%s has the only copy of %s, %s, and loses it with its Pod", v.next, msgfmt.Names(sole), on), true
+	return fmt.Sprintf("%s has the only replica of %s %s, so a restart would lose data", v.next, msgfmt.Names(sole), on), true
 }
 
-// notSettled blocks until every Raft group has a leader and every member is online and current. For a server
-// that is looked away from, its own silence and its own memberships are forgiven. A server that answers without
-// being a member of the meta group is as good as behind in it.
+// notSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding
+// server must also be a member of the meta group.
 func notSettled(v view) (string, bool) {
 	verdict := v.Settled
 	if !verdict.SettledApart(v.forgiven) {
@@ -297,15 +293,15 @@ func notSettled(v view) (string, bool) {
 	return "", false
 }
 
-// forgiven says that the server's own state does not count. Where one is taken away for good, that of all counts as little which are to go:
-// two that are lost would wait for each other.
+// exempt reports whether the gates ignore the server's own health. A removal exempts all surplus servers, or two failed
+// ones would block each other.
 func (v view) forgiven(name string) bool {
 	return v.apart && name == v.next || v.removes && !slices.Contains(v.Planned, name)
 }
 
-// notReady blocks until the Pod of every planned server is Ready at its template, knows all the others, and until what is
-// left of a removed one has gone. The next server is about to get another template: the present one does not count. Of one that
-// answers and is still to get it, only nats-server counts: what is wrong beside it may be what the new template corrects.
+// notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. The
+// next server's template may be outdated. Sidecars are ignored on responding servers that await a restart, because the
+// new template may be what fixes them.
 func notReady(v view) (string, bool) {
 	var why []string
 	for _, name := range v.Planned {
@@ -316,14 +312,14 @@ func notReady(v view) (string, bool) {
 	}
 	for _, server := range v.servers {
 		if server.Pod != nil && server.Name != v.next && !slices.Contains(v.Planned, server.Name) && server.StatefulSet == nil {
-			why = append(why, fmt.Sprintf("Pod %s is still there", server.Pod.Name))
+			why = append(why, fmt.Sprintf("Pod %s still exists", server.Pod.Name))
 		}
 	}
 	why = append(why, v.Settled.Apart(v.next)...)
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
-// unready is why that server holds the next one; empty when it does not.
+// unready returns why the named server blocks the Ready gate, or "".
 func (v view) unready(name string) string {
 	server := v.servers.Get(name)
 	if _, answers := v.Settled.Servers[name]; answers && v.needsRestart(server) {
@@ -335,17 +331,17 @@ func (v view) unready(name string) string {
 	return cmp.Or(server.NotReady(), v.learns(name))
 }
 
-// learns says that the server may not have the accounts yet that were pushed to the others, which it does not keep: those of the next server
-// end with its Pod. What does not answer, others tell of.
+// syncingAccounts returns a reason if the server started too recently to have fetched account JWTs from its peers.
+// Restarting the next server could then lose them. Other gates cover unresponsive servers.
 func (v view) learns(name string) string {
 	if process, answers := v.Settled.Servers[name]; answers && process.Up < v.Learns {
-		return fmt.Sprintf("%s has run for less than %s, and may not have learnt from the others yet which accounts there are", name, v.Learns)
+		return fmt.Sprintf("%s has run for less than %s and may still be syncing accounts from its peers", name, v.Learns)
 	}
 	return ""
 }
 
-// notReported blocks until every server that was written for the target says itself that it runs it: only the
-// process knows what it was started with, or has reloaded. The next server is about to be written.
+// notReported blocks until every updated server reports the target revision. Only the process can confirm which
+// configuration it loaded.
 func notReported(v view) (string, bool) {
 	var why []string
 	for _, name := range v.Planned {

@@ -28,7 +28,7 @@ var (
 	now     = metav1.NewTime(time.Date(2026, 1, 2, 3, 9, 5, 0, time.UTC))
 )
 
-// server makes a server that runs revision and is Ready at its template.
+// server returns a ready, up-to-date server at revision.
 func server(ordinal int, revision string, changes ...func(*observe.Server)) observe.Server {
 	name := "demo-" + string(rune('0'+ordinal))
 	s := observe.Server{
@@ -54,7 +54,7 @@ func server(ordinal int, revision string, changes ...func(*observe.Server)) obse
 
 func down(s *observe.Server) { s.Pod.Status.Conditions = nil }
 
-// lame has a Pod that is not Ready by something beside nats-server.
+// sidecarDown makes the Pod unready while the nats container stays ready.
 func lame(s *observe.Server) {
 	s.Pod.Status.Conditions, s.Pod.Status.ContainerStatuses[0].Ready = nil, true
 }
@@ -63,7 +63,7 @@ func orphaned(s *observe.Server) { s.StatefulSet = nil }
 
 func gone(s *observe.Server) { s.StatefulSet, s.Pod = nil, nil }
 
-// stopped has no process in the server's Pod: the kubelet says so, with that reason.
+// stopped puts the nats container into the waiting state with the given reason.
 func stopped(reason string) func(*observe.Server) {
 	return func(s *observe.Server) {
 		s.Pod.Status = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
@@ -73,12 +73,12 @@ func stopped(reason string) func(*observe.Server) {
 }
 
 var (
-	// crashes does not come up as it is, and evicted is about to.
+	// A crashing server cannot recover without a change. An evicted one is about to start.
 	crashes = stopped("CrashLoopBackOff")
 	evicted = stopped("ContainerCreating")
 )
 
-// neverStarted is on no record as having run.
+// neverStarted marks a server that has never run.
 func neverStarted(s *observe.Server) {
 	stopped("ImagePullBackOff")(s)
 	s.Pod.Annotations = map[string]string{neverUp: "true"}
@@ -86,7 +86,7 @@ func neverStarted(s *observe.Server) {
 
 const neverUp = "never up"
 
-// world is three servers that have to be brought to revisionNew, whole and settled, led by demo-1.
+// newInput returns three healthy servers that need revisionNew. demo-1 is the meta leader.
 func world(changes ...func(*World)) World {
 	w := World{
 		Target: revisionNew, Planned: []string{"demo-0", "demo-1", "demo-2"},
@@ -138,10 +138,9 @@ func unsettled(message string, silent []string, groups ...settled.Unsettled) fun
 
 func TestDecide(t *testing.T) {
 	type want struct {
-		step, next *Step
-		gates      []gates.Gate
-		journal    *v1beta1.RolloutStatus
-		// paused and forced are the plan's.
+		step, next     *Step
+		gates          []gates.Gate
+		journal        *v1beta1.RolloutStatus
 		paused, forced bool
 		fence          string
 	}
@@ -171,7 +170,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
 			}},
 		},
-		"the server under way is down": {
+		"the current server is down": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("demo-2 does not answer", []string{"demo-2"})),
@@ -182,7 +181,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"the age of a gate stays through its reasons": {
+		"gate age survives a change of reason": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: earlier}})),
 			want: want{next: restart("demo-0"),
@@ -195,7 +194,7 @@ func TestDecide(t *testing.T) {
 		"a new target drops the age of a gate": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld, down), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2", Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: earlier}})),
-			want: want{next: restart("demo-2"), fence: "demo-2", // a write of the step for the other target may be on its way
+			want: want{next: restart("demo-2"), fence: "demo-2", // a write for the old target may be in flight
 				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
@@ -223,23 +222,23 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateTargetRevision, Since: now},
 				}},
 		},
-		"nothing known of the servers' state": {
-			world: world(func(w *World) { w.Settled = settled.Verdict{Message: "nobody answers"} }),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "nobody answers"}}, journal: &v1beta1.RolloutStatus{
+		"health unknown": {
+			world: world(func(w *World) { w.Settled = settled.Verdict{Message: "no server answers"} }),
+			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "no server answers"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-1", "demo-0"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
-		"nothing known of the objects": {
+		"objects unknown": {
 			world: world(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") },
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"})),
 			want: want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}, journal: &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"}},
 		},
-		"the change was taken back before the first step": {
+		"change reverted before the first step": {
 			world: world(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Pending: []string{"demo-2"}})),
 		},
-		"the last server has to prove itself": {
+		"last server not yet confirmed": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 			want: want{gates: []gates.Gate{{Name: "Settled", Why: "behind"}}, journal: &v1beta1.RolloutStatus{
@@ -247,17 +246,17 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
-		"the last server has proved itself": {
+		"last server confirmed": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 		},
-		"a journalled server goes before the order": {
+		"the journalled server goes first": {
 			world: world(journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
-		"a journalled server that is down gets a newer target while the others are whole": {
+		"a journalled server that is down gets a newer target while the others are healthy": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2"}})),
@@ -292,7 +291,7 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
-		"a server that is down by nobody's hand waits": {
+		"an unexpectedly down server blocks": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)), unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
 				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
@@ -301,13 +300,13 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"what cannot start beside the servers is corrected": {
+		"failing sidecars do not block their own fix": {
 			world: world(with(server(0, revisionOld, lame), server(1, revisionOld, lame), server(2, revisionOld, lame))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"but where it is of the new template, the next waits": {
+		"a failing sidecar on the new template blocks": {
 			world: world(with(server(0, revisionOld, lame), server(1, revisionOld, lame), server(2, revisionNew, lame)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"}})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
@@ -315,7 +314,7 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"and a kubelet's last word of a server that is silent is none": {
+		"container status of an unresponsive server is not trusted": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld, lame), server(2, revisionOld)),
 				func(w *World) { delete(w.Settled.Servers, "demo-1") }),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
@@ -323,7 +322,7 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"a server that is about to come back by itself waits": {
+		"a restarting server blocks": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)), unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
 				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
@@ -332,13 +331,13 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"a server that cannot come up as it is goes first, when nothing has been begun": {
+		"a stuck server goes first if no step is in progress": {
 			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
-		"a server that cannot come up as it is goes on with its step that has not come about, whatever the others are": {
+		"a stuck, journalled server proceeds regardless of the others": {
 			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
 				unsettled("m", nil, settled.Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-0", "demo-1"}})),
@@ -355,7 +354,7 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
-		"a server that is about to come back keeps its template while another has been begun with": {
+		"a restarting server keeps its template while another step is in progress": {
 			world: world(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, revisionNew, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
@@ -365,7 +364,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"a server that crashes keeps its template while the one that was begun with crashes too": {
+		"a crashing server keeps its template while the current server crashes": {
 			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
@@ -375,7 +374,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"a server that crashes keeps its template while the one that was begun with runs for a moment before it crashes": {
+		"a crashing server keeps its template while the current server runs briefly": {
 			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"}),
 				func(w *World) { delete(w.Settled.Servers, "demo-2") }),
@@ -386,7 +385,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"and also where it was journalled itself on facts that were stale": {
+		"a crashing server keeps its template even if journalled on stale data": {
 			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
@@ -396,7 +395,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"one that crashes is first in turn, and goes before the one whose step was chosen": {
+		"a crashing server goes before the journalled one": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), unsettled("m", []string{"demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), fence: "demo-0", journal: &v1beta1.RolloutStatus{
@@ -410,7 +409,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-1"},
 			}},
 		},
-		"a claim that is left of a removed server blocks nobody": {
+		"a removed server's PVC does not block": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), observe.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
@@ -423,14 +422,14 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
-		"the one that was begun with crashes, and is corrected, whatever the others do": {
+		"the crashing current server is corrected regardless of the others": {
 			world: world(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, "bad", crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"a container that the kubelet has given up, and a process that answers": {
+		"a responding process overrides a crashed container status": {
 			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), func(w *World) {
 				w.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
 			}, unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless})),
@@ -441,11 +440,11 @@ func TestDecide(t *testing.T) {
 		},
 		"a single server that crashes": {
 			world: world(with(server(0, "bad", crashes)), func(w *World) {
-				w.Planned, w.Settled = []string{"demo-0"}, settled.Verdict{Message: "nobody answers"}
+				w.Planned, w.Settled = []string{"demo-0"}, settled.Verdict{Message: "no server answers"}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}},
 		},
-		"a server that was scaled to nothing": {
+		"StatefulSet scaled to zero": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) {
 				s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0))
 			})), unsettled("m", []string{"demo-2"}), func(w *World) { w.Restarts = map[string]string{"demo-2": "edited"} }),
@@ -453,14 +452,14 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"a server that lags behind its own template is not kept waiting by that": {
+		"the next server's outdated Pod does not block it": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) { s.Pod.Labels = nil })),
 				func(w *World) { w.Restarts = map[string]string{"demo-2": "edited"} }),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"a server that reports something else than its template is put right": {
+		"a drifted server is restarted": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(w *World) {
 				w.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
 				w.Restarts = map[string]string{"demo-2": "edited"}
@@ -481,7 +480,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"a server that does not know all the others": {
+		"missing routes block": {
 			world: world(func(w *World) {
 				w.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld}
 			}),
@@ -490,22 +489,22 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"a server that may not know yet which accounts there are": {
+		"account sync blocks": {
 			world: world(func(w *World) {
 				w.Learns = time.Minute
 				for name, up := range map[string]time.Duration{"demo-0": time.Minute, "demo-1": time.Minute - 1, "demo-2": 0} {
 					w.Settled.Servers[name] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2, Up: up}
 				}
-				w.Planned = append(w.Planned, "demo-3") // of one that does not answer, others tell
+				w.Planned = append(w.Planned, "demo-3") // another gate reports this unresponsive server
 				w.Servers = fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew)})
 			}),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-1 has run for less than 1m0s, and may not have learnt from the others yet which accounts there are"},
+			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-1 has run for less than 1m0s and may still be syncing accounts from its peers"},
 				{Name: "TargetRevision", Why: "demo-3 does not report revision " + revisionNew}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-3"}, Pending: []string{"demo-2", "demo-0", "demo-1"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"the one that was begun with has cut itself off, and is taken back": {
+		"a change that isolated the current server is reverted": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, "bad")), func(w *World) {
 				w.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
 				w.Settled.Servers["demo-1"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
@@ -516,23 +515,23 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"what was removed has to be gone": {
+		"a removed server's Pod blocks": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld),
 				server(4, revisionOld, func(s *observe.Server) {
 					s.StatefulSet, s.ConfigMap = nil, nil
 					s.Pod.DeletionTimestamp = &metav1.Time{}
 				})),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-4"})),
-			want: want{next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-4-0 is still there"}}, journal: &v1beta1.RolloutStatus{
+			want: want{next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-4-0 still exists"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-4", Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"a step that was taken back leaves a mark": {
+		"a reverted step is fenced": {
 			world: world(journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), func(w *World) { w.Target = revisionOld }),
 			want:  want{fence: "demo-0"},
 		},
-		"a removal that was taken back leaves a mark": {
+		"a reverted removal is fenced": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "third", Current: "demo-2"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-2", journal: &v1beta1.RolloutStatus{
@@ -546,13 +545,13 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
-		"a server that never started goes before the order": {
+		"a server that never started goes first": {
 			world: world(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
-		"one that never started goes before the journalled server, which is marked": {
+		"a server that never started goes before the journalled one, which is fenced": {
 			world: world(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-2", journal: &v1beta1.RolloutStatus{
@@ -569,13 +568,13 @@ func TestDecide(t *testing.T) {
 				},
 			},
 		},
-		"an edited template is put right": {
+		"an edited template is restored": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(w *World) { w.Restarts = map[string]string{"demo-0": "edited"} }),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-1", "demo-2"},
 			}},
 		},
-		"a new server first proves itself": {
+		"a new server must become ready first": {
 			world: world(with(server(0, revisionOld), server(1, revisionNew, down), server(2, revisionNew)), func(w *World) { w.Settled.MetaLeader = "demo-2" }),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-1", "demo-2"}, Pending: []string{"demo-0"},
@@ -589,13 +588,13 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"servers beyond the plan go first, whatever state they are in themselves": {
+		"surplus servers go first regardless of their health": {
 			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, down)), unsettled("m", []string{"demo-3"})),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
-		"nor do those that go after": {
+		"failed surplus servers do not block each other": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, down), server(4, revisionOld, down)),
 				unsettled("m", []string{"demo-3", "demo-4"})),
 			want: want{step: &Step{Remove, "demo-4"}, next: &Step{Remove, "demo-4"}, journal: &v1beta1.RolloutStatus{
@@ -609,7 +608,7 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"what is left of a removed server goes too": {
+		"a removed server's ConfigMap is deleted": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Updated: []string{"demo-0", "demo-1", "demo-2"},
@@ -629,7 +628,7 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
-		"paused while the last step proves itself": {
+		"pause does not block completion": {
 			world: world(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 		},
@@ -648,7 +647,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
-		"who has been up is not known where a server is ready and does not answer": {
+		"history is not trusted while a ready server is unreachable": {
 			world: world(with(server(0, revisionOld, neverStarted, evicted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-1"}),
 				func(w *World) { delete(w.Settled.Servers, "demo-1") }),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
@@ -669,35 +668,35 @@ func TestDecide(t *testing.T) {
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
-		"a forced step goes through the pause, out of order, and past the server whose step was chosen": {
+		"a forced step overrides the pause, the order and the journal": {
 			world: world(paused, force("demo-1"), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{forced: true, fence: "demo-2", step: restart("demo-1"), next: restart("demo-1"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-1", Pending: []string{"demo-2", "demo-0"},
 			}},
 		},
-		"an order for a server that runs what it should is no order": {
+		"force-step for an up-to-date server is ignored": {
 			world: world(paused, force("demo-2"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew))),
 			want: want{paused: true, next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-2"}, Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"an order for nobody is no order": {
+		"force-step for an unknown server is ignored": {
 			world: world(paused, force("demo")),
 			want: want{paused: true, next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
-		"an order never removes a server": {
+		"force-step never removes a server": {
 			world: world(paused, force("demo-3"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld))),
 			want: want{paused: true, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
 			}},
 		},
-		"what cannot be read is not forced": {
+		"force-step is ignored while the objects are unknown": {
 			world: world(force("demo-0"), func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }),
 			want:  want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}},
 		},
-		"a claim alone is not a server": {
+		"a PVC alone is not a server": {
 			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), observe.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
 		},
 	}
@@ -726,7 +725,7 @@ func TestManyReasonsAreCounted(t *testing.T) {
 	}
 }
 
-// TestMinors: the journal keeps every minor version that a restarted server had or was given, until the rollout is over.
+// The journal keeps the old and new minor version of every restarted server until the rollout ends.
 func TestMinors(t *testing.T) {
 	runs := func(version string) func(*observe.Server) {
 		return func(s *observe.Server) {
@@ -746,9 +745,9 @@ func TestMinors(t *testing.T) {
 		world World
 		want  []string
 	}{
-		"a step to another":        {world(old, to("2.17.1")), []string{"2.16", "2.17"}},
-		"a step to another patch":  {world(old, to("2.16.1")), []string{"2.16"}},
-		"a step back":              {world(old, to("2.16.1", "2.16", "2.17")), []string{"2.16", "2.17"}},
+		"minor upgrade":            {world(old, to("2.17.1")), []string{"2.16", "2.17"}},
+		"patch upgrade":            {world(old, to("2.16.1")), []string{"2.16"}},
+		"rollback":                 {world(old, to("2.16.1", "2.16", "2.17")), []string{"2.16", "2.17"}},
 		"a removal":                {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, runs("2.16.0"))), to("2.17.1")), nil},
 		"a step that has to wait":  {world(old, to("2.17.1"), func(w *World) { w.Paused = true }), nil},
 		"waiting for the last one": {world(old, to("2.17.1", "2.16"), func(w *World) { w.Paused = true }), []string{"2.16"}},
@@ -760,11 +759,11 @@ func TestMinors(t *testing.T) {
 		})
 	}
 	if over := Decide(world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), to("2.16.1", "2.16", "2.17")), now); over.Journal != nil {
-		t.Errorf("it is over, and the journal says %+v", over.Journal)
+		t.Errorf("journal after completion: %+v", over.Journal)
 	}
 }
 
-// TestAStoreWaitsForItsSecret: a server that cannot start for a missing Secret gets a new template, unless its store would go with its Pod.
+// A server stuck on a missing Secret gets a new template, unless that would lose ephemeral data.
 func TestAStoreWaitsForItsSecret(t *testing.T) {
 	lacking := func(s *observe.Server) {
 		evicted(s)
@@ -772,17 +771,17 @@ func TestAStoreWaitsForItsSecret(t *testing.T) {
 	}
 	lost := []func(*World){with(server(0, revisionOld), server(1, revisionOld, lacking), server(2, revisionNew)), unsettled("m", []string{"demo-1"})}
 	if plan := Decide(world(lost...), now); plan.Step == nil || *plan.Step != (Step{Restart, "demo-1"}) {
-		t.Errorf("on a claim: step %v, gates %v", plan.Step, plan.Gates)
+		t.Errorf("on a PVC: step %v, gates %v", plan.Step, plan.Gates)
 	}
 	plan := Decide(world(append(lost, func(w *World) { w.Ephemeral, w.Served = true, map[string]bool{"demo-1": true} })...), now)
 	if plan.Step != nil || !slices.ContainsFunc(plan.Gates, func(gate gates.Gate) bool {
 		return strings.Contains(gate.Why, "Pod demo-1-0 is not Ready: Secret certificate does not exist")
 	}) {
-		t.Errorf("in its Pod: step %v, gates %v", plan.Step, plan.Gates)
+		t.Errorf("on ephemeral storage: step %v, gates %v", plan.Step, plan.Gates)
 	}
 }
 
-// TestEvacuated: what a server has alone, on a disk that goes with its Pod, is not lost without a word.
+// The Evacuated gate protects unreplicated streams on ephemeral storage.
 func TestEvacuated(t *testing.T) {
 	keeps := func(server string) func(*World) {
 		return func(w *World) {
@@ -800,32 +799,32 @@ func TestEvacuated(t *testing.T) {
 	}
 	reads := func(w *World) { w.Settled.Settled, w.Settled.Down = false, []string{"demo-2"} }
 	crashed := with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes, func(s *observe.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
-	unknown := []gates.Gate{{Name: "Evacuated", Why: "whether demo-2 has the only copy of a stream, on no claim, is not known: it does not answer, or reads its disk"}}
+	unknown := []gates.Gate{{Name: "Evacuated", Why: "demo-2 may have the only replica of a stream on ephemeral storage: the server is unresponsive or still recovering"}}
 	for name, tc := range map[string]struct {
 		world World
 		gates []gates.Gate
 		step  bool
 	}{
-		"the next has a stream alone": {world(ephemeral, keeps("demo-2")),
-			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only copy of $G/KEEP, on no claim, and loses it with its Pod"}}, false},
-		"another has":                                  {world(ephemeral, keeps("demo-0")), nil, true},
-		"it has, and it is on a claim":                 {world(keeps("demo-2")), nil, true},
-		"its step is under way, and it is silent":      {world(ephemeral, underWay, silent), unknown, false},
-		"its step is under way, and it reads its disk": {world(ephemeral, underWay, reads), unknown, false},
-		"it has, and the claim is being deleted": {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
+		"unreplicated stream on the next server": {world(ephemeral, keeps("demo-2")),
+			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a restart would lose data"}}, false},
+		"unreplicated stream on another server": {world(ephemeral, keeps("demo-0")), nil, true},
+		"unreplicated stream on a PVC":          {world(keeps("demo-2")), nil, true},
+		"step in progress, unresponsive":        {world(ephemeral, underWay, silent), unknown, false},
+		"step in progress, recovering":          {world(ephemeral, underWay, reads), unknown, false},
+		"unreplicated stream on a terminating PVC": {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
 			s.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
-		})), keeps("demo-2")), []gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only copy of $G/KEEP, on a claim that is being deleted, and loses it with its Pod"}}, false},
-		"it is silent, and on a claim":              {world(underWay, silent), nil, true},
-		"it crashes with what it has":               {world(ephemeral, crashed), append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
-		"it crashes, and what it has is on a claim": {world(crashed), nil, true},
-		"it crashes since it has its new template":  {world(unserved, crashed), nil, true},
-		"it crashes, and was never asked": {world(unserved, crashed, func(w *World) { delete(w.Settled.Servers, "demo-1") }),
+		})), keeps("demo-2")), []gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on a PVC that is being deleted, so a restart would lose data"}}, false},
+		"unresponsive with a PVC":             {world(underWay, silent), nil, true},
+		"crashing with ephemeral data":        {world(ephemeral, crashed), append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
+		"crashing with a PVC":                 {world(crashed), nil, true},
+		"crashing since the template changed": {world(unserved, crashed), nil, true},
+		"crashing with unknown history": {world(unserved, crashed, func(w *World) { delete(w.Settled.Servers, "demo-1") }),
 			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
-		"it is about to come back": {world(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
+		"restarting": {world(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
 			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, unknown...), false},
 		"it never ran": {world(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, stopped("ImagePullBackOff")))), nil, true},
-		"a person gives it up": {world(ephemeral, keeps("demo-2"), func(w *World) { w.Force = "demo-2" }),
-			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only copy of $G/KEEP, on no claim, and loses it with its Pod"}}, true},
+		"forced": {world(ephemeral, keeps("demo-2"), func(w *World) { w.Force = "demo-2" }),
+			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a restart would lose data"}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := Decide(tc.world, now)

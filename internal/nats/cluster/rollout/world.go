@@ -9,39 +9,37 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide uses.
 type World struct {
 	// Target is the rendered revision.
 	Target string
-	// Version is the nats-server version that goes with it.
+	// Version is the target nats-server version.
 	Version string
-	// Planned are the names of the servers that the spec asks for, lowest ordinal first.
+	// Planned lists the desired servers, sorted by ordinal.
 	Planned []string
-	// Servers are the servers' objects.
+	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
-	// Restarts are the planned servers that need one to come to the target, and why. What a reload can bring about is not
-	// among them.
+	// Restarts maps each planned server that needs a restart, rather than a reload, to the reason.
 	Restarts map[string]string
-	// EverUp are the servers that are on record as having run. One that is not serves nobody.
+	// EverUp marks the servers that status records as having run.
 	EverUp map[string]bool
-	// Served are the servers whose process has said that it runs what its Pod was made for, or was given since: what they keep in that Pod may be of
-	// use. One that a new revision does not let start has nothing there yet.
+	// Served marks the servers that have reported the revision of their Pod or ConfigMap. Their Pods may hold data.
 	Served map[string]bool
-	// Settled is the verdict over the servers that exist.
+	// Settled is the Raft health of the existing servers.
 	Settled settled.Verdict
-	// Ephemeral says that the servers' stores are on no claim, and end with their Pods.
+	// Ephemeral is true if JetStream has no PVCs, so data is lost with the Pod.
 	Ephemeral bool
-	// Learns is for how long a server has to run after its start to have the accounts of the others; 0 where it keeps its own.
+	// AccountSyncTime is the uptime that a server needs to fetch account JWTs from its peers, or 0.
 	Learns time.Duration
 	// Paused is spec.rollout.paused.
 	Paused bool
-	// Force is the server that the annotation force-step names; empty without it.
+	// Force is the value of the force-step annotation, or "".
 	Force string
 	// Journal is status.rollout; nil outside a rollout.
 	Journal *v1beta1.RolloutStatus
 }
 
-// A StepKind is what is done to one server.
+// StepKind is the operation that a step performs.
 type StepKind string
 
 const (
@@ -51,7 +49,7 @@ const (
 	Remove StepKind = "Remove"
 )
 
-// A Step is one thing done to one server.
+// Step is one operation on one server.
 type Step struct {
 	Kind   StepKind
 	Server string

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// Build makes the status. now is used for transition times, and to tell how long a gate has been closed.
+// Build returns the new status. now is used for transition times and for how long a gate has been closed.
 func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	next := *r.Cluster.Status.DeepCopy()
 	next.ObservedGeneration = r.Cluster.Generation
@@ -31,7 +31,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	}
 	if r.Rendered != nil && r.Hold == nil {
 		next.Endpoints = r.Rendered.Endpoints
-		if len(r.Waiting) == 0 { // without the certificate nobody knows the revision
+		if len(r.Waiting) == 0 { // the revision depends on the certificates
 			next.Config = configStatus(r)
 		}
 	}
@@ -44,8 +44,8 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	return next
 }
 
-// serverEntries has one entry per server that exists or is planned. What a server last reported stays while it
-// is silent: a server without a version has never been up.
+// serverEntries returns an entry for each existing or planned server. An unresponsive server keeps its last reported
+// values, so an empty version means that it was never seen running.
 func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	names := []string{}
 	for _, server := range servers.Existing() {
@@ -71,7 +71,7 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	return entries
 }
 
-// planned are the servers that the spec asks for; known even when it could not be rendered.
+// planned returns the desired server names, even if rendering failed.
 func planned(r Report) []string {
 	return render.ServerNames(r.Cluster)
 }
@@ -86,7 +86,7 @@ func countReady(r Report, servers observe.Servers) int {
 	return ready
 }
 
-// commonVersion moves when the last planned server reports the new version.
+// commonVersion returns the version that all planned servers report, or the previous value while they differ.
 func commonVersion(r Report, next v1beta1.NatsClusterStatus) string {
 	common := ""
 	for _, entry := range next.Servers {
@@ -114,7 +114,7 @@ func configStatus(r Report) v1beta1.ConfigStatus {
 	return config
 }
 
-// appliedBy is Reload where some server was given the revision to reload: a restart brings it to all of them.
+// appliedBy returns Reload if any server received the revision by reload, and Restart otherwise.
 func appliedBy(r Report) v1beta1.ApplyMethod {
 	servers, _ := r.Servers.Get()
 	for _, server := range servers.Existing() {

@@ -38,7 +38,7 @@ func server(name string, isReady bool) observe.Server {
 	return s
 }
 
-// whole is three servers that are as they should be.
+// healthy returns the report of a healthy three-server cluster.
 func whole(changes ...func(*Report)) Report {
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "apps", Generation: 7}}
 	cluster.Spec.Replicas = 3
@@ -78,7 +78,7 @@ func TestBuildWhole(t *testing.T) {
 		Conditions: []metav1.Condition{
 			condition("Ready", metav1.ConditionTrue, "AllServersReady", "3 of 3 servers ready"),
 			condition("Settled", metav1.ConditionTrue, "AllGroupsCurrent", "all"),
-			condition("Progressing", metav1.ConditionFalse, "UpToDate", "every server runs what the spec asks for"),
+			condition("Progressing", metav1.ConditionFalse, "UpToDate", "All servers match the spec."),
 		},
 	}
 	got := Build(whole(), now)
@@ -95,14 +95,14 @@ func servers(list ...observe.Server) func(*Report) {
 	return func(r *Report) { r.Servers = fact.Known(observe.Servers(list)) }
 }
 
-// alone gives demo-2 the only copy of a stream.
+// unreplicated gives demo-2 the only replica of a stream.
 func alone(r *Report) {
 	process := r.Settled.Servers["demo-2"]
 	process.Sole = []string{"A/S"}
 	r.Settled.Servers["demo-2"] = process
 }
 
-// pulling has a server wait for an image that is nowhere.
+// pulling puts a server into ImagePullBackOff.
 func pulling(name string) func(*Report) {
 	return with(name, func(s *observe.Server) {
 		waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
@@ -110,7 +110,7 @@ func pulling(name string) func(*Report) {
 	})
 }
 
-// with changes one server, which is not ready.
+// with makes one server unready and applies change to it.
 func with(name string, change func(*observe.Server)) func(*Report) {
 	return func(r *Report) {
 		all, _ := r.Servers.Get()
@@ -123,7 +123,7 @@ func with(name string, change func(*observe.Server)) func(*Report) {
 	}
 }
 
-// recorded is a status in which every server has been up.
+// recorded sets a previous status in which every server has run.
 func recorded(r *Report) {
 	r.Cluster.Status = v1beta1.NatsClusterStatus{Version: "2.15.2"}
 	for _, name := range []string{"demo-0", "demo-1", "demo-2"} {
@@ -132,13 +132,13 @@ func recorded(r *Report) {
 }
 
 func patience(server string) string {
-	return "no other server is touched meanwhile, and you need do nothing: a server may take two minutes to hand its clients over; if it stays like this for ten minutes, see kubectl describe pod " + server + "-0 -n apps"
+	return "No action is needed: a server can take two minutes to move its clients. If this lasts ten minutes, run: kubectl describe pod " + server + "-0 -n apps"
 }
 
-const giveUpDemo2 = "give them more copies, or save what is in them and delete them; or restart it all the same, and lose them: " +
+const giveUpDemo2 = "Add replicas to these streams, or back them up and delete them. To restart anyway and lose them, run: " +
 	"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"
 
-// closed is a rollout whose first step has waited for so long.
+// closed returns a plan whose first step has been blocked for the given time.
 func closed(since time.Duration, waiting ...gates.Gate) rollout.Plan {
 	return rollout.Plan{
 		Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: waiting,
@@ -146,7 +146,7 @@ func closed(since time.Duration, waiting ...gates.Gate) rollout.Plan {
 	}
 }
 
-// TestBounds: what comes from a server, or from somebody's edit, never makes a status that its schema refuses.
+// Text from servers and users is truncated to the schema's limits.
 func TestBounds(t *testing.T) {
 	long := strings.Repeat("ä", 600)
 	got := Build(whole(func(r *Report) {
@@ -165,7 +165,6 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestAppliedBy: a revision that some server was given to reload was not brought by a restart.
 func TestAppliedBy(t *testing.T) {
 	given := func(apply, revision string) func(*Report) {
 		return func(r *Report) {
@@ -179,10 +178,10 @@ func TestAppliedBy(t *testing.T) {
 		report Report
 		want   v1beta1.ApplyMethod
 	}{
-		"nobody was given anything":   {whole(), v1beta1.ApplyRestart},
-		"one was given it to reload":  {whole(given("Reload", "rev2")), v1beta1.ApplyReload},
-		"one was given the last so":   {whole(given("Reload", "rev1")), v1beta1.ApplyRestart},
-		"one is to restart after all": {whole(given("Restart", "rev2")), v1beta1.ApplyRestart},
+		"no reload requested":           {whole(), v1beta1.ApplyRestart},
+		"current revision reloaded":     {whole(given("Reload", "rev2")), v1beta1.ApplyReload},
+		"previous revision reloaded":    {whole(given("Reload", "rev1")), v1beta1.ApplyRestart},
+		"reload fell back to a restart": {whole(given("Restart", "rev2")), v1beta1.ApplyRestart},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := Build(tc.report, now).Config.AppliedBy; got != tc.want {
@@ -209,7 +208,7 @@ func TestConditions(t *testing.T) {
 			brief{"False", "QuorumUnavailable", "1 of 3 servers ready"}},
 		"half is no quorum": {whole(servers(server("demo-0", true)), func(r *Report) { r.Cluster.Spec.Replicas = 2 }), "Ready",
 			brief{"False", "QuorumUnavailable", "1 of 2 servers ready"}},
-		"a server beyond the plan does not count": {whole(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false), server("demo-3", true))), "Ready",
+		"a server beyond spec.replicas does not count": {whole(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false), server("demo-3", true))), "Ready",
 			brief{"True", "QuorumAvailable", "2 of 3 servers ready"}},
 		"the objects are unknown": {whole(func(r *Report) { r.Servers = fact.Unknown[observe.Servers]("no list") }), "Ready",
 			brief{"Unknown", "ObservationFailed", "no list"}},
@@ -222,7 +221,7 @@ func TestConditions(t *testing.T) {
 
 		"a failure comes first": {whole(func(r *Report) { r.Failure.Text, r.Hold = "no", &workload.Hold{Reason: "UnsupportedSpec"} }), "Progressing",
 			brief{"False", "ReconcileFailed", "no"}},
-		"held": {whole(func(r *Report) {
+		"blocked": {whole(func(r *Report) {
 			r.Hold, r.Waiting = &workload.Hold{Reason: "UnsupportedSpec", Message: "m"}, []certificates.Wait{{Reason: "x"}}
 		}), "Progressing", brief{"False", "UnsupportedSpec", "m"}},
 		"a certificate is missing": {whole(func(r *Report) {
@@ -230,8 +229,8 @@ func TestConditions(t *testing.T) {
 		}), "Progressing", brief{"True", "ClientCertificateNotReady", "m"}},
 		"the objects are unknown, so nothing was decided": {whole(func(r *Report) { r.Workload.Unknown, r.Rollout = "no list", nil }), "Progressing",
 			brief{"Unknown", "ObservationFailed", "no list"}},
-		"an old claim": {whole(func(r *Report) { r.Workload.Terminating, r.Settled.Servers = []string{"demo-0", "demo-1"}, nil }), "Progressing",
-			brief{"True", "ClaimTerminating", "waiting for the claim of demo-0, demo-1 to be deleted; what still uses it is in kubectl describe pvc data-demo-0-0 -n apps"}},
+		"an old PVC": {whole(func(r *Report) { r.Workload.Terminating, r.Settled.Servers = []string{"demo-0", "demo-1"}, nil }), "Progressing",
+			brief{"True", "ClaimTerminating", "Waiting for the PVC of demo-0, demo-1 to be deleted. To see what still uses it, run: kubectl describe pvc data-demo-0-0 -n apps"}},
 		"creating": {whole(servers(server("demo-0", true), server("demo-1", false)), func(r *Report) { delete(r.Settled.Servers, "demo-1"); delete(r.Settled.Servers, "demo-2") }), "Progressing",
 			brief{"True", "Creating", "creating servers (1 of 3 are up); Pod demo-1-0 is not Ready; demo-2 does not exist yet"}},
 		"creating, and it does not answer": {whole(func(r *Report) { delete(r.Settled.Servers, "demo-1") }), "Progressing",
@@ -239,63 +238,63 @@ func TestConditions(t *testing.T) {
 		"creating many": {whole(servers(), func(r *Report) { r.Settled.Servers, r.Cluster.Spec.Replicas = nil, 5 }), "Progressing",
 			brief{"True", "Creating", "creating servers (0 of 5 are up); demo-0 does not exist yet; demo-1 does not exist yet; demo-2 does not exist yet; and 2 more"}},
 		"a server that was up before is not being created": {whole(recorded, func(r *Report) { r.Settled.Servers = nil }), "Progressing",
-			brief{"False", "UpToDate", "every server runs what the spec asks for"}},
+			brief{"False", "UpToDate", "All servers match the spec."}},
 
 		"before the first step": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "b"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: b; " + patience("demo-2")}},
+		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: b. " + patience("demo-2")}},
 		"the step was chosen, and then the gate closed": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; " + patience("demo-2")}},
+		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + patience("demo-2")}},
 		"the step is being taken": {whole(plan(rollout.Plan{
 			Step:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); " + patience("demo-2")}},
+		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3). " + patience("demo-2")}},
 		"the first is under way": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down; " + patience("demo-2")}},
+		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + patience("demo-2")}},
 		"the first is back": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{TargetRevision: "rev2", Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-1 (2 of 3); waiting for Settled: a; " + patience("demo-2")}},
-		"the last proves itself": {whole(plan(rollout.Plan{
+		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-1 (2 of 3); waiting for Settled: a. " + patience("demo-2")}},
+		"last server not yet confirmed": {whole(plan(rollout.Plan{
 			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-1", Updated: []string{"demo-0", "demo-2"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a; " + patience("demo-1")}},
+		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a. " + patience("demo-1")}},
 		"a Pod that cannot start is silent too": {whole(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
 			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), pulling("demo-2")), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
+		}), pulling("demo-2")), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
 		"a new NATS cluster never had all its servers": {whole(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Remove, Server: "demo-2"},
 			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2"}},
 		}), pulling("demo-2"), func(r *Report) {
 			r.Cluster.Spec.JetStream, r.Cluster.Status.JetStream, r.Settled.MetaLeader = &v1beta1.JetStream{}, nil, ""
-		}), "Progressing", brief{"True", "ScalingDown", "before removing demo-2; waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff; " +
-			"the servers of a new NATS cluster elect their first leader once every one has started, and remember how many there are: see kubectl describe pod -n apps " +
-			"and have it start; or, if there has never been a stream, delete this NatsCluster and its claims, and make it anew"}},
+		}), "Progressing", brief{"True", "ScalingDown", "before removing demo-2; waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. " +
+			"A new NATS cluster elects its first leader only after all its original servers have started. Run kubectl describe pod -n apps " +
+			"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it."}},
 		"a Pod whose Secret is missing": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: Secret a does not exist"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), with("demo-2", func(s *observe.Server) { s.Lacks = "a" })), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
+		}), with("demo-2", func(s *observe.Server) { s.Lacks = "a" })), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
 		"a Pod that cannot start": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), pulling("demo-2")), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
+		}), pulling("demo-2")), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
 		"paused": {whole(plan(rollout.Plan{
 			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RolloutPaused", "paused before restarting demo-2 (1 of 3); set spec.rollout.paused to false to go on"}},
+		})), "Progressing", brief{"True", "RolloutPaused", "paused before restarting demo-2 (1 of 3). Set spec.rollout.paused to false to resume."}},
 		"paused, and a server is on its way back": {whole(plan(rollout.Plan{
 			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down; " + patience("demo-2")}},
+		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + patience("demo-2")}},
 		"blocked by groups": {whole(plan(closed(10*time.Minute, gates.Gate{Name: "Settled", Why: "2 Raft groups have no leader"})), func(r *Report) {
 			r.Settled.Groups = []settled.Unsettled{
 				{Group: "meta", Reason: "GroupsLeaderless"}, {Group: "stream a/b", Reason: "MembersOffline", Servers: []string{"demo-2"}},
@@ -303,67 +302,67 @@ func TestConditions(t *testing.T) {
 				{Group: "stream c/d", Reason: "GroupsCatchingUp", Servers: []string{"demo-2"}}, {Group: "d"}, {Group: "e"}, {Group: "f"}, {Group: "g"},
 			}
 		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: 2 Raft groups have no leader: " +
-			"meta without a leader; stream a/b, stream c/d on demo-2; consumer a/b/c on demo-0, demo-2; d, e, f, g; " +
-			"it opens by itself when all of them have a leader and every member is current; to restart demo-2 all the same, which takes one more server away: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
+			"meta without a leader; stream a/b, stream c/d on demo-2; consumer a/b/c on demo-0, demo-2; d, e, f, g. " +
+			"The rollout resumes when every group has a leader and every member is current. To restart demo-2 anyway, which takes another server offline, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
 		"blocked by a Pod": {whole(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready"})), func(r *Report) {
 			r.Settled.Groups = []settled.Unsettled{{Group: "meta"}}
-		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-1-0 is not Ready; " +
-			"it opens by itself when that holds; to restart demo-2 all the same, which takes one more server away: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
+		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-1-0 is not Ready. " +
+			"The rollout resumes when this is resolved. To restart demo-2 anyway, which takes another server offline, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
 		"blocked by a Pod that cannot start": {whole(plan(closed(time.Hour, gates.Gate{Name: "Settled", Why: "demo-1 does not answer"},
 			gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready: container nats, ImagePullBackOff"})), pulling("demo-1"), func(r *Report) {
 			r.Settled.Groups = []settled.Unsettled{{Group: "meta", Servers: []string{"demo-1"}}}
 		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: demo-1 does not answer: meta on demo-1; " +
-			"and for Ready: Pod demo-1-0 is not Ready: container nats, ImagePullBackOff; see kubectl describe pod -n apps and correct the spec, the Secret or the node: the rollout goes on by itself then"}},
-		"blocked by a server that runs and does not get well": {whole(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-0-0 is not Ready"})),
-			with("demo-0", func(*observe.Server) {})), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not Ready; it opens by itself when that holds; " +
-			"if demo-0 needs what it is restarted for, restart it now, which takes no other server away: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-0"}},
+			"and for Ready: Pod demo-1-0 is not Ready: container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
+		"blocked by a single unhealthy server": {whole(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-0-0 is not Ready"})),
+			with("demo-0", func(*observe.Server) {})), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not Ready. The rollout resumes when this is resolved. " +
+			"If the pending change fixes demo-0, restart it now without affecting other servers: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-0"}},
 		"not blocked yet": {whole(plan(closed(10*time.Minute-time.Second, gates.Gate{Name: "Settled", Why: "a"}))), "Progressing",
-			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; " + patience("demo-2")}},
+			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + patience("demo-2")}},
 		"it would lose a stream": {whole(plan(closed(time.Minute, gates.Gate{Name: "Evacuated", Why: "a"})), alone), "Progressing",
-			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Evacuated: a; " + giveUpDemo2}},
+			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + giveUpDemo2}},
 		"it would lose a stream, for long": {whole(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), alone), "Progressing",
-			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a; " + giveUpDemo2}},
-		"whether it would is not known": {whole(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), func(r *Report) { r.Settled.Down = []string{"demo-2"} }), "Progressing",
-			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a; it opens by itself when that holds; to restart demo-2 all the same, " +
-				"which loses whatever only that one has: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
+			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + giveUpDemo2}},
+		"data loss unknown": {whole(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), func(r *Report) { r.Settled.Down = []string{"demo-2"} }), "Progressing",
+			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. The rollout resumes when this is resolved. To restart demo-2 anyway, " +
+				"which loses any data stored only on that server, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
 		"the last step is blocked": {whole(plan(rollout.Plan{
 			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-1", Updated: []string{"demo-0", "demo-2"}, Gate: &v1beta1.GateStatus{Since: metav1.NewTime(now.Add(-time.Hour))}},
-		})), "Progressing", brief{"True", "GateBlocked", "restarting demo-1 (3 of 3); waiting for Settled: a; it opens by itself when that holds"}},
+		})), "Progressing", brief{"True", "GateBlocked", "restarting demo-1 (3 of 3); waiting for Settled: a. The rollout resumes when this is resolved."}},
 		"forced through a gate that has been closed for long": {whole(plan(func() rollout.Plan {
 			p := closed(time.Hour, gates.Gate{Name: "Settled", Why: "a"})
 			p.Step, p.Journal.Current, p.Journal.Pending = p.Next, "demo-2", []string{"demo-1", "demo-0"}
 			return p
-		}())), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a; " + patience("demo-2")}},
+		}())), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a. " + patience("demo-2")}},
 		"reloading": {whole(func(r *Report) {
 			r.Reload = reload.Plan{Changes: []reload.Change{{Server: "demo-0", Need: reload.Nothing}, {Server: "demo-1", Need: reload.Confirm}, {Server: "demo-2", Need: reload.Reload}}}
-		}), "Progressing", brief{"True", "ReloadPending", "waiting for demo-1, demo-2 to load the new configuration, without a restart; you need do nothing: a kubelet may take two minutes to bring it, and after three the server is restarted instead"}},
-		"held while it is to go": {whole(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Deleting",
+		}), "Progressing", brief{"True", "ReloadPending", "Waiting for demo-1, demo-2 to reload the configuration. No action is needed. The kubelet can take two minutes to update the file; after three minutes the server is restarted instead."}},
+		"deletion blocked": {whole(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Deleting",
 			brief{"True", "JetStreamDataRemains", "m"}},
-		"and it goes on meanwhile": {whole(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Progressing",
-			brief{"False", "UpToDate", "every server runs what the spec asks for"}},
+		"reconciliation continues while deletion is blocked": {whole(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Progressing",
+			brief{"False", "UpToDate", "All servers match the spec."}},
 		"servers without routes to each other": {whole(func(r *Report) {
 			r.Cluster.Spec.JetStream = nil
 			r.Settled.Servers = map[string]settled.ServerFacts{"demo-0": {Remotes: 1}, "demo-1": {Remotes: 1}, "demo-2": {Remotes: 2}}
-		}), "Settled", brief{"False", "MembersOffline", "demo-0 has routes to 1 of 2 other servers; demo-1 has routes to 1 of 2 other servers: messages do not reach clients of the others"}},
-		"a Pod with a disk of its own that does not start": {whole(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *observe.Server) {
+		}), "Settled", brief{"False", "MembersOffline", "demo-0 has routes to 1 of 2 other servers; demo-1 has routes to 1 of 2 other servers: messages do not reach clients on the disconnected servers"}},
+		"stuck Pod with ephemeral data": {whole(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *observe.Server) {
 			waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 			s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "nats", RestartCount: 3, State: waiting}}
 		}), recorded, func(r *Report) {
 			r.Cluster.Spec.JetStream = &v1beta1.JetStream{}
 			delete(r.Settled.Servers, "demo-2")
-		}), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff; " +
-			"what is on its disk, which goes with its Pod, may be nowhere else: see kubectl describe pod -n apps; to give it the new template all the same: " +
+		}), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff. " +
+			"Replacing the Pod may lose data stored only there; see kubectl describe pod -n apps. To replace it anyway, run: " +
 			"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
 		"a removal under way": {whole(plan(rollout.Plan{
 			Step:    &rollout.Step{Kind: rollout.Remove, Server: "demo-3"},
 			Next:    &rollout.Step{Kind: rollout.Remove, Server: "demo-3"},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-3", Pending: []string{"demo-2"}},
-		})), "Progressing", brief{"True", "ScalingDown", "removing demo-3; " + patience("demo-3")}},
+		})), "Progressing", brief{"True", "ScalingDown", "removing demo-3. " + patience("demo-3")}},
 		"a removal": {whole(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Remove, Server: "demo-3"}, Gates: []gates.Gate{{Name: "Ready", Why: "b"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-3", "demo-2"}},
-		})), "Progressing", brief{"True", "ScalingDown", "before removing demo-3; waiting for Ready: b; " + patience("demo-3")}},
+		})), "Progressing", brief{"True", "ScalingDown", "before removing demo-3; waiting for Ready: b. " + patience("demo-3")}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -407,7 +406,7 @@ func TestVersionMovesWithTheLastServer(t *testing.T) {
 		"all report the new one":                {func(*Report) {}, "2.15.3"},
 		"one is still on the old one":           {func(r *Report) { r.Settled.Servers["demo-0"] = settled.ServerFacts{Version: "2.15.2"} }, "2.15.2"},
 		"one is silent, and was on the old one": {func(r *Report) { delete(r.Settled.Servers, "demo-0") }, "2.15.2"},
-		"a server beyond the plan does not count": {func(r *Report) {
+		"a server beyond spec.replicas does not count": {func(r *Report) {
 			servers(server("demo-0", true), server("demo-1", true), server("demo-2", true), server("demo-3", true))(r)
 			r.Settled.Servers["demo-3"] = settled.ServerFacts{Version: "2.15.2"}
 		}, "2.15.3"},

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 )
 
-// ready counts planned servers whose Pod is Ready at its template.
+// ready returns the Ready condition, given the number of ready, up-to-date servers.
 func ready(r Report, known bool, count int) metav1.Condition {
 	wanted := int(r.Cluster.Spec.Replicas)
 	message := fmt.Sprintf("%d of %d servers ready", count, wanted)
@@ -38,15 +38,15 @@ func settledCondition(r Report) metav1.Condition {
 	switch {
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
-	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.Apart("")) > 0: // no Raft group tells of it
-		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, msgfmt.Reasons(r.Settled.Apart(""))+": messages do not reach clients of the others")
+	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.Apart("")) > 0: // no Raft group reveals the partition
+		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, msgfmt.Reasons(r.Settled.Apart(""))+": messages do not reach clients on the disconnected servers")
 	case r.Settled.Settled:
 		value = metav1.ConditionTrue
 	}
 	return condition(v1beta1.ConditionSettled, value, r.Settled.Reason, r.Settled.Message)
 }
 
-// progressing is the first that holds, in the order of the reasons in the api package.
+// progressing returns the Progressing condition with the first reason that applies.
 func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Condition {
 	is := func(value metav1.ConditionStatus, reason, message string) metav1.Condition {
 		return condition(v1beta1.ConditionProgressing, value, reason, message)
@@ -55,7 +55,7 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 	case r.Failure.Text != "":
 		return is(metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, r.Failure.Text)
 	case r.Deletion.Reason != "" && r.Rendered == nil && r.Hold == nil:
-		return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "nothing is changed any more: Kubernetes deletes its servers, or has set them free")
+		return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "Reconciliation has stopped: Kubernetes is deleting or has orphaned the servers.")
 	case r.Hold != nil:
 		return is(metav1.ConditionFalse, r.Hold.Reason, r.Hold.Message)
 	case r.Workload.Unknown != "":
@@ -64,13 +64,13 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 		return is(metav1.ConditionTrue, r.Waiting[0].Reason, r.Waiting[0].Message)
 	case len(r.Workload.Terminating) > 0:
 		return is(metav1.ConditionTrue, v1beta1.ReasonClaimTerminating, fmt.Sprintf(
-			"waiting for the claim of %s to be deleted; what still uses it is in kubectl describe pvc data-%s-0 -n %s",
+			"Waiting for the PVC of %s to be deleted. To see what still uses it, run: kubectl describe pvc data-%s-0 -n %s",
 			strings.Join(r.Workload.Terminating, ", "), r.Workload.Terminating[0], r.Cluster.Namespace))
 	}
 	return changing(r, next, now)
 }
 
-// changing is what is under way where nothing stands in the way.
+// changing returns the Progressing condition for a reconcile that is not blocked.
 func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Condition {
 	is := func(value metav1.ConditionStatus, reason, message string) metav1.Condition {
 		return condition(v1beta1.ConditionProgressing, value, reason, message)
@@ -84,13 +84,13 @@ func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Co
 	}
 	if pending := r.Reload.Pending(); len(pending) > 0 {
 		return is(metav1.ConditionTrue, v1beta1.ReasonReloadPending, fmt.Sprintf(
-			"waiting for %s to load the new configuration, without a restart; you need do nothing: a kubelet may take two minutes to bring it, and after three the server is restarted instead",
+			"Waiting for %s to reload the configuration. No action is needed. The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
 			msgfmt.Names(pending)))
 	}
-	return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "every server runs what the spec asks for")
+	return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "All servers match the spec.")
 }
 
-// creating holds while a planned server has never reported a version.
+// creating returns a progress message while a planned server has never reported a version, and "" otherwise.
 func creating(r Report, next v1beta1.NatsClusterStatus) string {
 	servers, known := r.Servers.Get()
 	var missing, why []string
@@ -112,10 +112,10 @@ func creating(r Report, next v1beta1.NatsClusterStatus) string {
 	return fmt.Sprintf("creating servers (%d of %d are up); %s", total-len(missing), total, msgfmt.Reasons(why))
 }
 
-// blockedAfter is how long a gate may be closed before that is worth a warning (nats-operator v1 design, 4.4 Rollout).
+// blockedAfter is how long a gate stays closed before the reason becomes GateBlocked.
 const blockedAfter = 10 * time.Minute
 
-// rolling says which server, what is waited for, and what to do.
+// rolling describes the rollout: the current server, the closed gates and the user's next action.
 func rolling(r Report, now time.Time) (reason, message string) {
 	reason, message = v1beta1.ReasonRollingRestart, doing(r)
 	if next := r.Rollout.Next; next != nil && next.Kind == rollout.Remove {
@@ -126,18 +126,18 @@ func rolling(r Report, now time.Time) (reason, message string) {
 		}
 	}
 	if r.Rollout.Paused && !underWay(r) {
-		return v1beta1.ReasonRolloutPaused, "paused " + message + "; set spec.rollout.paused to false to go on"
+		return v1beta1.ReasonRolloutPaused, "paused " + message + ". Set spec.rollout.paused to false to resume."
 	}
 	gate := r.Rollout.Journal.Gate
 	blocked := gate != nil && r.Rollout.Step == nil && now.Sub(gate.Since.Time) >= blockedAfter
 	message += waits(r, blocked)
 	if blocked {
-		return v1beta1.ReasonGateBlocked, message + "; " + wayOut(r)
+		return v1beta1.ReasonGateBlocked, message + ". " + wayOut(r)
 	}
-	return reason, message + "; " + advice(r)
+	return reason, message + ". " + advice(r)
 }
 
-// waits names every gate that holds, and where the first has held for long the groups behind it.
+// describeGates lists the closed gates. If blocked is true, it adds the Raft groups that block the first one.
 func waits(r Report, blocked bool) string {
 	var all []string
 	for i, gate := range r.Rollout.Gates {
@@ -152,10 +152,10 @@ func waits(r Report, blocked bool) string {
 	return "; waiting for " + strings.Join(all, "; and for ")
 }
 
-// mostOfGroups is how long the names of groups with the same trouble may be, in bytes: a store has thousands.
+// maxGroupListBytes limits each list of group names, since a cluster can have thousands.
 const mostOfGroups = 1000
 
-// groups names the Raft groups that hold the gate, and on which servers, worst first; those with the same trouble together.
+// describeGroups lists the Raft groups that block the Settled gate, grouped by problem, worst first.
 func groups(r Report) string {
 	if r.Rollout.Gates[0].Name != string(v1beta1.GateSettled) || len(r.Settled.Groups) == 0 {
 		return ""
@@ -180,7 +180,7 @@ func groups(r Report) string {
 	return ": " + msgfmt.Clauses(troubles)
 }
 
-// wayOut is what opens a gate that has been closed for long.
+// blockedAdvice returns the user's options for a gate that has been closed longer than blockedAfter.
 func wayOut(r Report) string {
 	if losing(r) {
 		return giveUp(r)
@@ -188,25 +188,25 @@ func wayOut(r Report) string {
 	if next := stuck(r); next != "" {
 		return next
 	}
-	opens := "it opens by itself when all of them have a leader and every member is current"
+	opens := "The rollout resumes when every group has a leader and every member is current."
 	if r.Rollout.Gates[0].Name != string(v1beta1.GateSettled) || len(r.Settled.Groups) == 0 {
-		opens = "it opens by itself when that holds"
+		opens = "The rollout resumes when this is resolved."
 	}
 	next := r.Rollout.Next
 	if next == nil || next.Kind != rollout.Restart {
 		return opens
 	}
 	if server := ailing(r); server != "" {
-		return fmt.Sprintf("%s; if %s needs what it is restarted for, restart it now, which takes no other server away: %s", opens, server, forceStep(r, server))
+		return fmt.Sprintf("%s If the pending change fixes %s, restart it now without affecting other servers: %s", opens, server, forceStep(r, server))
 	}
-	costs := "takes one more server away"
+	costs := "takes another server offline"
 	if mayLose(r, next.Server) {
-		costs = "loses whatever only that one has"
+		costs = "loses any data stored only on that server"
 	}
-	return fmt.Sprintf("%s; to restart %s all the same, which %s: %s", opens, next.Server, costs, forceStep(r, next.Server))
+	return fmt.Sprintf("%s To restart %s anyway, which %s, run: %s", opens, next.Server, costs, forceStep(r, next.Server))
 }
 
-// ailing is the one server that holds the gate and waits for its own restart, while all the others are whole; empty when there is none.
+// soleUnhealthyServer returns the only unhealthy server if it awaits a restart that loses no data, or "".
 func ailing(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, name := range r.Rollout.Journal.Pending {
@@ -220,7 +220,7 @@ func ailing(r Report) string {
 	return ""
 }
 
-// mayLose says that the server's disk goes with its Pod, and that it has something alone, or does not say.
+// mayLoseData reports whether the server may have the only replica of a stream on ephemeral storage.
 func mayLose(r Report, server string) bool {
 	process, answers := r.Settled.Servers[server]
 	servers, _ := r.Servers.Get()
@@ -232,25 +232,25 @@ func forceStep(r Report, server string) string {
 	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=%s", r.Cluster.Name, r.Cluster.Namespace, v1beta1.AnnotationForceStep, server)
 }
 
-// losing says that nothing holds the next step but what it would lose for good, and that does not get better by waiting.
+// blockedByDataLoss reports whether known data loss is all that blocks the next step. Waiting does not resolve that.
 func losing(r Report) bool {
 	if len(r.Rollout.Gates) == 0 || r.Rollout.Gates[0].Name != string(v1beta1.GateEvacuated) || r.Rollout.Next == nil {
 		return false
 	}
-	return len(r.Settled.Servers[r.Rollout.Next.Server].Sole) > 0 // or else it is only not known
+	return len(r.Settled.Servers[r.Rollout.Next.Server].Sole) > 0 // otherwise the loss is only possible
 }
 
 func giveUp(r Report) string {
-	return "give them more copies, or save what is in them and delete them; or restart it all the same, and lose them: " + forceStep(r, r.Rollout.Next.Server)
+	return "Add replicas to these streams, or back them up and delete them. To restart anyway and lose them, run: " + forceStep(r, r.Rollout.Next.Server)
 }
 
-// underWay says that a server's step has begun and the server is not back yet.
+// stepInProgress reports whether a step has begun and its server has not recovered yet.
 func underWay(r Report) bool {
 	current, next := r.Rollout.Journal.Current, r.Rollout.Next
 	return current != "" && (next == nil || next.Server != current) && (next == nil || !isBack(r, current))
 }
 
-// doing names the server that is being restarted, or the next one once that is back and runs what it should.
+// describeStep names the server being restarted or, once it has recovered, the next one.
 func doing(r Report) string {
 	journal, next := r.Rollout.Journal, r.Rollout.Next
 	number := len(journal.Updated) + 1
@@ -262,7 +262,7 @@ func doing(r Report) string {
 	case r.Rollout.Step != nil || underWay(r):
 		return fmt.Sprintf("restarting %s (%d of %d)", journal.Current, number, total)
 	case journal.Current != "" && next.Server != journal.Current:
-		number++ // it is back
+		number++ // the current server has recovered
 	}
 	return fmt.Sprintf("before restarting %s (%d of %d)", next.Server, number, total)
 }
@@ -272,8 +272,7 @@ func isBack(r Report, server string) bool {
 	return servers.Get(server).NotReady() == "" && r.Settled.Servers[server].ConfigRevision == r.Rollout.Journal.TargetRevision
 }
 
-// stuck is what to do about a Pod that cannot start, which does not get better by waiting; empty when there is none. Why it cannot is often
-// not the first gate's reason: the same server is also silent.
+// stuckAdvice returns advice for a Pod that cannot start, or "". It includes the cause unless a gate already does.
 func stuck(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, server := range servers {
@@ -281,24 +280,24 @@ func stuck(r Report) string {
 		if why == "" || server.Pod == nil || server.Pod.DeletionTimestamp != nil || server.Lacks == "" && !pods.Stuck(server.Pod) {
 			continue
 		}
-		next := fmt.Sprintf("see kubectl describe pod -n %s and correct the spec, the Secret or the node: the rollout goes on by itself then", r.Cluster.Namespace)
+		next := fmt.Sprintf("Run kubectl describe pod -n %s and fix the spec, the Secret or the node. The rollout then resumes.", r.Cluster.Namespace)
 		if founding(r, server) {
-			next = fmt.Sprintf("the servers of a new NATS cluster elect their first leader once every one has started, and remember how many there are: see kubectl describe pod -n %s "+
-				"and have it start; or, if there has never been a stream, delete this NatsCluster and its claims, and make it anew", r.Cluster.Namespace)
+			next = fmt.Sprintf("A new NATS cluster elects its first leader only after all its original servers have started. Run kubectl describe pod -n %s "+
+				"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it.", r.Cluster.Namespace)
 		}
 		if server.HasRun() && waitsForRestart(r, server) && mayLose(r, server.Name) {
-			next = fmt.Sprintf("what is on its disk, which goes with its Pod, may be nowhere else: see kubectl describe pod -n %s; to give it the new template all the same: %s",
+			next = fmt.Sprintf("Replacing the Pod may lose data stored only there; see kubectl describe pod -n %s. To replace it anyway, run: %s",
 				r.Cluster.Namespace, forceStep(r, server.Name))
 		}
 		if slices.ContainsFunc(r.Rollout.Gates, func(gate gates.Gate) bool { return strings.Contains(gate.Why, why) }) {
 			return next
 		}
-		return why + "; " + next
+		return why + ". " + next
 	}
 	return ""
 }
 
-// founding says that the meta group has never had a leader as far as is known, for want of that server.
+// blocksFirstElection reports whether the server has never started and the meta group has no known leader so far.
 func founding(r Report, server observe.Server) bool {
 	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
 	servers, _ := r.Servers.Get()
@@ -309,13 +308,13 @@ func founding(r Report, server observe.Server) bool {
 		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server.Name && s.Version != "" })
 }
 
-// waitsForRestart says that the server does not have the template of the rollout yet.
+// waitsForRestart reports whether the server still lacks the target template.
 func waitsForRestart(r Report, server observe.Server) bool {
 	journal := r.Rollout.Journal
 	return slices.Contains(journal.Pending, server.Name) || server.Name == journal.Current && server.TemplateRevision() != journal.TargetRevision
 }
 
-// advice is what to do next.
+// advice returns the user's next action during a normal rollout.
 func advice(r Report) string {
 	if losing(r) && r.Rollout.Step == nil {
 		return giveUp(r)
@@ -327,6 +326,6 @@ func advice(r Report) string {
 	if server == "" {
 		server = r.Rollout.Next.Server
 	}
-	return fmt.Sprintf("no other server is touched meanwhile, and you need do nothing: a server may take two minutes to hand its clients over; if it stays like this for ten minutes, see kubectl describe pod %s-0 -n %s",
+	return fmt.Sprintf("No action is needed: a server can take two minutes to move its clients. If this lasts ten minutes, run: kubectl describe pod %s-0 -n %s",
 		server, r.Cluster.Namespace)
 }

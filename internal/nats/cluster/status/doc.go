@@ -1,6 +1,5 @@
-// Package status says what a pass of the cluster controller saw, did and waits for, as the status of a
-// NatsCluster (nats-operator v1 design, 4.7 Status). It is pure, and its texts speak of states only: a message
-// that changed as time passes would be written, and wake the controller, for as long as the state lasts.
+// Package status builds a NatsCluster's status from the results of a reconcile. It does no I/O. Messages contain no
+// elapsed times, so an unchanged state causes no status write.
 package status
 
 import (
@@ -17,31 +16,30 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// Report is everything that a pass found out.
+// Report collects the results of one reconcile.
 type Report struct {
-	// Cluster is the NatsCluster as the pass read it, its previous status included.
+	// Cluster is the NatsCluster with its previous status.
 	Cluster *v1beta1.NatsCluster
-	// Hold is why nothing was written, of whichever concern; nil when nothing holds.
+	// Blocker explains why no objects may be written, or is nil.
 	Hold *workload.Hold
-	// Failure is why a write failed; empty when none did.
+	// Failure describes a failed write, if any.
 	Failure kitstatus.Failure
-	// Deletion is what holds the NatsCluster although it is to be deleted.
+	// Deletion explains why deletion is blocked, if it is.
 	Deletion deletion.Plan
-	// Waiting are the certificates that are not there yet.
+	// Waiting lists the certificates that are not ready.
 	Waiting []certificates.Wait
-	// Rendered are the objects that the spec asks for; nil when it could not be rendered.
+	// Rendered holds the desired objects, or nil if they were not rendered.
 	Rendered *render.Output
-	// Servers are the servers' objects.
+	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
-	// Workload is what is missing.
+	// Workload lists the servers to create.
 	Workload workload.Plan
-	// Settled is the verdict over the servers.
+	// Settled is the cluster's Raft health.
 	Settled settled.Verdict
-	// Reload is what each server needs to come to what is rendered.
+	// Reload lists the update that each server needs.
 	Reload reload.Plan
-	// Rollout is the next step, or what it waits for; nil when the pass did not come to decide it, and then the
-	// journal stays as it is.
+	// Rollout is the rollout plan. It is nil if the reconcile stopped earlier, which preserves status.rollout.
 	Rollout *rollout.Plan
-	// RestartReason is what the next restart is for; empty when none is due.
+	// RestartReason is the reason for the next restart, or "".
 	RestartReason string
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// Plan is whom to trust, or why nothing may be written.
+// Plan is the trust configuration to render, or the reason why reconciliation is blocked.
 type Plan struct {
-	// Trust is what is rendered; nil while Reason says why not.
+	// Trust is nil if Reason is set.
 	Trust *render.Trust
 	// Reason is a reason of the condition Progressing: TrustNotFound, TrustNotReady, TrustInvalid, NoGrant or
 	// UnsupportedSpec.
 	Reason string
-	// Message says what is in the way and what to do.
+	// Message describes the problem and how to fix it.
 	Message string
 }
 
@@ -28,12 +28,12 @@ func hold(reason, format string, args ...any) Plan {
 	return Plan{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// Decide says whom to trust.
+// Decide validates the referenced NatsOperatorTrust and returns the JWTs to render.
 func Decide(w World, now time.Time) Plan {
 	name := "NatsOperatorTrust " + w.Name
 	refusal, known := w.Refusal.Get()
 	if !known {
-		return hold(v1beta1.ReasonTrustNotReady, "%s: whether it may be named is not known: %s; a controller that watches only some namespaces has to watch that one too", name, w.Refusal.Why())
+		return hold(v1beta1.ReasonTrustNotReady, "Cannot check the reference grants for %s: %s. If the controller watches only some namespaces, add that namespace.", name, w.Refusal.Why())
 	}
 	if refusal != "" {
 		return Plan{Reason: v1beta1.ReasonNoGrant, Message: refusal}
@@ -51,8 +51,8 @@ func Decide(w World, now time.Time) Plan {
 		return hold(v1beta1.ReasonTrustInvalid, "%s: %s", name, problem)
 	}
 	if others := w.otherSystemAccount(); len(others) > 0 {
-		return hold(v1beta1.ReasonUnsupportedSpec, "%s names another system account than %s runs with; restarted one by one, they would lose each other and the controller them: "+
-			"name a NatsOperatorTrust with system account %s, or make a second NatsCluster and move the clients over",
+		return hold(v1beta1.ReasonUnsupportedSpec, "%s has a different system account than %s, so a rolling restart would partition the cluster. "+
+			"Reference a NatsOperatorTrust with system account %s, or create a second NatsCluster and migrate the clients.",
 			name, msgfmt.Names(others), w.Running[others[0]])
 	}
 	return Plan{Trust: &render.Trust{
@@ -62,7 +62,7 @@ func Decide(w World, now time.Time) Plan {
 	}}
 }
 
-// invalid looks at what nats-server would refuse to start with, and at what would leave it without a system account.
+// validate returns why nats-server would reject the JWTs or run without a system account, or "".
 func (w World) invalid(now time.Time) string {
 	switch {
 	case w.Operator.Claims == nil:
@@ -78,12 +78,12 @@ func (w World) invalid(now time.Time) string {
 	case expired(account.ClaimsData):
 		return "its systemAccountJWT has expired"
 	case olderThan(w.Version, operator.AssertServerVersion):
-		return fmt.Sprintf("its operatorJWT asks for nats-server %s or newer, and spec.version is %s", operator.AssertServerVersion, w.Version)
+		return fmt.Sprintf("its operatorJWT requires nats-server %s or newer, but spec.version is %s", operator.AssertServerVersion, w.Version)
 	}
 	return unsigned(operator, account)
 }
 
-// unsigned says which signature is missing between the two.
+// signatureProblem returns why the operator and account do not form a valid chain of trust, or "".
 func unsigned(operator *jwt.OperatorClaims, account *jwt.AccountClaims) string {
 	switch {
 	case operator.Issuer != operator.Subject && !slices.Contains(operator.SigningKeys, operator.Issuer):
@@ -91,14 +91,14 @@ func unsigned(operator *jwt.OperatorClaims, account *jwt.AccountClaims) string {
 	case account.Issuer != operator.Subject && !slices.Contains(operator.SigningKeys, account.Issuer):
 		return "its systemAccountJWT is not signed by the operator of its operatorJWT"
 	case operator.SystemAccount != "" && operator.SystemAccount != account.Subject:
-		return fmt.Sprintf("its operatorJWT names system account %s, and its systemAccountJWT is of %s", operator.SystemAccount, account.Subject)
+		return fmt.Sprintf("its operatorJWT names system account %s, but its systemAccountJWT is for %s", operator.SystemAccount, account.Subject)
 	case operator.StrictSigningKeyUsage && account.Issuer == operator.Subject:
-		return "its operatorJWT asks for signing keys everywhere, and its systemAccountJWT is signed by the identity key"
+		return "its operatorJWT requires signing keys, but its systemAccountJWT is signed by the identity key"
 	}
 	return ""
 }
 
-// olderThan says whether the version is below the least that an operator asks for. nats-server refuses to start then.
+// olderThan reports whether version is below the operator JWT's minimum, or either version is invalid.
 func olderThan(version, least string) bool {
 	if least == "" {
 		return false
@@ -109,7 +109,7 @@ func olderThan(version, least string) bool {
 		slices.Compare([]int{major, minor, patch}, []int{leastMajor, leastMinor, leastPatch}) < 0
 }
 
-// otherSystemAccount names the servers that run with another one.
+// otherSystemAccount returns the servers that are configured with a different system account.
 func (w World) otherSystemAccount() []string {
 	var others []string
 	for _, server := range slices.Sorted(maps.Keys(w.Running)) {

@@ -16,7 +16,7 @@ import (
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// whole is a trust that can be used, by a NatsCluster that is admitted to it.
+// validInput returns a valid, permitted trust.
 func whole(operator *testjwt.Operator) World {
 	trust := &natsv1beta1.NatsOperatorTrust{Spec: natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT}}
 	w := World{
@@ -50,63 +50,63 @@ func TestDecide(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*World)
 		// reason and says are empty where the trust can be used.
-		reason, says string
+		reason, wantText string
 	}{
-		"whole": {},
+		"valid": {},
 		"a reference that is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{
 			OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
 		})},
 		"a reference of which only the operator is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: operator.JWT}),
-			reason: v1beta1.ReasonTrustNotReady, says: "waits for NatsOperator main"},
+			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main"},
 		"a reference of which only the account is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{SystemAccountJWT: operator.System.JWT}),
-			reason: v1beta1.ReasonTrustNotReady, says: "waits for NatsOperator main"},
-		"literals win over a status that somebody wrote": {change: ofTrust(
+			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main"},
+		"JWTs in the spec take precedence over status": {change: ofTrust(
 			natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT},
 			natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: other.JWT, SystemAccountJWT: other.System.JWT})},
 
-		"not admitted": {change: func(w *World) { w.Refusal = fact.Known("no grant") }, reason: v1beta1.ReasonNoGrant, says: "no grant"},
-		"whether it is admitted is unknown": {change: func(w *World) { w.Refusal = fact.Unknown[string]("no list") },
-			reason: v1beta1.ReasonTrustNotReady, says: "no list"},
-		"not there": {change: func(w *World) { w.Trust = fact.Known[*natsv1beta1.NatsOperatorTrust](nil) },
-			reason: v1beta1.ReasonTrustNotFound, says: "apps/main does not exist"},
-		"whether it is there is unknown": {change: func(w *World) { w.Trust = fact.Unknown[*natsv1beta1.NatsOperatorTrust]("no answer") },
-			reason: v1beta1.ReasonTrustNotReady, says: "no answer"},
+		"not admitted": {change: func(w *World) { w.Refusal = fact.Known("no grant") }, reason: v1beta1.ReasonNoGrant, wantText: "no grant"},
+		"grants unreadable": {change: func(w *World) { w.Refusal = fact.Unknown[string]("no list") },
+			reason: v1beta1.ReasonTrustNotReady, wantText: "no list"},
+		"not found": {change: func(w *World) { w.Trust = fact.Known[*natsv1beta1.NatsOperatorTrust](nil) },
+			reason: v1beta1.ReasonTrustNotFound, wantText: "apps/main does not exist"},
+		"trust unreadable": {change: func(w *World) { w.Trust = fact.Unknown[*natsv1beta1.NatsOperatorTrust]("no answer") },
+			reason: v1beta1.ReasonTrustNotReady, wantText: "no answer"},
 
 		"no operator JWT": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: "x", SystemAccountJWT: operator.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, says: "its operatorJWT cannot be read"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read"},
 		"an account's JWT for the operator's": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.System.JWT, SystemAccountJWT: operator.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, says: "its operatorJWT cannot be read"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read"},
 		"an operator's JWT for the account's": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, says: "its systemAccountJWT cannot be read"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT cannot be read"},
 		"a system account of another operator": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: other.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, says: "its systemAccountJWT is not signed by the operator"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT is not signed by the operator"},
 		"another account than the operator names": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.Account("orders", nil).JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, says: "its operatorJWT names system account " + operator.System.Key},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT names system account " + operator.System.Key},
 		"an operator that names no system account": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.SystemAccount = "" })},
 		"an operator that another signed": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Issuer = other.Key }),
-			reason: v1beta1.ReasonTrustInvalid, says: "its operatorJWT is not signed by the operator"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT is not signed by the operator"},
 		"an operator that a signing key signed": {change: func(w *World) {
 			key, _ := signer.PublicKey()
 			w.Operator.Claims.SigningKeys, w.Operator.Claims.Issuer, w.SystemAccount.Claims.Issuer = jwt.StringList{key}, key, key
 		}},
-		"signing keys everywhere, and the account is signed by the identity": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.StrictSigningKeyUsage = true }),
-			reason: v1beta1.ReasonTrustInvalid, says: "signing keys everywhere"},
+		"strict signing keys, account signed by the identity key": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.StrictSigningKeyUsage = true }),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "requires signing keys"},
 
 		"an operator that expires later": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Expires = now.Unix() + 1 })},
 		"an operator that expires now": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Expires = now.Unix() }),
-			reason: v1beta1.ReasonTrustInvalid, says: "its operatorJWT has expired"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT has expired"},
 		"an account that expires later": {change: accountClaims(func(c *jwt.AccountClaims) { c.Expires = now.Unix() + 1 })},
 		"an account that expires now": {change: accountClaims(func(c *jwt.AccountClaims) { c.Expires = now.Unix() }),
-			reason: v1beta1.ReasonTrustInvalid, says: "its systemAccountJWT has expired"},
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT has expired"},
 
-		"the version that the operator asks for": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.3" })},
-		"an older version than the operator asks for": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.4" }),
-			reason: v1beta1.ReasonTrustInvalid, says: "asks for nats-server 2.15.4 or newer"},
-		"an operator that asks for no version": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "new" }),
-			reason: v1beta1.ReasonTrustInvalid, says: "asks for nats-server new or newer"},
+		"minimum version met": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.3" })},
+		"below the minimum version": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.4" }),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "requires nats-server 2.15.4 or newer"},
+		"invalid minimum version": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "new" }),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "requires nats-server new or newer"},
 
 		"servers with another system account": {change: func(w *World) { w.Running = map[string]string{"demo-1": "AOTHER", "demo-0": operator.System.Key} },
-			reason: v1beta1.ReasonUnsupportedSpec, says: "names another system account than demo-1 runs with"},
+			reason: v1beta1.ReasonUnsupportedSpec, wantText: "has a different system account than demo-1, "},
 		"no servers yet": {change: func(w *World) { w.Running = nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -115,8 +115,8 @@ func TestDecide(t *testing.T) {
 				tc.change(&w)
 			}
 			plan := Decide(w, now)
-			if plan.Reason != tc.reason || !strings.Contains(plan.Message, tc.says) {
-				t.Errorf("%s: %q; want %s: %q", plan.Reason, plan.Message, tc.reason, tc.says)
+			if plan.Reason != tc.reason || !strings.Contains(plan.Message, tc.wantText) {
+				t.Errorf("%s: %q; want %s: %q", plan.Reason, plan.Message, tc.reason, tc.wantText)
 			}
 			if (plan.Trust == nil) != (tc.reason != "") {
 				t.Errorf("trust %+v with reason %q", plan.Trust, plan.Reason)

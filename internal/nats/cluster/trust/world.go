@@ -15,33 +15,33 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide uses.
 type World struct {
-	// Name is the NatsOperatorTrust's, with its namespace.
+	// Name is the NatsOperatorTrust's namespace/name.
 	Name string
-	// Refusal says that no grant admits the reference; known and empty where one does.
+	// Refusal explains why the reference is not permitted. It is known and empty if it is permitted.
 	Refusal fact.Fact[string]
-	// Trust is the object; known and nil when there is none of that name.
+	// Trust is the referenced object. It is known and nil if the object does not exist.
 	Trust fact.Fact[*natsv1beta1.NatsOperatorTrust]
-	// Operator and SystemAccount are the JWTs that it holds, as far as they can be decoded.
+	// Operator and SystemAccount are the decoded JWTs from Trust.
 	Operator      Claims[jwt.OperatorClaims]
 	SystemAccount Claims[jwt.AccountClaims]
 	// Version is the nats-server version of the spec.
 	Version string
-	// Running are the system accounts that the servers were last given, by server.
+	// Running maps each server to the system account in its ConfigMap.
 	Running map[string]string
 }
 
-// Claims are a decoded JWT whose signature is that of its issuer.
+// Claims is the result of decoding a JWT and verifying its signature.
 type Claims[T any] struct {
 	// Token is the JWT, empty when there is none.
 	Token string
-	// Claims is what it says; nil where Problem says why it cannot be read.
+	// Claims is nil if decoding failed. Problem then holds the error.
 	Claims  *T
 	Problem string
 }
 
-// Read reads the world of a NatsCluster with spec.auth.
+// Read builds the Input for a NatsCluster. spec.auth must be set.
 func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[observe.Servers]) World {
 	ref := cluster.Spec.Auth.TrustRef
 	key := client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}
@@ -54,7 +54,7 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 	switch {
 	case err != nil:
 		w.Refusal = fact.Unknown[string](err.Error())
-		return w // what is not admitted is not read
+		return w // do not read the object without a grant
 	case !admitted:
 		w.Refusal = fact.Known(grants.Refusal(from, to))
 		return w
@@ -67,7 +67,7 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 	return w
 }
 
-// decode reads the JWTs: the literal ones, or those that the NATS operator's controller has written.
+// decode reads the JWTs from the spec, or from the status if the trust references a NatsOperator.
 func (w *World) decode(trust *natsv1beta1.NatsOperatorTrust) {
 	w.Operator.Token, w.SystemAccount.Token = trust.Spec.OperatorJWT, trust.Spec.SystemAccountJWT
 	if trust.Spec.OperatorRef.Name != "" {
@@ -89,7 +89,7 @@ func (c *Claims[T]) read(decode func(string) (*T, error)) {
 	c.Claims = claims
 }
 
-// running reads the system accounts from the configurations that the servers have.
+// running returns the system account in each server's ConfigMap.
 func running(servers fact.Fact[observe.Servers]) map[string]string {
 	found := map[string]string{}
 	known, _ := servers.Get()

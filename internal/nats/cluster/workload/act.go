@@ -14,10 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// Act writes the shared objects where they differ and creates the planned servers. It goes on after an error,
-// so that its own names every object that belongs to somebody else, and not only the first. But no server comes
-// into being while anything is in the way: one would run with somebody else's configuration, or wait for others
-// that cannot come.
+// Act applies the shared objects and creates the servers in the plan. It checks every object first and reports all
+// ownership conflicts together. After any such error it creates no server, which could otherwise load a foreign
+// ConfigMap or wait for peers that cannot start.
 func Act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, out render.Output, servers observe.Servers, plan Plan) error {
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: cluster.Name}}
 	errs := []error{applier.ApplyAll(ctx, cluster, out.Shared, policy)}
@@ -35,8 +34,8 @@ func Act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 	return errors.Join(errs...)
 }
 
-// create makes what is missing of a server, and completes what was begun: never more than was seen. The configuration
-// first: a Pod that finds none waits, but one that finds an old one, or somebody else's, runs it.
+// create creates or completes a server's objects, provided they have not changed since they were read. The ConfigMap
+// comes first, so that the Pod cannot start with an old or foreign one.
 func create(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, wanted render.Server, seen observe.Server) error {
 	config, set := apply.Precondition{}, apply.Precondition{}
 	if seen.ConfigMap != nil {

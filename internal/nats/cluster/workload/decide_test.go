@@ -22,14 +22,14 @@ const (
 	configNoStream   = `{"cluster":{}}`
 )
 
-// set is a StatefulSet with one claim template, of that storage class.
+// set returns a StatefulSet with one PVC template of the given StorageClass.
 func set(class string) *appsv1.StatefulSet {
 	return &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{VolumeClaimTemplates: []corev1.PersistentVolumeClaim{
 		{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{StorageClassName: &class}},
 	}}}
 }
 
-// rendered are n servers whose claim template is of class d1.
+// rendered returns n servers with StorageClass d1.
 func rendered(n int) render.Output {
 	var out render.Output
 	for i := range n {
@@ -49,7 +49,7 @@ func server(ordinal int, changes ...func(*observe.Server)) observe.Server {
 	return s
 }
 
-// at has a StatefulSet run that version.
+// setVersion sets the image tag of the StatefulSets.
 func at(version string, sets ...*appsv1.StatefulSet) {
 	for _, set := range sets {
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: observe.Container, Image: "nats:" + version}}
@@ -69,20 +69,20 @@ func claim(annotations map[string]string, deleted bool) func(*observe.Server) {
 	}
 }
 
-// called gives the claim its name.
+// withPVCName gives the PVC its standard name.
 func called(s observe.Server) observe.Server {
 	s.Claim.Name = "data-" + s.Name + "-0"
 	return s
 }
 
-// of is the size of the claim.
+// withSize sets the PVC's name and size.
 func of(size string) func(*observe.Server) {
 	return func(s *observe.Server) {
 		s.Claim.Name, s.Claim.Spec.Resources.Requests = "data-"+s.Name+"-0", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 	}
 }
 
-// asksFor100Gi has the template ask for that size.
+// requesting100Gi sets the size in every PVC template.
 func asksFor100Gi(w World) World {
 	servers, _ := w.Servers.Get()
 	ask := func(set *appsv1.StatefulSet) {
@@ -99,12 +99,12 @@ func asksFor100Gi(w World) World {
 
 func bare(s *observe.Server) { s.StatefulSet, s.ConfigMap = nil, nil }
 
-// account is the mark of a server with that system account.
+// account returns the PVC annotations for a system account.
 func account(name string) map[string]string {
 	return map[string]string{v1beta1.AnnotationSystemAccount: name}
 }
 
-// under is the world of a spec with that system account; none if it is empty.
+// withAccount sets the desired system account; "" means none.
 func under(name string, w World) World {
 	for _, server := range w.Rendered.Servers {
 		if name != "" {
@@ -131,115 +131,115 @@ func TestDecide(t *testing.T) {
 	}
 	hold := func(reason, message string) Plan { return Plan{Hold: &Hold{Reason: reason, Message: message}} }
 	const (
-		wayOut = "make a second NatsCluster of the wanted size and bring the data over with a stream mirror, or a stream backup and restore"
-		joins  = "spec.replicas is 3, and the store of demo-0 was written by a server that ran alone: as one of several it would delete its streams; delete this NatsCluster and make it with spec.replicas 1, and " + wayOut
+		wayOut = "To resize, create a second NatsCluster and migrate with a stream mirror or a backup and restore."
+		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on joining a cluster. Recreate this NatsCluster with spec.replicas 1. " + wayOut
 	)
 	cases := map[string]struct {
 		world World
 		want  Plan
 	}{
-		"all to be created":                  {world(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
-		"nothing to do":                      {world(2, true, server(0), server(1)), Plan{}},
-		"one is missing, its claim is there": {world(2, true, server(0), server(1, bare, claim(nil, false))), Plan{Create: []string{"demo-1"}}},
-		"a creation was cut short": {World{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(observe.Servers{server(0), server(1)})},
+		"all to be created":                {world(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
+		"nothing to do":                    {world(2, true, server(0), server(1)), Plan{}},
+		"one is missing, its PVC is there": {world(2, true, server(0), server(1, bare, claim(nil, false))), Plan{Create: []string{"demo-1"}}},
+		"interrupted creation": {World{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(observe.Servers{server(0), server(1)})},
 			Plan{Create: []string{"demo-1"}}},
-		"an old claim has to go first": {world(2, true, server(0), server(1, bare, claim(nil, true))),
+		"creation waits for a terminating PVC": {world(2, true, server(0), server(1, bare, claim(nil, true))),
 			Plan{Terminating: []string{"demo-1"}}},
-		"a claim that goes under a server that is there": {world(1, false, server(0, config(`{}`), claim(nil, true))), Plan{}},
-		"a certificate is missing":                       {World{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(observe.Servers{server(1, bare, claim(nil, true))})}, Plan{}},
-		"the servers are unknown":                        {World{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")}, Plan{Unknown: "no list"}},
+		"terminating PVC of an existing server": {world(1, false, server(0, config(`{}`), claim(nil, true))), Plan{}},
+		"a certificate is missing":              {World{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(observe.Servers{server(1, bare, claim(nil, true))})}, Plan{}},
+		"the servers are unknown":               {World{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")}, Plan{Unknown: "no list"}},
 
 		"one server to three, by its configuration": {world(3, true, server(0, config(configStandalone))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
-		"one server to three, by its claim alone":   {world(3, true, server(0, bare, claim(standalone, false))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
-		"the claim counts more than the configuration": {world(3, true, server(0, config(configStandalone), claim(nil, false))),
+		"one server to three, by its PVC alone":     {world(3, true, server(0, bare, claim(standalone, false))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
+		"the PVC counts more than the configuration": {world(3, true, server(0, config(configStandalone), claim(nil, false))),
 			Plan{Create: []string{"demo-1", "demo-2"}}},
 		"three servers to one": {world(1, true, server(0), server(1), server(2)), hold(v1beta1.ReasonUnsupportedSpec,
-			"spec.replicas is 1, and the store of demo-0 was written by one of several servers: alone it cannot serve its streams; delete this NatsCluster and make it with as many as before, and "+wayOut)},
+			"spec.replicas is 1, but demo-0 has data from a clustered server and cannot serve its streams alone. Recreate this NatsCluster with its previous size. "+wayOut)},
 		"one server stays one":           {world(1, true, server(0, config(configStandalone), claim(standalone, false))), Plan{}},
 		"one to three without JetStream": {world(3, false, server(0, config(`{}`))), Plan{Create: []string{"demo-1", "demo-2"}}},
 		"JetStream on under a running server": {world(3, true, server(0, config(configNoStream))), hold(v1beta1.ReasonUnsupportedSpec,
-			"spec.jetstream cannot be turned on or off: demo-0 was made for the other; set it back, or make a second NatsCluster and move the clients over")},
+			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. Revert the change, or create a second NatsCluster and migrate the clients.")},
 		"JetStream off under a running server": {world(3, false, server(0)), hold(v1beta1.ReasonUnsupportedSpec,
-			"spec.jetstream cannot be turned on or off: demo-0 was made for the other; set it back, or make a second NatsCluster and move the clients over")},
+			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. Revert the change, or create a second NatsCluster and migrate the clients.")},
 		"JetStream on over a configuration that no server runs": {world(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })), Plan{Create: []string{"demo-0"}}},
 		"a configuration that does not parse":                   {world(3, true, server(0, config(`{"jetstream":`))), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"a standalone claim that nobody plans on":               {world(2, true, server(0), server(1), server(7, bare, claim(standalone, false))), Plan{}},
+		"standalone PVC of an unplanned server":                 {world(2, true, server(0), server(1), server(7, bare, claim(standalone, false))), Plan{}},
 
 		"fewer servers with JetStream": {world(2, true, server(0), server(1), server(2)), hold(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 3")},
-		"a server that no machine takes is no reason": {world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
-		"but one that was given a disk of before": {world(2, true, server(0), server(1), server(2, claim(nil, false), func(s *observe.Server) {
+			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
+		"surplus server that never started": {world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
+		"surplus server with a retained PVC": {world(2, true, server(0), server(1), server(2, claim(nil, false), func(s *observe.Server) {
 			s.Pod, s.StatefulSet.CreationTimestamp = &corev1.Pod{}, metav1.Now()
 		})), hold(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 3")},
-		"but one that has run": {func() World {
+			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
+		"surplus server that has run": {func() World {
 			w := world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} }))
 			w.Ran = map[string]string{"demo-2": "2.15.3"}
 			return w
 		}(), hold(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 3")},
-		"a claim that was kept is of another class": {world(1, true, server(0, bare, claim(standalone, false), func(s *observe.Server) {
+			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
+		"retained PVC of another StorageClass": {world(1, true, server(0, bare, claim(standalone, false), func(s *observe.Server) {
 			s.Claim.Name, s.Claim.Spec.StorageClassName = "data-demo-0-0", new("d2")
-		})), hold(v1beta1.ReasonReplacementBlocked, `claim data-demo-0-0, which was kept, is of StorageClass "d2", and spec.jetstream.volumeClaimTemplate asks for "d1": `+
-			"set the template back, or delete the claim if nothing on it is needed")},
-		"other certificates for routes that have some": {func() World {
+		})), hold(v1beta1.ReasonReplacementBlocked, `Retained PVC data-demo-0-0 has StorageClass "d2", but spec.jetstream.volumeClaimTemplate requests "d1". `+
+			"Revert the template, or delete the PVC if its data is not needed.")},
+		"route Secret changed on a clustered server": {func() World {
 			w := world(3, false, server(0, config(`{"cluster":{}}`)))
 			w.Routes = "other"
 			return w
-		}(), hold(v1beta1.ReasonUnsupportedSpec, "spec.routes.tls is another than demo-0 runs with, and would cut each restarted server off from the others: "+
-			"set spec.replicas to 1, and wait until one server is left")},
-		"a server without routes gets any": {func() World {
+		}(), hold(v1beta1.ReasonUnsupportedSpec, "spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
+			"First set spec.replicas to 1 and wait until one server is left.")},
+		"route Secret changed on a standalone server": {func() World {
 			w := world(3, false, server(0, config(`{}`)))
 			w.Routes = "other"
 			return w
 		}(), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"claims of more servers than are asked for": {world(2, true, server(0, bare, claim(nil, false)), server(1, bare, claim(nil, false)), called(server(2, bare, claim(nil, false))), called(server(4, bare, claim(nil, false)))),
-			hold(v1beta1.ReasonScaleDownBlocked, "spec.replicas is 2, and data-demo-2-0, data-demo-4-0 of servers beyond that were kept, with what may be the only copy of a stream: "+
-				"set spec.replicas to 5, or delete these claims if nothing on them is needed")},
-		"such claims, and stores in the Pods": {func() World {
+		"surplus PVCs": {world(2, true, server(0, bare, claim(nil, false)), server(1, bare, claim(nil, false)), called(server(2, bare, claim(nil, false))), called(server(4, bare, claim(nil, false)))),
+			hold(v1beta1.ReasonScaleDownBlocked, "spec.replicas is 2, but retained PVCs of additional servers (data-demo-2-0, data-demo-4-0) may have the only replica of a stream. "+
+				"Set spec.replicas to 5, or delete these PVCs if their data is not needed.")},
+		"surplus PVCs with ephemeral storage": {func() World {
 			w := world(2, true, called(server(2, bare, claim(nil, false))))
 			for _, wanted := range w.Rendered.Servers {
 				wanted.StatefulSet.Spec.VolumeClaimTemplates = nil
 			}
 			return w
 		}(), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"such claims that go":                     {world(2, true, server(2, bare, claim(nil, true))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"such claims beside servers that run":     {world(2, true, server(0), server(1), server(2, bare, claim(nil, false))), Plan{}},
-		"the system account is that of the claim": {under("A", world(2, true, server(0, bare, claim(account("A"), false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"no account, no mark":                     {under("", world(2, true, server(0, bare, claim(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"the claim was written under another account": {under("A", world(2, true, server(0, bare, claim(account("B"), false)))), hold(v1beta1.ReasonUnsupportedSpec,
-			"claim data-demo-0-0, which was kept, was written under system account B, and under any other the servers would delete every stream: "+
-				"name a NatsOperatorTrust with that one in spec.auth, or delete the claims if nothing on them is needed")},
-		"the claim was written under an account, and there is none": {under("", world(2, true, server(0, bare, claim(account("B"), false)))), hold(v1beta1.ReasonUnsupportedSpec,
-			"claim data-demo-0-0, which was kept, was written under system account B, and under any other the servers would delete every stream: "+
-				"name a NatsOperatorTrust with that one in spec.auth, or delete the claims if nothing on them is needed")},
-		"the claim says of no account": {under("A", world(2, true, server(0, bare, claim(nil, false)))), hold(v1beta1.ReasonUnsupportedSpec,
-			"claim data-demo-0-0, which was kept, does not say that it was written under system account A, and under any other the servers would delete every stream: "+
-				"if it was, say so by kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A, and the same of the others; "+
-				"if it was written without spec.auth, leave that out; or delete the claims if nothing on them is needed")},
-		"a claim of another account goes":         {under("A", world(2, true, server(0, bare, claim(account("B"), true)))), Plan{Create: []string{"demo-1"}, Terminating: []string{"demo-0"}}},
-		"a server that runs is not asked by that": {under("A", world(2, true, server(0), server(1, bare, claim(account("B"), false)))), Plan{Create: []string{"demo-1"}}},
-		"a server alone has no meta group":        {under("A", world(1, true, server(0, bare, claim(standalone, false)))), Plan{Create: []string{"demo-0"}}},
+		"terminating surplus PVCs":              {world(2, true, server(2, bare, claim(nil, true))), Plan{Create: []string{"demo-0", "demo-1"}}},
+		"surplus PVCs next to existing servers": {world(2, true, server(0), server(1), server(2, bare, claim(nil, false))), Plan{}},
+		"the system account is that of the PVC": {under("A", world(2, true, server(0, bare, claim(account("A"), false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
+		"no account, no mark":                   {under("", world(2, true, server(0, bare, claim(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
+		"the PVC was written under another account": {under("A", world(2, true, server(0, bare, claim(account("B"), false)))), hold(v1beta1.ReasonUnsupportedSpec,
+			"Retained PVC data-demo-0-0 was written under system account B, and a different account would delete every stream. "+
+				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.")},
+		"the PVC was written under an account, and there is none": {under("", world(2, true, server(0, bare, claim(account("B"), false)))), hold(v1beta1.ReasonUnsupportedSpec,
+			"Retained PVC data-demo-0-0 was written under system account B, and a different account would delete every stream. "+
+				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.")},
+		"PVC without an account annotation": {under("A", world(2, true, server(0, bare, claim(nil, false)))), hold(v1beta1.ReasonUnsupportedSpec,
+			"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account would delete every stream. "+
+				"If the account is correct, mark each PVC: kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A. "+
+				"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed.")},
+		"terminating PVC of another account":         {under("A", world(2, true, server(0, bare, claim(account("B"), true)))), Plan{Create: []string{"demo-1"}, Terminating: []string{"demo-0"}}},
+		"account is not checked while servers exist": {under("A", world(2, true, server(0), server(1, bare, claim(account("B"), false)))), Plan{Create: []string{"demo-1"}}},
+		"a server alone has no meta group":           {under("A", world(1, true, server(0, bare, claim(standalone, false)))), Plan{Create: []string{"demo-0"}}},
 
 		"fewer servers without JetStream": {world(2, false, server(0, config(`{}`)), server(1, config(`{}`)), server(2, config(`{}`))), Plan{}},
 
-		"a claim that was kept is too small": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("10Gi")))), hold(v1beta1.ReasonReplacementBlocked,
-			"claim data-demo-1-0, which was kept, is of 10Gi, and spec.jetstream.volumeClaimTemplate asks for 100Gi: give the claim that much "+
-				"(spec.resources.requests.storage), where its StorageClass lets it grow, or delete the claim, if other servers have copies of all that is on it")},
-		"all that were kept are": {asksFor100Gi(world(1, true, server(0, bare, claim(standalone, false), of("10Gi")))), hold(v1beta1.ReasonReplacementBlocked,
-			"claim data-demo-0-0, which was kept, is of 10Gi, and spec.jetstream.volumeClaimTemplate asks for 100Gi: give the claim that much "+
-				"(spec.resources.requests.storage), where its StorageClass lets it grow, or have the template ask for what it has")},
-		"one that is too small goes":    {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, true), of("10Gi")))), Plan{Terminating: []string{"demo-1"}}},
-		"one that was kept is as large": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("0.1Ti")))), Plan{Create: []string{"demo-1"}}},
-		"another claim template": {world(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })), hold(v1beta1.ReasonReplacementBlocked,
-			"spec.jetstream.volumeClaimTemplate differs from what demo-1 was made with: other disks need their copies of streams moved off first, which this version does not do; set the template back")},
-		"another claim template before anything has run": {world(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
+		"one retained PVC is too small": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("10Gi")))), hold(v1beta1.ReasonReplacementBlocked,
+			"Retained PVC data-demo-1-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
+				"(spec.resources.requests.storage) if its StorageClass allows it, or delete the PVC if other servers have replicas of all its data.")},
+		"all retained PVCs are too small": {asksFor100Gi(world(1, true, server(0, bare, claim(standalone, false), of("10Gi")))), hold(v1beta1.ReasonReplacementBlocked,
+			"Retained PVC data-demo-0-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
+				"(spec.resources.requests.storage) if its StorageClass allows it, or request its current size in the template.")},
+		"undersized PVC is terminating": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, true), of("10Gi")))), Plan{Terminating: []string{"demo-1"}}},
+		"retained PVC is large enough":  {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("0.1Ti")))), Plan{Create: []string{"demo-1"}}},
+		"another PVC template": {world(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })), hold(v1beta1.ReasonReplacementBlocked,
+			"spec.jetstream.volumeClaimTemplate differs from the template of demo-1. Replacing volumes requires moving stream replicas, which this version does not support. Revert the template.")},
+		"another PVC template before anything has run": {world(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
 			server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), hold(v1beta1.ReasonReplacementBlocked,
-			"spec.jetstream.volumeClaimTemplate differs from what demo-0, demo-1 was made with, on which nothing has run yet: delete the NatsCluster and those claims, and make it anew")},
+			"spec.jetstream.volumeClaimTemplate differs from the template of demo-0, demo-1, where no server has run yet. Delete the NatsCluster and those PVCs, then recreate it.")},
 		"five servers are all named": {world(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)), hold(v1beta1.ReasonScaleDownBlocked,
-			"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 7")},
+			"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 7.")},
 		"many servers are counted": {world(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)), hold(v1beta1.ReasonScaleDownBlocked,
-			"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: with JetStream its copies of streams have to be moved to other servers first, which this version does not do; set spec.replicas to 8")},
+			"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 8.")},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -252,21 +252,21 @@ func TestDecide(t *testing.T) {
 
 func TestVersions(t *testing.T) {
 	for name, tc := range map[string]struct {
-		wanted string
-		runs   [2]string
-		held   string // the version that is in the way
+		wanted  string
+		runs    [2]string
+		blocked string // expected in the message
 	}{
-		"the same":                             {wanted: "2.15.3", runs: [2]string{"2.15.3", "2.15.3"}},
-		"another patch":                        {wanted: "2.15.30", runs: [2]string{"2.15.3", "2.15.3"}},
-		"a minor up":                           {wanted: "2.16.0", runs: [2]string{"2.15.3", "2.15.3"}},
-		"a minor down":                         {wanted: "2.15.3", runs: [2]string{"2.16.0", "2.15.3"}},
-		"two minors up":                        {wanted: "2.17.0", runs: [2]string{"2.15.3", "2.15.3"}, held: "demo-0 runs 2.15.3"},
-		"two minors up for the last of them":   {wanted: "2.17.0", runs: [2]string{"2.16.1", "2.15.3"}, held: "demo-1 runs 2.15.3"},
-		"two minors down":                      {wanted: "2.15.3", runs: [2]string{"2.17.0", "2.16.0"}, held: "demo-0 runs 2.17.0"},
-		"another major":                        {wanted: "3.15.3", runs: [2]string{"2.15.3", "2.15.3"}, held: "demo-0 runs 2.15.3"},
-		"a prerelease of the next":             {wanted: "2.16.0-RC.1", runs: [2]string{"2.15.3", "2.15.3"}},
-		"what cannot be read, under the same":  {wanted: "edge", runs: [2]string{"edge", "edge"}},
-		"what cannot be read, under a version": {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, held: "demo-1 runs edge"},
+		"the same":                           {wanted: "2.15.3", runs: [2]string{"2.15.3", "2.15.3"}},
+		"another patch":                      {wanted: "2.15.30", runs: [2]string{"2.15.3", "2.15.3"}},
+		"a minor up":                         {wanted: "2.16.0", runs: [2]string{"2.15.3", "2.15.3"}},
+		"a minor down":                       {wanted: "2.15.3", runs: [2]string{"2.16.0", "2.15.3"}},
+		"two minors up":                      {wanted: "2.17.0", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
+		"two minors up for the last of them": {wanted: "2.17.0", runs: [2]string{"2.16.1", "2.15.3"}, blocked: "demo-1 runs 2.15.3"},
+		"two minors down":                    {wanted: "2.15.3", runs: [2]string{"2.17.0", "2.16.0"}, blocked: "demo-0 runs 2.17.0"},
+		"another major":                      {wanted: "3.15.3", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
+		"a prerelease of the next":           {wanted: "2.16.0-RC.1", runs: [2]string{"2.15.3", "2.15.3"}},
+		"same unparsable tag":                {wanted: "edge", runs: [2]string{"edge", "edge"}},
+		"unparsable tag to a version":        {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, blocked: "demo-1 runs edge"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1), server(2)})}
@@ -275,45 +275,45 @@ func TestVersions(t *testing.T) {
 				at(version, servers[i].StatefulSet)
 				at(tc.wanted, w.Rendered.Servers[i].StatefulSet)
 			}
-			at("2.9.0", servers[2].StatefulSet) // one beyond the plan does not count
-			w.JetStream = false                 // and is no scale-down to hold
+			at("2.9.0", servers[2].StatefulSet) // a surplus server is ignored
+			w.JetStream = false                 // so that the scale-down is allowed
 			servers[0].ConfigMap, servers[1].ConfigMap, servers[2].ConfigMap = nil, nil, nil
 			hold := Decide(w).Hold
 			switch {
-			case tc.held == "" && hold != nil:
-				t.Errorf("held: %+v", hold)
-			case tc.held != "" && (hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(hold.Message, tc.held)):
-				t.Errorf("%+v, want %s: %s", hold, v1beta1.ReasonUnsupportedSpec, tc.held)
+			case tc.blocked == "" && hold != nil:
+				t.Errorf("blocked: %+v", hold)
+			case tc.blocked != "" && (hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(hold.Message, tc.blocked)):
+				t.Errorf("%+v, want %s: %s", hold, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
 	}
 }
 
-// A template that was written and not started says nothing of who wrote the store.
+// A template that never started does not show which version wrote the data.
 func TestVersionsOfStores(t *testing.T) {
 	for name, tc := range map[string]struct {
 		template, ran string
 		given         []string
 		proved        bool
 		wanted        string
-		held          string // what is in the way
+		blocked       string // expected in the message
 	}{
-		"it runs what it was given":                      {template: "2.16.0", ran: "2.16.0", wanted: "2.15.3"},
-		"it was given a minor less, and has not started": {template: "2.16.0", ran: "2.17.1", wanted: "2.15.3", held: "demo-0 last ran 2.17.1"},
-		"it was given a minor more, and has not started": {template: "2.16.0", ran: "2.15.3", wanted: "2.17.0", held: "demo-0 last ran 2.15.3"},
-		"back to what it ran":                            {template: "2.16.0", ran: "2.17.1", wanted: "2.17.0"},
-		"another patch of what it was given":             {template: "2.16.0", ran: "2.17.1", wanted: "2.16.1"},
-		"it was given a version and another, and nobody saw what it ran": {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.15.3",
-			held: "restarted a server to 2.17"},
-		"a neighbour of all that it was given":     {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.17.3"},
-		"it was given them, and says what it runs": {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, proved: true, wanted: "2.15.3"},
-		"somebody gave it one that it never ran": {template: "2.13.0", ran: "2.15.3", wanted: "2.16.0",
-			held: "demo-0 runs 2.13.0, by its StatefulSet (set that back to 2.15.3 if somebody has changed it): "},
-		"somebody gave it one, and what it ran would not do either": {template: "2.13.0", ran: "2.14.1", wanted: "2.16.0", held: "demo-0 runs 2.13.0: "},
-		"a word, and it says what it runs":                          {template: "latest", ran: "2.15.3", wanted: "2.16.0"},
-		"its StatefulSet is gone":                                   {ran: "2.17.1", wanted: "2.15.3", held: "demo-0 last ran 2.17.1"},
-		"its StatefulSet is gone, and it was never up":              {wanted: "2.15.3"},
-		"its StatefulSet is gone, and it was given one":             {given: []string{"2.17"}, wanted: "2.15.3", held: "restarted a server to 2.17"},
+		"runs its template":                {template: "2.16.0", ran: "2.16.0", wanted: "2.15.3"},
+		"downgrade not started":            {template: "2.16.0", ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
+		"upgrade not started":              {template: "2.16.0", ran: "2.15.3", wanted: "2.17.0", blocked: "demo-0 last ran 2.15.3"},
+		"back to the last running version": {template: "2.16.0", ran: "2.17.1", wanted: "2.17.0"},
+		"patch of the template version":    {template: "2.16.0", ran: "2.17.1", wanted: "2.16.1"},
+		"unconfirmed minor in the journal": {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.15.3",
+			blocked: "restarted a server with 2.17"},
+		"adjacent to every journalled minor":      {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.17.3"},
+		"confirmed version overrides the journal": {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, proved: true, wanted: "2.15.3"},
+		"manually edited image": {template: "2.13.0", ran: "2.15.3", wanted: "2.16.0",
+			blocked: "demo-0 runs 2.13.0 according to its StatefulSet (revert it to 2.15.3 if it was edited manually). "},
+		"manually edited image, last version also incompatible": {template: "2.13.0", ran: "2.14.1", wanted: "2.16.0", blocked: "demo-0 runs 2.13.0. "},
+		"unparsable tag with a reported version":                {template: "latest", ran: "2.15.3", wanted: "2.16.0"},
+		"its StatefulSet is gone":                               {ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
+		"its StatefulSet is gone, and it was never up":          {wanted: "2.15.3"},
+		"no StatefulSet, journalled minor":                      {given: []string{"2.17"}, wanted: "2.15.3", blocked: "restarted a server with 2.17"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			one := server(0, config(`{}`))
@@ -325,16 +325,16 @@ func TestVersionsOfStores(t *testing.T) {
 			at(tc.wanted, w.Rendered.Servers[0].StatefulSet)
 			hold := Decide(w).Hold
 			switch {
-			case tc.held == "" && hold != nil:
-				t.Errorf("held: %+v", hold)
-			case tc.held != "" && (hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(hold.Message, tc.held)):
-				t.Errorf("%+v, want %s: %s", hold, v1beta1.ReasonUnsupportedSpec, tc.held)
+			case tc.blocked == "" && hold != nil:
+				t.Errorf("blocked: %+v", hold)
+			case tc.blocked != "" && (hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(hold.Message, tc.blocked)):
+				t.Errorf("%+v, want %s: %s", hold, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
 	}
 }
 
-// A claim template is the same as one that means the same, and as nothing else.
+// PVC templates are compared semantically.
 func TestClaimTemplates(t *testing.T) {
 	mode := corev1.PersistentVolumeBlock
 	for name, tc := range map[string]struct {
@@ -374,7 +374,7 @@ func TestClaimTemplates(t *testing.T) {
 	}
 }
 
-// What somebody has edited says nothing of what a server runs, and a Pod without its StatefulSet is not made anew.
+// An edited ConfigMap is not trusted, and an orphaned Pod gets no StatefulSet that would restart it.
 func TestWhatPeopleDoToServers(t *testing.T) {
 	edited := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))})}
 	if hold := Decide(edited).Hold; hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec {
@@ -400,12 +400,12 @@ func TestWhatPeopleDoToServers(t *testing.T) {
 	}
 
 	shrunk := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)})}
-	if hold := Decide(shrunk).Hold; hold == nil || !strings.Contains(hold.Message, "set spec.replicas to 3") {
+	if hold := Decide(shrunk).Hold; hold == nil || !strings.Contains(hold.Message, "Set spec.replicas to 3") {
 		t.Errorf("two are wanted, and demo-0 and demo-2 exist: %+v", hold)
 	}
 }
 
-// A StatefulSet that was made before claims carried the system account keeps its claim template.
+// A StatefulSet that predates the system account annotation keeps its PVC template.
 func TestAsMade(t *testing.T) {
 	marked := func(name string) *appsv1.StatefulSet {
 		made := set("d1")

@@ -1,18 +1,17 @@
-// Package workload brings the objects of a NatsCluster into being: the Services, the PodDisruptionBudget and
-// the NetworkPolicy that its servers share, and each server's ConfigMap and StatefulSet where they are missing
-// (nats-operator v1 design, 4.1 Workload). It never changes a server that exists: that restarts it, and is the
-// business of package rollout.
+// Package workload applies a NatsCluster's shared objects and creates missing servers. It never changes an existing
+// server; packages reload and rollout do that.
 //
-// It also refuses, before anything is written, what cannot be carried out without losing data: a server that
-// ran alone and would join others, or the reverse; fewer servers with JetStream; other disks; a version that is more than a
-// minor away from what some server runs, last ran, or may have run since.
+// Before anything is written, it blocks changes that could lose data: switching between standalone and clustered mode,
+// scaling down with JetStream, changing volumes, and skipping a minor version.
 //
-// Why it holds. Every action is an idempotent write towards the rendered objects, so a crash between any two of
-// them leaves a state that the next pass completes. A create is a create: with a stale cache, or a second
-// leader at work, it finds the object there and fails; what was begun is completed in the state that was seen, or not at
-// all. An object that was not seen because it lost its labels gets them back and nothing else, and a server whose Pod runs
-// without its StatefulSet is the rollout's, since a new one would restart the Pod. The refusals rest on facts that only
-// become true by our own creation of a server (its claim, its configuration); a cache that does not show them
-// yet also does not show the server, and then the create fails on the StatefulSet that is there. Facts that
-// cannot be read are Unknown, and then nothing is created.
+// # Safety
+//
+// Crash: every write is idempotent, and the next reconcile completes a partial creation.
+//
+// Stale cache or two leaders: a create fails if the object exists, and completing a creation has a resourceVersion
+// precondition. An object that lost its labels only gets them back. An orphaned Pod that a new StatefulSet would
+// restart is left to the rollout.
+//
+// The checks depend on PVCs and ConfigMaps that appear when the controller creates a server. A cache that lacks them
+// also lacks the server, so the create fails on the existing StatefulSet. Nothing is created while state is unknown.
 package workload

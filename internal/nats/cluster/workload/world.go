@@ -9,31 +9,31 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// World is what the decision rests on.
+// Input is the observed state that Decide uses.
 type World struct {
-	// Rendered are the objects that the spec asks for.
+	// Rendered holds the desired objects.
 	Rendered render.Output
-	// JetStream is whether the spec turns JetStream on.
+	// JetStream is true if the spec enables JetStream.
 	JetStream bool
-	// CertificateMissing holds every creation back: a server without its certificate would not start.
+	// CertificateMissing blocks creating servers, which could not start without their certificate.
 	CertificateMissing bool
-	// Unfinished are servers whose creation was cut short before it was on record.
+	// Unfinished marks the servers whose creation was interrupted.
 	Unfinished map[string]bool
-	// Edited are the servers whose configuration somebody has changed: it does not say what they run.
+	// Edited marks the servers whose ConfigMap was edited manually and may not match the running process.
 	Edited map[string]bool
-	// Ran is the version that each server last reported, however long ago; servers that never have are absent or empty.
+	// LastVersion is the version that each server last reported, or "" if it never did.
 	Ran map[string]string
-	// Given are the minor versions that servers were given since all of them were last whole. Proved are the servers that say
-	// themselves that they run what their template has, so that it is known who wrote their store last.
+	// RolloutMinors lists the minor versions used during the current rollout. VersionConfirmed marks the ready servers
+	// that report the version in their template.
 	Given  []string
 	Proved map[string]bool
-	// Routes is the Secret with the certificate of the routes that the spec asks for; empty for routes without TLS.
+	// Routes is the desired route certificate Secret, or "" if route TLS is disabled.
 	Routes string
-	// Servers are the servers' objects.
+	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
 }
 
-// A store is what a server's JetStream directory was written by.
+// storeMode is the mode of the server that wrote a JetStream directory.
 type store int
 
 const (
@@ -42,8 +42,7 @@ const (
 	storeClustered
 )
 
-// storeOf tells from the claim, which outlives everything else, or else from the configuration that the server
-// runs.
+// storeOf returns the mode recorded on the PVC or, without a PVC, the mode in the server's configuration.
 func (w World) storeOf(server observe.Server) store {
 	if server.Claim != nil {
 		if server.Claim.Annotations[v1beta1.AnnotationStandalone] != "" {
@@ -61,13 +60,13 @@ func (w World) storeOf(server observe.Server) store {
 	return storeClustered
 }
 
-// A shape is what of a server's configuration says how its store is used.
+// modeConfig holds the configuration blocks that determine the store mode.
 type shape struct {
 	JetStream *json.RawMessage `json:"jetstream"`
 	Cluster   *json.RawMessage `json:"cluster"`
 }
 
-// running is the shape that the server was last written for. A configuration that somebody has edited says nothing.
+// running parses the server's ConfigMap. It returns false if that is missing, invalid or manually edited.
 func (w World) running(server observe.Server) (shape, bool) {
 	var config shape
 	if server.ConfigMap == nil || w.Edited[server.Name] {

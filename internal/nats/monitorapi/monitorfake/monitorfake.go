@@ -1,6 +1,5 @@
-// Package monitorfake answers for nats-servers that are at rest: every group has a leader and every member is current. Its
-// replies have the fields and the size of what nats-server 2.15.3 sent, so that reading them costs what it does in
-// earnest.
+// Package monitorfake fakes the monitoring ports of a healthy NATS cluster. Its replies match those of nats-server
+// 2.15.3 in fields and size, so benchmarks measure realistic decoding costs.
 package monitorfake
 
 import (
@@ -16,7 +15,7 @@ import (
 	"sync"
 )
 
-// Cluster is one NATS cluster. A single server stands alone.
+// Cluster is a fake NATS cluster. With one server it is standalone.
 type Cluster struct {
 	// Servers of the cluster; the first leads the meta group.
 	Servers []Server
@@ -25,21 +24,21 @@ type Cluster struct {
 
 // Server is one nats-server.
 type Server struct {
-	// Name is its server_name, and URL where its monitoring port answers, for instance "http://10.0.0.7:8222".
+	// Name is the server_name. URL is the monitoring address, such as "http://10.0.0.7:8222".
 	Name, URL string
 	// Version is the version it reports, and ConfigRevision its server_metadata config_revision.
 	Version, ConfigRevision string
 }
 
-// Stream is one stream with consumers of as many copies. Copies are spread over the servers in turn.
+// Stream is a fake stream. Its replicas are placed round-robin, and its consumers use the same servers.
 type Stream struct {
 	Account, Name string
 	Replicas      int
 	Consumers     int
 }
 
-// Transport carries requests to the servers it was given, and fails those to any other host. As a handler it stands behind
-// all of their ports. The zero value is ready.
+// Transport serves the registered servers as an http.RoundTripper or http.Handler and fails requests to other hosts.
+// The zero value is ready to use.
 type Transport struct {
 	mu       sync.Mutex
 	servers  map[string]*server // by host and port
@@ -51,19 +50,19 @@ var (
 	_ http.Handler      = &Transport{}
 )
 
-// server is what one server answers.
+// server holds one server's precomputed replies.
 type server struct {
 	varz     []byte
 	jsz      map[string]any
 	accounts []json.RawMessage // sorted by name
 }
 
-// Serve adds the servers of the cluster, in place of those with the same URL.
+// Serve registers the cluster's servers, replacing any with the same URL.
 func (t *Transport) Serve(c Cluster) error {
 	for i, of := range c.Servers {
 		answers, err := c.answers(i)
 		if err != nil {
-			return fmt.Errorf("make the replies of %s: %w", of.Name, err)
+			return fmt.Errorf("build the replies of %s: %w", of.Name, err)
 		}
 		t.mu.Lock()
 		if t.servers == nil {
@@ -75,7 +74,7 @@ func (t *Transport) Serve(c Cluster) error {
 	return nil
 }
 
-// Requests is how many requests were sent so far.
+// Requests returns the number of requests received.
 func (t *Transport) Requests() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,7 +110,7 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// ServeHTTP answers what a server would that is reached at the request's host, over a real connection.
+// ServeHTTP replies as the server registered for the request's host.
 func (t *Transport) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	asked := request.Clone(request.Context())
 	asked.URL.Host = request.Host
@@ -122,10 +121,10 @@ func (t *Transport) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	defer func() { _ = answer.Body.Close() }()
 	maps.Copy(w.Header(), answer.Header)
-	_, _ = io.Copy(w, answer.Body) // a client that went away needs no answer
+	_, _ = io.Copy(w, answer.Body) // fails only if the client disconnected
 }
 
-// page cuts the accounts as nats-server does.
+// page paginates the accounts as nats-server does.
 func (s *server) page(request *http.Request) ([]byte, error) {
 	query := request.URL.Query()
 	offset, err := strconv.Atoi(query.Get("offset"))
@@ -142,7 +141,7 @@ func (s *server) page(request *http.Request) ([]byte, error) {
 	return json.MarshalIndent(reply, "", "  ")
 }
 
-// answers makes what server number at says.
+// answers builds the replies of the server with index at.
 func (c Cluster) answers(at int) (*server, error) {
 	of := c.Servers[at]
 	id := "N" + strings.ToUpper(of.Name)
@@ -172,7 +171,7 @@ func (c Cluster) answers(at int) (*server, error) {
 	return s, nil
 }
 
-// copies are the servers that hold the stream, its leader first.
+// placement returns the indexes of the stream's servers, the leader first.
 func (c Cluster) copies(stream, replicas int) []int {
 	copies := make([]int, replicas)
 	for i := range copies {

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
-// cluster is so many servers, and so many accounts with a stream in each.
+// cluster returns size servers and one stream in each of the accounts.
 func cluster(size, replicas, accounts int) (c monitorfake.Cluster, targets []settled.Target) {
 	for i := range size {
 		name := fmt.Sprintf("demo-%d", i)
@@ -27,11 +27,11 @@ func cluster(size, replicas, accounts int) (c monitorfake.Cluster, targets []set
 
 func TestClustersAreAtRest(t *testing.T) {
 	for name, tc := range map[string]struct{ size, replicas, accounts, groups, pages int }{
-		"standalone":             {size: 1, replicas: 1, accounts: 2, groups: 2 * 2, pages: 1},
-		"three, copies on all":   {size: 3, replicas: 3, accounts: 2, groups: 1 + 2*2, pages: 1},
-		"five, copies on two":    {size: 5, replicas: 2, accounts: 2, groups: 1 + 2*2, pages: 1},
-		"three, a copy on one":   {size: 3, replicas: 1, accounts: 2, groups: 1 + 2*2, pages: 1},
-		"more than a page holds": {size: 3, replicas: 1, accounts: 1025, groups: 1 + 2*1025, pages: 2},
+		"standalone":              {size: 1, replicas: 1, accounts: 2, groups: 2 * 2, pages: 1},
+		"three, replicas on all":  {size: 3, replicas: 3, accounts: 2, groups: 1 + 2*2, pages: 1},
+		"five, replicas on two":   {size: 5, replicas: 2, accounts: 2, groups: 1 + 2*2, pages: 1},
+		"three, a replica on one": {size: 3, replicas: 1, accounts: 2, groups: 1 + 2*2, pages: 1},
+		"more than a page holds":  {size: 3, replicas: 1, accounts: 1025, groups: 1 + 2*1025, pages: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, targets := cluster(tc.size, tc.replicas, tc.accounts)
@@ -74,7 +74,7 @@ func TestOtherHostsAreSilent(t *testing.T) {
 	}
 }
 
-// Over a connection a server answers at the port that it listens on, and no other does.
+// As an http.Handler, the fake selects the server by the request's host and port.
 func TestServesTheServerThatIsAsked(t *testing.T) {
 	transport := &monitorfake.Transport{}
 	listening := httptest.NewServer(transport)

@@ -10,7 +10,7 @@ import (
 // object is a JSON object.
 type object = map[string]any
 
-// started is the one moment that all replies speak of: a cluster at rest answers the same every time.
+// started is used for every timestamp, so that replies are deterministic.
 const started = "2026-11-01T08:00:00.123456789Z"
 
 func sortedBy[V any](m map[string]V) iter.Seq2[string, V] {
@@ -102,7 +102,7 @@ func (c Cluster) consumer(s Stream, name string, at int, copies []int) object {
 	return reply
 }
 
-// group is what server number at says of a group whose first member leads.
+// group returns a Raft group as seen by the server with index at. The first member leads.
 func (c Cluster) group(kind string, at int, copies []int) object {
 	leader := c.Servers[copies[0]].Name
 	if len(c.Servers) == 1 {
@@ -117,7 +117,7 @@ func (c Cluster) group(kind string, at int, copies []int) object {
 	}
 }
 
-// peers lists the other members. As in earnest, a follower calls all but the leader, which comes first, not current.
+// peers lists the other members. As in nats-server, a follower reports only the leader as current.
 func (c Cluster) peers(members []int, at int) []any {
 	var peers []any
 	for i, member := range members {

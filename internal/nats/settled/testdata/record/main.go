@@ -1,7 +1,7 @@
-// Record writes what real nats-servers answer in the states that the tests of package settled judge, one file per state,
-// server and path. It is run by hand when a new nats-server is to be judged:
+// Record captures replies from real nats-servers as test fixtures for package settled, one file per state, server and
+// endpoint. Run it manually for a new nats-server version:
 //
-//	HOLDFAST_NATS_SERVER=… go run ./internal/nats/settled/testdata/record internal/nats/settled/testdata
+//	HOLDFAST_NATS_SERVER=... go run ./internal/nats/settled/testdata/record internal/nats/settled/testdata
 package main
 
 import (
@@ -53,7 +53,7 @@ func run(ctx context.Context, into string) error {
 	return r.states(ctx)
 }
 
-// states walks the servers through the states, in an order in which each follows from the one before.
+// states drives the servers through each recorded state.
 func (r *recorder) states(ctx context.Context) error {
 	last := r.servers[2:]
 	for _, step := range []struct {
@@ -109,7 +109,7 @@ func (r *recorder) each(servers []*realnats.Server, do func(*realnats.Server) er
 	}
 }
 
-// fill makes a stream of three copies and one of a single copy in two accounts, each with consumers.
+// fill creates an R3 and an R1 stream, each with consumers, in two accounts.
 func (r *recorder) fill(ctx context.Context) error {
 	return r.inAccounts(func(js jetstream.JetStream) error {
 		for name, replicas := range map[string]int{"ORDERS": 3, "NOTES": 1} {
@@ -128,7 +128,7 @@ func (r *recorder) fill(ctx context.Context) error {
 	})
 }
 
-// publish puts messages into the streams of three copies.
+// publish writes messages to the R3 streams.
 func (r *recorder) publish(ctx context.Context, messages int) error {
 	return r.inAccounts(func(js jetstream.JetStream) error {
 		for range messages {
