@@ -1,3 +1,7 @@
+// Package monitorapi reads /varz and /jsz from the unauthenticated HTTP monitoring port of a nats-server.
+//
+// The types contain only the nats-server 2.15 fields that Holdfast uses, and unknown fields are ignored. Each call
+// sends one request, without retries or caching. A late, oversized, malformed or non-200 reply is an error.
 package monitorapi
 
 import (
@@ -22,14 +26,14 @@ const (
 	// maxReply bounds the memory one reply may take. A server with 20,000 streams of three consumers each stays below.
 	maxReply = 128 << 20
 	// idleTimeout keeps a connection open within one observation. By the next one the Pod's IP may have changed.
-	idleFor = 5 * time.Second
+	idleTimeout = 5 * time.Second
 )
 
 // ErrTooLarge is what a reply beyond 128 MiB reads as.
 var ErrTooLarge = errors.New("the reply is too large to be read")
 
 // direct ignores any proxy in the environment.
-var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: idleFor}}
+var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: idleTimeout}}
 
 // Client queries nats-server monitoring ports over HTTP. The zero value is ready to use.
 type Client struct {
@@ -96,8 +100,8 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
 		// The start of the body has the server's error message.
-		said, _ := io.ReadAll(io.LimitReader(response.Body, 200))
-		return fmt.Errorf("query nats-server at %s: %s returned %s: %q", base, path, response.Status, said)
+		message, _ := io.ReadAll(io.LimitReader(response.Body, 200))
+		return fmt.Errorf("query nats-server at %s: %s returned %s: %q", base, path, response.Status, message)
 	}
 	body := &bounded{from: response.Body, left: cmp.Or(c.maxReply, maxReply)}
 	if err := json.NewDecoder(body).Decode(reply); err != nil {

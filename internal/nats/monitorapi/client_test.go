@@ -76,7 +76,7 @@ func TestReplyOfExactlyTheLargestSizeIsRead(t *testing.T) {
 	}
 }
 
-func TestServerThatHangsIsGivenUp(t *testing.T) {
+func TestHangingServerTimesOut(t *testing.T) {
 	hung := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-hung }))
 	t.Cleanup(server.Close)
@@ -117,7 +117,7 @@ func TestWantedReplicas(t *testing.T) {
 	}
 }
 
-func TestOnDiskAlone(t *testing.T) {
+func TestIsUnreplicatedFile(t *testing.T) {
 	for name, tc := range map[string]struct {
 		config *StreamConfig
 		want   bool
@@ -129,7 +129,7 @@ func TestOnDiskAlone(t *testing.T) {
 		"unknown configuration":  {nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := (Stream{Config: tc.config}).OnDiskAlone(); got != tc.want {
+			if got := (Stream{Config: tc.config}).IsUnreplicatedFile(); got != tc.want {
 				t.Errorf("got %t", got)
 			}
 		})

@@ -22,7 +22,7 @@ type Varz struct {
 	// Metadata is server_metadata of the loaded configuration.
 	Metadata map[string]string `json:"metadata,omitempty"`
 	// CertificateNotAfter is the expiry time of the client listener's certificate, or zero without TLS.
-	CertificateEnds time.Time `json:"tls_cert_not_after,omitzero"`
+	CertificateNotAfter time.Time `json:"tls_cert_not_after,omitzero"`
 	// Cluster describes the route listener.
 	Cluster ClusterVarz `json:"cluster"`
 }
@@ -30,7 +30,7 @@ type Varz struct {
 // ClusterVarz is the route listener section of /varz.
 type ClusterVarz struct {
 	// CertificateNotAfter is the expiry time of the route certificate, or zero without TLS.
-	CertificateEnds time.Time `json:"tls_cert_not_after,omitzero"`
+	CertificateNotAfter time.Time `json:"tls_cert_not_after,omitzero"`
 }
 
 // Jsz is one page of /jsz, a server's view of JetStream.
@@ -136,7 +136,7 @@ const storageMemory = "memory"
 
 // IsUnreplicatedFile reports whether the stream uses file storage and has one replica, or its configuration is unknown.
 // An empty stream counts too, because it still has consumers and sequence numbers.
-func (s Stream) OnDiskAlone() bool {
+func (s Stream) IsUnreplicatedFile() bool {
 	return s.WantedReplicas() <= 1 && (s.Config == nil || s.Config.Storage != storageMemory)
 }
 

@@ -16,18 +16,18 @@ import (
 )
 
 // storedReplies is a MonitorAPI that decodes replies from memory.
-type kept map[string]struct{ varz, jsz []byte }
+type storedReplies map[string]struct{ varz, jsz []byte }
 
-func (k kept) Varz(_ context.Context, base string) (reply monitorapi.Varz, err error) {
+func (k storedReplies) Varz(_ context.Context, base string) (reply monitorapi.Varz, err error) {
 	return reply, json.Unmarshal(k[base].varz, &reply)
 }
 
-func (k kept) Jsz(_ context.Context, base string, _, _ int) (reply monitorapi.Jsz, err error) {
+func (k storedReplies) Jsz(_ context.Context, base string, _, _ int) (reply monitorapi.Jsz, err error) {
 	return reply, json.Unmarshal(k[base].jsz, &reply)
 }
 
 // large returns the replies of 100 servers with 10,000 R3 streams, each with a consumer, in ten accounts.
-func large(b *testing.B) (replies kept, targets []Target, size int) {
+func large(b *testing.B) (replies storedReplies, targets []Target, size int) {
 	b.Helper()
 	var cluster monitorfake.Cluster
 	for i := range 100 {
@@ -45,7 +45,7 @@ func large(b *testing.B) (replies kept, targets []Target, size int) {
 	if err := transport.Serve(cluster); err != nil {
 		b.Fatal(err)
 	}
-	replies = kept{}
+	replies = storedReplies{}
 	for _, target := range targets {
 		reply := replies[target.At]
 		reply.varz, reply.jsz = fetch(b, transport, target.At+"/varz"), fetch(b, transport, target.At+"/jsz?offset=0&limit=1024")
@@ -99,7 +99,7 @@ func BenchmarkVerdict(b *testing.B) {
 	}
 }
 
-func (k kept) decode(b *testing.B, targets []Target) {
+func (k storedReplies) decode(b *testing.B, targets []Target) {
 	b.Helper()
 	for _, target := range targets {
 		if _, err := k.Varz(b.Context(), target.At); err != nil {
@@ -112,12 +112,12 @@ func (k kept) decode(b *testing.B, targets []Target) {
 }
 
 // judge decodes the replies sequentially and evaluates them.
-func (k kept) judge(b *testing.B, targets []Target) {
+func (k storedReplies) judge(b *testing.B, targets []Target) {
 	b.Helper()
 	r := reader{api: k, jetstream: true, page: accountsPerPage}
 	o := Observation{JetStream: true}
 	for _, target := range targets {
-		o.Servers = append(o.Servers, r.look(b.Context(), target))
+		o.Servers = append(o.Servers, r.observeServer(b.Context(), target))
 	}
 	if v := Judge(o); !v.Settled {
 		b.Fatalf("%s: %s", v.Reason, v.Message)

@@ -24,7 +24,7 @@ type Verdict struct {
 	// Silent names the servers that did not answer, in the order of the targets.
 	Silent []string
 	// Cause is a message suffix with the first non-empty Server.Cause and that server's name.
-	Lasting string
+	Cause string
 	// Down names the servers that answer and on which JetStream is not up, in the order of the targets.
 	Down []string
 	// Groups lists the unhealthy Raft groups, sorted by severity, kind and name.
@@ -54,7 +54,7 @@ var severity = []string{v1beta1.ReasonGroupsLeaderless, v1beta1.ReasonMembersOff
 // Judge evaluates whether the observed cluster is Settled.
 func Judge(o Observation) Verdict {
 	v := Verdict{Servers: make(map[string]ServerFacts, len(o.Servers))}
-	answers := v.hear(o.Servers)
+	answers := v.collectAnswers(o.Servers)
 	if len(answers) == 0 {
 		v.Reason, v.Message = v1beta1.ReasonObservationFailed, "no server answers"
 		return v
@@ -82,7 +82,7 @@ func Judge(o Observation) Verdict {
 }
 
 // collectAnswers fills Servers, Silent and Cause, and returns the servers that responded.
-func (v *Verdict) hear(servers []Server) []answering {
+func (v *Verdict) collectAnswers(servers []Server) []answering {
 	answers := make([]answering, 0, len(servers))
 	for _, server := range servers {
 		answer, ok := server.Answer.Get()
@@ -92,8 +92,8 @@ func (v *Verdict) hear(servers []Server) []answering {
 			continue
 		}
 		v.Silent = append(v.Silent, server.Name)
-		if server.Lasting != "" && v.Lasting == "" {
-			v.Lasting = "; " + server.Name + ": " + server.Lasting
+		if server.Cause != "" && v.Cause == "" {
+			v.Cause = "; " + server.Name + ": " + server.Cause
 		}
 	}
 	return answers
@@ -106,8 +106,8 @@ func NotObserved(why string) Verdict {
 
 // SettledExcept reports whether the cluster is Settled when the health of exempt servers is ignored. A leaderless group
 // or a failed observation always yields false.
-func (v *Verdict) SettledApart(forgiven func(server string) bool) bool {
-	other := func(server string) bool { return !forgiven(server) }
+func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
+	other := func(server string) bool { return !exempt(server) }
 	if !v.Known || slices.ContainsFunc(v.Silent, other) || slices.ContainsFunc(v.Down, other) {
 		return false
 	}
@@ -118,7 +118,7 @@ func (v *Verdict) SettledApart(forgiven func(server string) bool) bool {
 
 // MissingRoutes returns a message for each responding server with too few routes, ignoring the server named except.
 // Without JetStream this is the only sign of a partition.
-func (v *Verdict) Apart(except string) []string {
+func (v *Verdict) MissingRoutes(except string) []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(v.Servers)) {
 		if name != except {
@@ -156,26 +156,26 @@ func (v *Verdict) conclude(order roster, settled string) {
 // worst returns the most severe problem, or empty strings if there is none.
 func (v *Verdict) worst(order roster) (reason, message string) {
 	if len(v.Silent) == 1 {
-		return v1beta1.ReasonServersSilent, v.Silent[0] + " does not answer" + v.Lasting
+		return v1beta1.ReasonServersSilent, v.Silent[0] + " does not answer" + v.Cause
 	}
 	if len(v.Silent) > 0 {
-		return v1beta1.ReasonServersSilent, msgfmt.Names(v.Silent) + " do not answer" + v.Lasting
+		return v1beta1.ReasonServersSilent, msgfmt.Names(v.Silent) + " do not answer" + v.Cause
 	}
 	if len(v.Groups) > 0 && v.Groups[0].Reason == v1beta1.ReasonGroupsLeaderless {
-		return v1beta1.ReasonGroupsLeaderless, v.sentence(order)
+		return v1beta1.ReasonGroupsLeaderless, v.summarizeGroups(order)
 	}
 	if len(v.Down) > 0 {
 		// To its groups, a server without JetStream is offline.
 		return v1beta1.ReasonMembersOffline, "JetStream is not up on " + msgfmt.Names(v.Down)
 	}
 	if len(v.Groups) > 0 {
-		return v.Groups[0].Reason, v.sentence(order)
+		return v.Groups[0].Reason, v.summarizeGroups(order)
 	}
 	return "", ""
 }
 
 // summarizeGroups describes the groups that share the most severe reason.
-func (v *Verdict) sentence(order roster) string {
+func (v *Verdict) summarizeGroups(order roster) string {
 	reason := v.Groups[0].Reason
 	count := 0
 	servers := map[string]bool{}
@@ -253,7 +253,7 @@ func merge(answers []answering) []merged {
 				groups = append(groups, merged{Report: report})
 			}
 			group := &groups[i]
-			group.holders = append(group.holders, holder{answer.name, report.Last})
+			group.holders = append(group.holders, holder{answer.name, report.LastSeq})
 			if report.claimedBy(answer.name) {
 				group.Report, group.leader = report, answer.name
 				group.claims++
@@ -266,7 +266,7 @@ func merge(answers []answering) []merged {
 // claimedBy reports whether the reporting server, name, leads the group. A starting server reports itself as leader
 // before it runs a Raft node, which is correct only for a single replica.
 func (r Report) claimedBy(name string) bool {
-	return r.Leader == name && (r.Raft || r.Copies == 1)
+	return r.Leader == name && (r.Raft || r.Replicas == 1)
 }
 
 // judgeGroups fills Groups, MetaLeader and OutsideMeta.
@@ -322,12 +322,12 @@ func (g merged) judge(answers []answering) (reason string, servers []string) {
 		}
 		if member.Offline {
 			offline = append(offline, member.Name)
-		} else if !member.Current || g.lacks(member.Name, answers) {
+		} else if !member.Current || g.missesMessages(member.Name, answers) {
 			behind = append(behind, member.Name)
 		}
 	}
-	if len(g.Members) == 0 && g.Copies > 1 {
-		behind = g.others(answers)
+	if len(g.Members) == 0 && g.Replicas > 1 {
+		behind = g.candidates(answers)
 	}
 	if len(offline) > 0 {
 		return v1beta1.ReasonMembersOffline, offline
@@ -340,7 +340,7 @@ func (g merged) judge(answers []answering) (reason string, servers []string) {
 
 // candidates returns every server but the leader. It is used for a scaled-up group whose new members are not listed
 // yet.
-func (g merged) others(answers []answering) []string {
+func (g merged) candidates(answers []answering) []string {
 	var names []string
 	for _, answer := range answers {
 		if answer.name != g.leader {
@@ -353,13 +353,13 @@ func (g merged) others(answers []answering) []string {
 // missesMessages reports whether a responding server's replica ends before the leader's. A new member copies existing
 // messages outside Raft, and the leader lists it as current meanwhile. Empty streams are exempt, because the leader of
 // an empty mirror advances its sequence alone.
-func (g merged) lacks(name string, answers []answering) bool {
-	if g.Last == 0 || g.Empty {
+func (g merged) missesMessages(name string, answers []answering) bool {
+	if g.LastSeq == 0 || g.Empty {
 		return false
 	}
 	for _, holder := range g.holders {
 		if holder.name == name {
-			return holder.last < g.Last
+			return holder.last < g.LastSeq
 		}
 	}
 	return slices.ContainsFunc(answers, func(a answering) bool { return a.name == name })

@@ -17,18 +17,18 @@ var (
 )
 
 // groupReport returns one member's report of an R3 group.
-func says(group Group, leader string, members ...Member) Report {
-	return Report{Group: group, AccountName: "shop", Copies: 3, Raft: true, Leader: leader, Members: members}
+func groupReport(group Group, leader string, members ...Member) Report {
+	return Report{Group: group, AccountName: "shop", Replicas: 3, Raft: true, Leader: leader, Members: members}
 }
 
 // singleReport returns the report of an R1 group.
-func alone(group Group, leader string) Report {
-	return Report{Group: group, AccountName: "shop", Copies: 1, Leader: leader}
+func singleReport(group Group, leader string) Report {
+	return Report{Group: group, AccountName: "shop", Replicas: 1, Leader: leader}
 }
 
 // withLastSeq sets the replica's last sequence.
-func (r Report) with(last uint64) Report {
-	r.Last = last
+func (r Report) withLastSeq(last uint64) Report {
+	r.LastSeq = last
 	return r
 }
 
@@ -47,12 +47,14 @@ func down(name string) Server {
 func silent(name string) Server { return Server{Name: name} }
 
 // follows returns a follower's report. Its member list is unreliable and must be ignored.
-func follows(group Group, leader string) Report { return says(group, leader, behind("a"), behind("c")) }
+func follows(group Group, leader string) Report {
+	return groupReport(group, leader, behind("a"), behind("c"))
+}
 
 // three returns servers a, b and c with additional reports. a is the meta leader.
 func three(a, b, c []Report) []Server {
 	return []Server{
-		up("a", append([]Report{says(metaGroup, "a", good("b"), good("c"))}, a...)...),
+		up("a", append([]Report{groupReport(metaGroup, "a", good("b"), good("c"))}, a...)...),
 		up("b", append([]Report{follows(metaGroup, "a")}, b...)...),
 		up("c", append([]Report{follows(metaGroup, "a")}, c...)...),
 	}
@@ -68,7 +70,7 @@ func TestJudge(t *testing.T) {
 		notKnown    bool
 	}{
 		"all groups current": {
-			servers: three([]Report{follows(ordersStream, "b")}, []Report{says(ordersStream, "b", good("a"), good("c"))}, []Report{follows(ordersStream, "b")}),
+			servers: three([]Report{follows(ordersStream, "b")}, []Report{groupReport(ordersStream, "b", good("a"), good("c"))}, []Report{follows(ordersStream, "b")}),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"no server answers": {
@@ -80,74 +82,74 @@ func TestJudge(t *testing.T) {
 			want:     Verdict{Reason: v1beta1.ReasonObservationFailed, Message: "no server answers"},
 		},
 		"one silent server, healthy groups": {
-			servers: []Server{up("a", says(metaGroup, "a", good("b"), good("c"))), silent("b"), up("c", follows(metaGroup, "a"))},
+			servers: []Server{up("a", groupReport(metaGroup, "a", good("b"), good("c"))), silent("b"), up("c", follows(metaGroup, "a"))},
 			want:    Verdict{Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}, MetaLeader: "a"},
 		},
 		"silent server with a persistent cause": {
-			servers: []Server{up("a", says(metaGroup, "a")), silent("b"), {Name: "c", Lasting: "too much"}, {Name: "d", Lasting: "that too"}},
+			servers: []Server{up("a", groupReport(metaGroup, "a")), silent("b"), {Name: "c", Cause: "too much"}, {Name: "d", Cause: "that too"}},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d do not answer; c: too much",
-				Silent: []string{"b", "c", "d"}, Lasting: "; c: too much", MetaLeader: "a",
+				Silent: []string{"b", "c", "d"}, Cause: "; c: too much", MetaLeader: "a",
 			},
 		},
 		"silence is worse than a group without a leader": {
-			servers: []Server{silent("c"), up("a", says(metaGroup, "")), silent("b")},
+			servers: []Server{silent("c"), up("a", groupReport(metaGroup, "")), silent("b")},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "c, b do not answer", Silent: []string{"c", "b"},
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
 		"as many are silent as a message names": {
-			servers: []Server{up("a", says(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f")},
+			servers: []Server{up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f")},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d, e, f do not answer",
 				Silent: []string{"b", "c", "d", "e", "f"}, MetaLeader: "a",
 			},
 		},
 		"many are silent": {
-			servers: []Server{up("a", says(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"), silent("g")},
+			servers: []Server{up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"), silent("g")},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d, e, f and 1 more do not answer",
 				Silent: []string{"b", "c", "d", "e", "f", "g"}, MetaLeader: "a",
 			},
 		},
 		"no server leads the meta group": {
-			servers: []Server{up("a", says(metaGroup, "")), up("b", says(metaGroup, "")), up("c", says(metaGroup, ""))},
+			servers: []Server{up("a", groupReport(metaGroup, "")), up("b", groupReport(metaGroup, "")), up("c", groupReport(metaGroup, ""))},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: all}},
 			},
 		},
 		"all name a meta leader that is no target": {
-			servers: []Server{up("a", says(metaGroup, "x")), up("b", says(metaGroup, "x")), up("c", says(metaGroup, "x"))},
+			servers: []Server{up("a", groupReport(metaGroup, "x")), up("b", groupReport(metaGroup, "x")), up("c", groupReport(metaGroup, "x"))},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: all}},
 			},
 		},
 		"two servers claim the meta group": {
-			servers: []Server{up("a", says(metaGroup, "a", good("b"))), up("b", says(metaGroup, "b", good("a")))},
+			servers: []Server{up("a", groupReport(metaGroup, "a", good("b"))), up("b", groupReport(metaGroup, "b", good("a")))},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a", "b"}}},
 			},
 		},
 		"followers name a leader that does not say so": {
-			servers: three([]Report{says(ordersStream, "b", good("b"))}, []Report{says(ordersStream, "a", good("a"))}, nil),
+			servers: three([]Report{groupReport(ordersStream, "b", good("b"))}, []Report{groupReport(ordersStream, "a", good("a"))}, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a", "b"}}},
 			},
 		},
 		"a starting server names itself without a Raft node": {
-			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Copies: 3, Leader: "a"}}, nil, nil),
+			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Replicas: 3, Leader: "a"}}, nil, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
 		"a starting server's claim does not displace the leader": {
-			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Copies: 3, Leader: "a"}}, []Report{says(ordersStream, "b", good("a"), good("c"))}, nil),
+			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Replicas: 3, Leader: "a"}}, []Report{groupReport(ordersStream, "b", good("a"), good("c"))}, nil),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"replica count unknown": {
@@ -158,29 +160,29 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"R1 groups, including a consumer on an R3 stream": {
-			servers: three([]Report{follows(ordersStream, "b"), alone(auditConsumer, "a")}, []Report{says(ordersStream, "b", good("a"))}, []Report{alone(Group{Account: "A1", Stream: "NOTES"}, "c")}),
+			servers: three([]Report{follows(ordersStream, "b"), singleReport(auditConsumer, "a")}, []Report{groupReport(ordersStream, "b", good("a"))}, []Report{singleReport(Group{Account: "A1", Stream: "NOTES"}, "c")}),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"R1 group without a leader": {
-			servers: three(nil, nil, []Report{alone(auditConsumer, "")}),
+			servers: three(nil, nil, []Report{singleReport(auditConsumer, "")}),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "consumer shop/ORDERS/audit", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"c"}}},
 			},
 		},
 		"streams of one name in two accounts of one name": {
-			servers: three([]Report{says(ordersStream, "a", good("b"))}, []Report{says(Group{Account: "A2", Stream: "ORDERS"}, "b", good("a"))}, nil),
+			servers: three([]Report{groupReport(ordersStream, "a", good("b"))}, []Report{groupReport(Group{Account: "A2", Stream: "ORDERS"}, "b", good("a"))}, nil),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"a member is offline, another behind": {
-			servers: three(nil, []Report{says(ordersStream, "b", behind("a"), offline("c"))}, nil),
+			servers: three(nil, []Report{groupReport(ordersStream, "b", behind("a"), offline("c"))}, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonMembersOffline, Message: "1 Raft group has a member offline on c", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"c"}}},
 			},
 		},
 		"a member that is no target counts in a stream, not in the meta group": {
-			servers: []Server{up("a", says(metaGroup, "a", offline("x"), behind("y")), says(ordersStream, "a", behind("y"), behind("x")))},
+			servers: []Server{up("a", groupReport(metaGroup, "a", offline("x"), behind("y")), groupReport(ordersStream, "a", behind("y"), behind("x")))},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on x, y that is not current", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"x", "y"}}},
@@ -188,8 +190,8 @@ func TestJudge(t *testing.T) {
 		},
 		"members counted as current lack messages, or have no replica yet": {
 			servers: three(
-				[]Report{says(ordersStream, "a", good("b"), good("c")).with(9), says(auditConsumer, "a", good("b"), good("c"))},
-				[]Report{follows(ordersStream, "a").with(8)}, nil,
+				[]Report{groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9), groupReport(auditConsumer, "a", good("b"), good("c"))},
+				[]Report{follows(ordersStream, "a").withLastSeq(8)}, nil,
 			),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
@@ -197,26 +199,30 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"members have more than the leader had when it was asked": {
-			servers: three([]Report{says(ordersStream, "a", good("b"), good("c")).with(9)}, []Report{follows(ordersStream, "a").with(9)}, []Report{follows(ordersStream, "a").with(10)}),
+			servers: three([]Report{groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9)}, []Report{follows(ordersStream, "a").withLastSeq(9)}, []Report{follows(ordersStream, "a").withLastSeq(10)}),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"the leader's view of a non-target member is trusted": {
-			servers: three([]Report{says(ordersStream, "a", good("x")).with(9)}, nil, nil),
+			servers: three([]Report{groupReport(ordersStream, "a", good("x")).withLastSeq(9)}, nil, nil),
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"empty mirror with an advanced sequence": {
-			servers: three([]Report{func() Report { r := says(ordersStream, "a", good("b"), good("c")).with(9); r.Empty = true; return r }()}, []Report{follows(ordersStream, "a")}, nil),
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
+			servers: three([]Report{func() Report {
+				r := groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9)
+				r.Empty = true
+				return r
+			}()}, []Report{follows(ordersStream, "a")}, nil),
+			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"scaled-up stream without members yet": {
-			servers: three([]Report{says(ordersStream, "a")}, []Report{follows(ordersStream, "a")}, nil),
+			servers: three([]Report{groupReport(ordersStream, "a")}, []Report{follows(ordersStream, "a")}, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"b", "c"}}},
 			},
 		},
 		"a leader is current and online whatever its own list says": {
-			servers: three([]Report{says(ordersStream, "a", offline("a"), good("b"), behind("c"))}, nil, nil),
+			servers: three([]Report{groupReport(ordersStream, "a", offline("a"), good("b"), behind("c"))}, nil, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on c that is not current", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"c"}}},
@@ -224,11 +230,11 @@ func TestJudge(t *testing.T) {
 		},
 		"the worst first, then meta group, streams and consumers by name": {
 			servers: []Server{
-				up("c", says(metaGroup, "c", offline("a"), good("b")), says(Group{Account: "A1", Stream: "Z"}, "c", behind("b"))),
+				up("c", groupReport(metaGroup, "c", offline("a"), good("b")), groupReport(Group{Account: "A1", Stream: "Z"}, "c", behind("b"))),
 				up("b",
-					says(ordersStream, "b", offline("x"), offline("a")), says(auditConsumer, "b", offline("c")),
-					says(Group{Account: "A1", Stream: "NOTES"}, "b", offline("c"))),
-				up("a", follows(metaGroup, "c"), says(Group{Account: "A1", Stream: "Z", Consumer: "z"}, "b")),
+					groupReport(ordersStream, "b", offline("x"), offline("a")), groupReport(auditConsumer, "b", offline("c")),
+					groupReport(Group{Account: "A1", Stream: "NOTES"}, "b", offline("c"))),
+				up("a", follows(metaGroup, "c"), groupReport(Group{Account: "A1", Stream: "Z", Consumer: "z"}, "b")),
 			},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", Down: []string{"b"}, MetaLeader: "c",
@@ -243,9 +249,9 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"the message covers only the worst reason and lists each server once": {
-			servers: three([]Report{says(ordersStream, "a", behind("b"), behind("c"))}, []Report{
-				says(Group{Account: "A1", Stream: "NOTES"}, "b", offline("x"), offline("c")),
-				says(auditConsumer, "b", offline("a"), offline("c")),
+			servers: three([]Report{groupReport(ordersStream, "a", behind("b"), behind("c"))}, []Report{
+				groupReport(Group{Account: "A1", Stream: "NOTES"}, "b", offline("x"), offline("c")),
+				groupReport(auditConsumer, "b", offline("a"), offline("c")),
 			}, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonMembersOffline, Message: "2 Raft groups have a member offline on a, c, x", MetaLeader: "a",
@@ -257,18 +263,18 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"JetStream is not up on a server": {
-			servers: []Server{up("a", says(metaGroup, "a", behind("b"))), down("b")},
+			servers: []Server{up("a", groupReport(metaGroup, "a", behind("b"))), down("b")},
 			want: Verdict{
 				Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on b", Down: []string{"b"}, MetaLeader: "a",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"b"}}},
 			},
 		},
 		"a server has not joined a meta group yet": {
-			servers: []Server{up("a", says(metaGroup, "a", good("b"))), up("b")},
+			servers: []Server{up("a", groupReport(metaGroup, "a", good("b"))), up("b")},
 			want:    Verdict{Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on b", Down: []string{"b"}, MetaLeader: "a"},
 		},
 		"a leaderless group outranks JetStream being down": {
-			servers: []Server{up("a", says(metaGroup, "a", good("b")), says(ordersStream, "b")), down("b")},
+			servers: []Server{up("a", groupReport(metaGroup, "a", good("b")), groupReport(ordersStream, "b")), down("b")},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", Down: []string{"b"}, MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
@@ -279,7 +285,7 @@ func TestJudge(t *testing.T) {
 			want:    Verdict{Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on a, b", Down: []string{"a", "b"}},
 		},
 		"a standalone server": {
-			servers: []Server{up("a", alone(ordersStream, "a"), alone(auditConsumer, ""))},
+			servers: []Server{up("a", singleReport(ordersStream, "a"), singleReport(auditConsumer, ""))},
 			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "the server answers and its JetStream is up"},
 		},
 		"a standalone server without JetStream up": {
@@ -295,7 +301,7 @@ func TestJudge(t *testing.T) {
 			want: Verdict{Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}},
 		},
 		"servers answer that the meta leader does not list": {
-			servers: []Server{up("a", follows(metaGroup, "b")), up("b", says(metaGroup, "b", good("d"))), up("c", follows(metaGroup, "b")), up("d", follows(metaGroup, "b"))},
+			servers: []Server{up("a", follows(metaGroup, "b")), up("b", groupReport(metaGroup, "b", good("d"))), up("c", follows(metaGroup, "b")), up("d", follows(metaGroup, "b"))},
 			want: Verdict{
 				Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "b", OutsideMeta: []string{"a", "c"},
 			},
@@ -318,7 +324,7 @@ func TestJudge(t *testing.T) {
 }
 
 func TestMessagesAreBounded(t *testing.T) {
-	leader := says(metaGroup, "server-0")
+	leader := groupReport(metaGroup, "server-0")
 	servers := []Server{{}}
 	for i := 1; i < 500; i++ {
 		name := fmt.Sprintf("server-%d", i)
@@ -332,9 +338,9 @@ func TestMessagesAreBounded(t *testing.T) {
 	}
 }
 
-func TestJudgeLeavesTheObservationAlone(t *testing.T) {
+func TestJudgeDoesNotModifyInput(t *testing.T) {
 	members := []Member{offline("x"), good("b")}
-	Judge(Observation{JetStream: true, Servers: []Server{up("a", says(metaGroup, "a", members...)), up("b", follows(metaGroup, "a"))}})
+	Judge(Observation{JetStream: true, Servers: []Server{up("a", groupReport(metaGroup, "a", members...)), up("b", follows(metaGroup, "a"))}})
 	if diff := cmp.Diff([]Member{offline("x"), good("b")}, members); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}

@@ -18,7 +18,7 @@ const (
 	// accountsPerPage is how many accounts one request for groups covers.
 	accountsPerPage = 1024
 	// maxConcurrent limits how many servers one observation queries at a time.
-	atOnce = 8
+	maxConcurrent = 8
 	// revisionKey is the server_metadata key under which a server reports the revision of its configuration.
 	revisionKey = "config_revision"
 )
@@ -46,13 +46,13 @@ type reader struct {
 
 func (r reader) observe(ctx context.Context, targets []Target) Observation {
 	o := Observation{JetStream: r.jetstream, Servers: make([]Server, len(targets))}
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxConcurrent)
 	var all sync.WaitGroup
 	for i, target := range targets {
 		all.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			o.Servers[i] = r.look(ctx, target)
+			o.Servers[i] = r.observeServer(ctx, target)
 		})
 	}
 	all.Wait()
@@ -60,9 +60,9 @@ func (r reader) observe(ctx context.Context, targets []Target) Observation {
 }
 
 // observeServer returns a complete answer or an unknown one, never a partial result.
-func (r reader) look(ctx context.Context, target Target) Server {
-	server := Server{Name: target.Name, Began: target.Began}
-	answer, err := r.ask(ctx, target)
+func (r reader) observeServer(ctx context.Context, target Target) Server {
+	server := Server{Name: target.Name, ContainerStart: target.ContainerStart}
+	answer, err := r.query(ctx, target)
 	if err == nil {
 		server.Answer = fact.Known(answer)
 		return server
@@ -71,9 +71,9 @@ func (r reader) look(ctx context.Context, target Target) Server {
 	var other otherNameError
 	switch {
 	case errors.Is(err, monitorapi.ErrTooLarge):
-		server.Lasting = "its JetStream report exceeds the controller's size limit"
+		server.Cause = "its JetStream report exceeds the controller's size limit"
 	case errors.As(err, &other):
-		server.Lasting = fmt.Sprintf("a different server, %q, responds at its address", string(other))
+		server.Cause = fmt.Sprintf("a different server, %q, responds at its address", string(other))
 	}
 	return server
 }
@@ -85,7 +85,7 @@ func (e otherNameError) Error() string { return fmt.Sprintf("it answers as %q", 
 
 var errNoAddress = errors.New("it has no address yet")
 
-func (r reader) ask(ctx context.Context, target Target) (Answer, error) {
+func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 	if target.At == "" {
 		return Answer{}, errNoAddress
 	}
@@ -97,9 +97,9 @@ func (r reader) ask(ctx context.Context, target Target) (Answer, error) {
 		return Answer{}, fmt.Errorf("%s: %w", target.At, otherNameError(varz.Name))
 	}
 	answer := Answer{ServerFacts: ServerFacts{
-		ID: varz.ID, Version: varz.Version, ConfigRevision: varz.Metadata[revisionKey], Start: varz.Start, Up: max(0, varz.Now.Sub(varz.Start)), // its clock may have been set back
+		ID: varz.ID, Version: varz.Version, ConfigRevision: varz.Metadata[revisionKey], Start: varz.Start, Uptime: max(0, varz.Now.Sub(varz.Start)), // its clock may have been set back
 		Remotes: varz.Remotes, ConfigDigest: varz.ConfigDigest,
-		ClientCertificateEnds: varz.CertificateEnds, RouteCertificateEnds: varz.Cluster.CertificateEnds,
+		ClientCertNotAfter: varz.CertificateNotAfter, RouteCertNotAfter: varz.Cluster.CertificateNotAfter,
 	}}
 	if r.jetstream {
 		if err := r.readGroups(ctx, target.At, &answer); err != nil {
@@ -157,10 +157,10 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 	for _, stream := range account.Streams {
 		group := Group{Account: account.ID, Stream: stream.Name}
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)
-		copied := &a.Reports[len(a.Reports)-1]
-		copied.Last, copied.Empty = stream.State.LastSeq, stream.State.Messages == 0
-		if stream.OnDiskAlone() {
-			a.Sole = append(a.Sole, account.Name+"/"+stream.Name)
+		report := &a.Reports[len(a.Reports)-1]
+		report.LastSeq, report.Empty = stream.State.LastSeq, stream.State.Messages == 0
+		if stream.IsUnreplicatedFile() {
+			a.Unreplicated = append(a.Unreplicated, account.Name+"/"+stream.Name)
 		}
 		for _, consumer := range stream.Consumers {
 			group.Consumer = consumer.Name
@@ -169,8 +169,8 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 	}
 }
 
-func (a *Answer) addGroup(group Group, accountName string, copies int, seen *monitorapi.Group) {
-	report := Report{Group: group, AccountName: accountName, Copies: copies}
+func (a *Answer) addGroup(group Group, accountName string, replicas int, seen *monitorapi.Group) {
+	report := Report{Group: group, AccountName: accountName, Replicas: replicas}
 	if seen != nil {
 		report.Raft, report.Leader, report.Members = seen.RaftGroup != "", seen.Leader, seen.Replicas
 	}
@@ -179,37 +179,37 @@ func (a *Answer) addGroup(group Group, accountName string, copies int, seen *mon
 
 const (
 	// maxPolls and pollInterval limit Check to about one second of waiting.
-	looks   = 6
-	between = 200 * time.Millisecond
+	maxPolls     = 6
+	pollInterval = 200 * time.Millisecond
 )
 
 // Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, it
 // polls for about a second and merges the observations; see Observation.Merge.
-func Look(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
+func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
 	observed := Observe(ctx, api, targets, jetstream)
 	verdict := Judge(observed)
-	for range looks - 1 {
+	for range maxPolls - 1 {
 		if verdict.Reason != v1beta1.ReasonGroupsLeaderless && verdict.Reason != v1beta1.ReasonGroupsCatchingUp {
 			break
 		}
 		select {
 		case <-ctx.Done():
 			return verdict
-		case <-time.After(between):
+		case <-time.After(pollInterval):
 		}
-		observed = Observe(ctx, api, targets, jetstream).Within(observed)
+		observed = Observe(ctx, api, targets, jetstream).Merge(observed)
 		verdict = Judge(observed)
 	}
 	return verdict
 }
 
 // maxStartDelay is the longest expected time between container start and process start on an overloaded node.
-const late = 10 * time.Second
+const maxStartDelay = 10 * time.Second
 
 // hasRecovered reports whether the process that started at start has recovered its data. Comparing start times rejects
 // a stale container status that describes the previous process.
-func (s Server) hasRead(start time.Time) bool {
-	return !s.Began.IsZero() && start.Before(s.Began.Add(late))
+func (s Server) hasRecovered(start time.Time) bool {
+	return !s.ContainerStart.IsZero() && start.Before(s.ContainerStart.Add(maxStartDelay))
 }
 
 // Streams returns all streams as account/stream, sorted. The result is unknown unless every server responded and has
@@ -221,7 +221,7 @@ func (o Observation) Streams() fact.Fact[[]string] {
 		switch {
 		case !ok:
 			return fact.Unknown[[]string](server.Name + " does not answer")
-		case !answer.JetStreamUp || !answer.clustered() && (len(o.Servers) > 1 || !server.hasRead(answer.Start)):
+		case !answer.JetStreamUp || !answer.clustered() && (len(o.Servers) > 1 || !server.hasRecovered(answer.Start)):
 			return fact.Unknown[[]string]("JetStream is not up on " + server.Name)
 		}
 		for _, report := range answer.Reports {

@@ -95,7 +95,7 @@ func TestServersThatAreSilent(t *testing.T) {
 	}
 }
 
-func TestWhatIsTakenFromTheReplies(t *testing.T) {
+func TestObserveMapsReplies(t *testing.T) {
 	peers := []monitorapi.Peer{{Name: "b", Current: true}}
 	start := time.Date(2026, 11, 1, 8, 0, 0, 0, time.UTC)
 	api := scripted{"http://a": {
@@ -113,13 +113,13 @@ func TestWhatIsTakenFromTheReplies(t *testing.T) {
 	}}
 	want := Observation{JetStream: true, Servers: []Server{{Name: "a"}}}
 	wantAnswer := Answer{
-		ServerFacts: ServerFacts{ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Up: time.Hour, Sole: []string{"shop/ALONE"}}, JetStreamUp: true,
+		ServerFacts: ServerFacts{ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour, Unreplicated: []string{"shop/ALONE"}}, JetStreamUp: true,
 		Reports: []Report{
 			{Raft: true, Leader: "a", Members: peers},
-			{Group: Group{Account: "AKEY", Stream: "ORDERS"}, AccountName: "shop", Copies: 3, Raft: true, Leader: "b", Members: peers, Last: 9},
-			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "one"}, AccountName: "shop", Copies: 1, Leader: "a"},
-			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "starting"}, AccountName: "shop", Copies: 3},
-			{Group: Group{Account: "AKEY", Stream: "ALONE"}, AccountName: "shop", Copies: 1},
+			{Group: Group{Account: "AKEY", Stream: "ORDERS"}, AccountName: "shop", Replicas: 3, Raft: true, Leader: "b", Members: peers, LastSeq: 9},
+			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "one"}, AccountName: "shop", Replicas: 1, Leader: "a"},
+			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "starting"}, AccountName: "shop", Replicas: 3},
+			{Group: Group{Account: "AKEY", Stream: "ALONE"}, AccountName: "shop", Replicas: 1},
 		},
 	}
 	got := Observe(t.Context(), api, []Target{{Name: "a", At: "http://a"}}, true)
@@ -167,7 +167,7 @@ func (h *hanging) Jsz(context.Context, string, int, int) (monitorapi.Jsz, error)
 	return monitorapi.Jsz{}, errScripted
 }
 
-func TestServersAreAskedAtTheSameTimeButNotAll(t *testing.T) {
+func TestObserveBoundsConcurrency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &hanging{release: make(chan struct{})}
 		var targets []Target
@@ -178,8 +178,8 @@ func TestServersAreAskedAtTheSameTimeButNotAll(t *testing.T) {
 		done := make(chan Observation)
 		go func() { done <- Observe(t.Context(), api, targets, false) }()
 		synctest.Wait()
-		if got := api.waiting.Load(); got != atOnce {
-			t.Errorf("%d servers are asked at once, want %d", got, atOnce)
+		if got := api.waiting.Load(); got != maxConcurrent {
+			t.Errorf("%d servers are asked at once, want %d", got, maxConcurrent)
 		}
 		close(api.release)
 		for i, server := range (<-done).Servers {
@@ -193,11 +193,11 @@ func TestServersAreAskedAtTheSameTimeButNotAll(t *testing.T) {
 func TestStreams(t *testing.T) {
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	alone := func(name string, reports ...Report) Server {
-		return Server{Name: name, Answer: fact.Known(Answer{JetStreamUp: true, Reports: reports, ServerFacts: ServerFacts{Start: began.Add(time.Second)}}), Began: began}
+		return Server{Name: name, Answer: fact.Known(Answer{JetStreamUp: true, Reports: reports, ServerFacts: ServerFacts{Start: began.Add(time.Second)}}), ContainerStart: began}
 	}
 	up := func(name string, reports ...Report) Server { // the meta group shows that it has recovered
 		server := alone(name, append(reports, Report{Raft: true})...)
-		server.Began = time.Time{}
+		server.ContainerStart = time.Time{}
 		return server
 	}
 	stream := func(account, name string) Report {
@@ -205,7 +205,7 @@ func TestStreams(t *testing.T) {
 	}
 	consumer := Report{Group: Group{Account: "a", Stream: "s", Consumer: "c"}, AccountName: "a"}
 	since := func(server Server, at time.Time) Server {
-		server.Began = at
+		server.ContainerStart = at
 		return server
 	}
 	for name, tc := range map[string]struct {
@@ -236,30 +236,30 @@ func TestStreams(t *testing.T) {
 }
 
 // oversized is a server whose JetStream report exceeds the size limit.
-type full struct{ name string }
+type oversized struct{ name string }
 
-func (f full) Varz(context.Context, string) (monitorapi.Varz, error) {
+func (f oversized) Varz(context.Context, string) (monitorapi.Varz, error) {
 	return monitorapi.Varz{ID: "id", Name: f.name}, nil
 }
 
-func (full) Jsz(context.Context, string, int, int) (monitorapi.Jsz, error) {
+func (oversized) Jsz(context.Context, string, int, int) (monitorapi.Jsz, error) {
 	return monitorapi.Jsz{}, fmt.Errorf("reading: %w", monitorapi.ErrTooLarge)
 }
 
 // Only persistent failures have a Cause, which keeps the condition message stable.
-func TestWhySilenceLasts(t *testing.T) {
+func TestPersistentFailureCause(t *testing.T) {
 	for name, tc := range map[string]struct {
 		api  MonitorAPI
 		want string
 	}{
-		"oversized reply": {full{"a"}, "its JetStream report exceeds the controller's size limit"},
-		"another server":  {full{"b"}, `a different server, "b", responds at its address`},
+		"oversized reply": {oversized{"a"}, "its JetStream report exceeds the controller's size limit"},
+		"another server":  {oversized{"b"}, `a different server, "b", responds at its address`},
 		"no connection":   {scripted{"a": {fails: 1}}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := Observe(t.Context(), tc.api, []Target{{Name: "a", At: "a"}}, true)
-			if _, known := o.Servers[0].Answer.Get(); known || o.Servers[0].Lasting != tc.want {
-				t.Errorf("known %v, lasting %q", known, o.Servers[0].Lasting)
+			if _, known := o.Servers[0].Answer.Get(); known || o.Servers[0].Cause != tc.want {
+				t.Errorf("known %v, lasting %q", known, o.Servers[0].Cause)
 			}
 		})
 	}

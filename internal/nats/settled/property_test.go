@@ -21,7 +21,7 @@ type model struct {
 	views   map[Group]map[string]*monitorapi.Group // each replica's view of each group
 	silent  map[string]int                         // the request that fails: 1 is /varz, then the pages
 	noMeta  map[string]bool
-	lacks   map[seat]bool // replicas that are missing a message
+	lacks   map[membership]bool // replicas that are missing a message
 }
 
 type modelGroup struct {
@@ -30,7 +30,7 @@ type modelGroup struct {
 }
 
 func drawModel(t *rapid.T) *model {
-	m := &model{views: map[Group]map[string]*monitorapi.Group{}, silent: map[string]int{}, noMeta: map[string]bool{}, lacks: map[seat]bool{}}
+	m := &model{views: map[Group]map[string]*monitorapi.Group{}, silent: map[string]int{}, noMeta: map[string]bool{}, lacks: map[membership]bool{}}
 	for i := range rapid.IntRange(2, 5).Draw(t, "servers") {
 		m.servers = append(m.servers, fmt.Sprintf("demo-%d", i))
 	}
@@ -87,15 +87,15 @@ func (m *model) add(t *rapid.T, group Group, holders []string) {
 }
 
 // injectFault makes the cluster unsettled and returns the least severe acceptable reason.
-func (m *model) spoil(t *rapid.T, group modelGroup) string {
-	if m.cut(t, group) {
+func (m *model) injectFault(t *rapid.T, group modelGroup) string {
+	if m.dropMessages(t, group) {
 		return v1beta1.ReasonGroupsCatchingUp
 	}
-	return m.upset(t, group)
+	return m.breakServerOrGroup(t, group)
 }
 
 // breakServerOrGroup injects one server or leader fault. If the group is too small for it, the leader steps down.
-func (m *model) upset(t *rapid.T, group modelGroup) string {
+func (m *model) breakServerOrGroup(t *rapid.T, group modelGroup) string {
 	server := rapid.SampledFrom(m.servers).Draw(t, "server")
 	leader := m.views[group.Group][group.holders[0]]
 	fault := rapid.IntRange(0, 6).Draw(t, "fault")
@@ -124,11 +124,11 @@ func (m *model) upset(t *rapid.T, group modelGroup) string {
 }
 
 // dropMessages may truncate a replica that the leader lists as current, and reports whether it did.
-func (m *model) cut(t *rapid.T, group modelGroup) bool {
+func (m *model) dropMessages(t *rapid.T, group modelGroup) bool {
 	if group.Stream == "" || group.Consumer != "" || len(group.holders) == 1 || !rapid.Bool().Draw(t, "lacks messages") {
 		return false
 	}
-	m.lacks[seat{group: group.Group, server: rapid.SampledFrom(group.holders[1:]).Draw(t, "replica")}] = true
+	m.lacks[membership{group: group.Group, server: rapid.SampledFrom(group.holders[1:]).Draw(t, "replica")}] = true
 	return true
 }
 
@@ -168,19 +168,19 @@ func (m *model) accounts(server string) (accounts []monitorapi.Account) {
 			accounts = append(accounts, monitorapi.Account{ID: group.Account, Name: group.Account})
 		}
 		streams := &accounts[len(accounts)-1].Streams
-		view, copies := m.views[group.Group][server], len(group.holders)
+		view, replicas := m.views[group.Group][server], len(group.holders)
 		if group.Consumer == "" {
 			state := monitorapi.StreamState{Messages: 2, LastSeq: 2}
-			if m.lacks[seat{group: group.Group, server: server}] {
+			if m.lacks[membership{group: group.Group, server: server}] {
 				state.LastSeq = 1
 			}
 			*streams = append(*streams, monitorapi.Stream{
-				Name: group.Stream, Config: &monitorapi.StreamConfig{Replicas: copies}, Cluster: view, State: state,
+				Name: group.Stream, Config: &monitorapi.StreamConfig{Replicas: replicas}, Cluster: view, State: state,
 			})
 			continue
 		}
 		of := &(*streams)[len(*streams)-1]
-		of.Consumers = append(of.Consumers, monitorapi.Consumer{Name: group.Consumer, Config: &monitorapi.ConsumerConfig{Replicas: copies}, Cluster: view})
+		of.Consumers = append(of.Consumers, monitorapi.Consumer{Name: group.Consumer, Config: &monitorapi.ConsumerConfig{Replicas: replicas}, Cluster: view})
 	}
 	return accounts
 }
@@ -197,7 +197,7 @@ func TestSettledOnlyWithoutAnyFault(t *testing.T) {
 		spoilt := rapid.Permutation(m.groups).Draw(t, "order")[:rapid.IntRange(0, min(3, len(m.groups))).Draw(t, "faults")]
 		least := v1beta1.ReasonAllGroupsCurrent
 		for _, group := range spoilt {
-			least = m.spoil(t, group)
+			least = m.injectFault(t, group)
 		}
 		var targets []Target
 		for _, name := range m.servers {

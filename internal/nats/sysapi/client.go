@@ -1,3 +1,11 @@
+// Package sysapi sends VARZ, JSZ and RELOAD requests to nats-servers through their system account.
+//
+// Queries address a server by name and reloads address a process by ID; the connected server routes them. Replies use
+// the monitorapi types. There are no retries and no caching, and errors never include credentials.
+//
+// The user must be allowed to publish to $SYS.REQ.SERVER.PING.VARZ, $SYS.REQ.SERVER.PING.JSZ and
+// $SYS.REQ.SERVER.*.RELOAD, and to subscribe below _INBOX.cluster-controller. Pool reuses connections across
+// reconciles.
 package sysapi
 
 import (
@@ -36,13 +44,13 @@ type Client struct {
 	cluster string
 	// refused holds the last permissions violation.
 	refused atomic.Pointer[string]
-	doubted atomic.Bool
+	suspect atomic.Bool
 }
 
 // Varz returns information about the named server's process.
 func (c *Client) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	var reply monitorapi.Varz
-	err := c.ask(ctx, requestTimeout, server, "VARZ", nil, &reply)
+	err := c.query(ctx, requestTimeout, server, "VARZ", nil, &reply)
 	if err == nil && (reply.ID == "" || reply.Name == "") {
 		err = fmt.Errorf("query %s over $SYS: the reply to VARZ names no server", server)
 	}
@@ -52,7 +60,7 @@ func (c *Client) Varz(ctx context.Context, server string) (monitorapi.Varz, erro
 // Jsz returns the named server's Raft groups for up to limit accounts starting at offset, sorted by account ID.
 func (c *Client) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
 	var reply monitorapi.Jsz
-	err := c.ask(ctx, monitorapi.GroupsTimeout, server, "JSZ", map[string]any{
+	err := c.query(ctx, monitorapi.GroupsTimeout, server, "JSZ", map[string]any{
 		"accounts": true, "streams": true, "consumer": true, "config": true, "offset": offset, "limit": limit,
 	}, &reply)
 	if err == nil && reply.ServerID == "" {
@@ -70,7 +78,7 @@ func (c *Client) Reload(ctx context.Context, id string) error {
 }
 
 // query broadcasts a request with a filter that only the named server matches.
-func (c *Client) ask(ctx context.Context, timeout time.Duration, server, what string, options map[string]any, reply any) error {
+func (c *Client) query(ctx context.Context, timeout time.Duration, server, what string, options map[string]any, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body := map[string]any{"server_name": server, "exact_match": true}
@@ -150,7 +158,7 @@ func (c *Client) Denied() string {
 
 // MarkSuspect makes the pool replace this connection on the next Get. Call it when most servers appear unresponsive,
 // because the connected server may be the one that is partitioned.
-func (c *Client) Doubt() { c.doubted.Store(true) }
+func (c *Client) MarkSuspect() { c.suspect.Store(true) }
 
 // unpack is the message's content, of at most maxReply bytes.
 func unpack(message *nats.Msg) ([]byte, error) {

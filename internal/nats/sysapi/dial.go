@@ -57,8 +57,8 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 		nats.IgnoreDiscoveredServers(),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			if errors.Is(err, nats.ErrPermissionViolation) {
-				said := err.Error()
-				client.refused.Store(&said)
+				violation := err.Error()
+				client.refused.Store(&violation)
 			}
 		}),
 	}

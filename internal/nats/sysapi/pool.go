@@ -12,7 +12,7 @@ import (
 )
 
 // idleTimeout is how long an unused connection stays open. It exceeds the default resync period.
-const idleFor = 5 * time.Minute
+const idleTimeout = 5 * time.Minute
 
 // Pool caches system account connections. Clock and Dial are required. It is safe for concurrent use.
 type Pool struct {
@@ -30,8 +30,8 @@ type pooled struct {
 	mu     sync.Mutex // held while dialling, so that the other NATS clusters need not wait
 	client *Client
 	// fingerprint identifies the settings that client was dialed with.
-	made string
-	used time.Time
+	fingerprint string
+	used        time.Time
 }
 
 // Get returns the connection cached under key. It dials a new one if the cached one is closed or suspect, its server is
@@ -40,9 +40,9 @@ func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byt
 	entry := p.entry(key)
 	entry.mu.Lock()
 	defer entry.mu.Unlock()
-	made := fingerprint(options, trust)
+	settings := fingerprint(options, trust)
 	if client := entry.client; client != nil {
-		if entry.made == made && client.conn.IsConnected() && !client.doubted.Load() && slices.Contains(options.URLs, client.conn.ConnectedUrl()) {
+		if entry.fingerprint == settings && client.conn.IsConnected() && !client.suspect.Load() && slices.Contains(options.URLs, client.conn.ConnectedUrl()) {
 			return client, nil
 		}
 		client.Close()
@@ -52,7 +52,7 @@ func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byt
 	if err != nil {
 		return nil, err
 	}
-	entry.client, entry.made = client, made
+	entry.client, entry.fingerprint = client, settings
 	return client, nil
 }
 
@@ -69,7 +69,7 @@ func (p *Pool) entry(key string) *pooled {
 	}
 	p.open[key].used = now
 	for other, entry := range p.open {
-		if now.Sub(entry.used) > idleFor && entry.mu.TryLock() {
+		if now.Sub(entry.used) > idleTimeout && entry.mu.TryLock() {
 			entry.close()
 			entry.mu.Unlock()
 			delete(p.open, other)

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	patience = 60 * time.Second
-	glance   = 50 * time.Millisecond
+	timeout      = 60 * time.Second
+	pollInterval = 50 * time.Millisecond
 )
 
 // peers is a cluster of real nats-servers.
@@ -70,13 +70,13 @@ func (r peers) wait(why string, wanted func(settled.Observation, settled.Verdict
 		o := settled.Observe(r.Context(), monitorapi.Client{}, targets, true)
 		v = settled.Judge(o)
 		return wanted(o, v)
-	}).WithTimeout(patience).WithPolling(glance).Should(gomega.BeTrue(), func() string {
+	}).WithTimeout(timeout).WithPolling(pollInterval).Should(gomega.BeTrue(), func() string {
 		return fmt.Sprintf("waiting for %s; last seen %+v", why, v)
 	})
 	return v
 }
 
-func whole(_ settled.Observation, v settled.Verdict) bool {
+func healthy(_ settled.Observation, v settled.Verdict) bool {
 	return v.Settled && len(v.OutsideMeta) == 0
 }
 
@@ -88,7 +88,7 @@ func (r peers) mesh() {
 		monitors = append(monitors, server.URL)
 	}
 	gomega.NewWithT(r.T).Eventually(func() bool { return realnats.Meshed(r.Context(), monitors...) }).
-		WithTimeout(patience).WithPolling(glance).Should(gomega.BeTrue(), "every route is there")
+		WithTimeout(timeout).WithPolling(pollInterval).Should(gomega.BeTrue(), "every route is there")
 }
 
 // fill creates a replicated and an R1 stream, each with consumers, in every account.
@@ -122,9 +122,9 @@ func (r peers) fill(copies int) {
 
 func TestClusterLosesAServerAndGetsItBack(t *testing.T) {
 	r := start(t, 3, 0)
-	r.wait("the meta group", whole)
+	r.wait("the meta group", healthy)
 	r.fill(3)
-	before := r.wait("the streams", whole)
+	before := r.wait("the streams", healthy)
 	if _, ok := before.Servers[before.MetaLeader]; !ok || len(before.Servers) != 3 {
 		t.Errorf("the meta leader is %q of %v", before.MetaLeader, before.Servers)
 	}
@@ -143,7 +143,7 @@ func TestClusterLosesAServerAndGetsItBack(t *testing.T) {
 	if err := lost.Start(); err != nil {
 		t.Fatal(err)
 	}
-	after := r.wait("the server to be back", whole)
+	after := r.wait("the server to be back", healthy)
 	if after.Servers[lost.Name].ID == before.Servers[lost.Name].ID {
 		t.Errorf("%s still has the ID %s", lost.Name, before.Servers[lost.Name].ID)
 	}
@@ -152,7 +152,7 @@ func TestClusterLosesAServerAndGetsItBack(t *testing.T) {
 // The streams belong to accounts on the second page.
 func TestMoreAccountsThanAPageHas(t *testing.T) {
 	r := start(t, 3, 1100)
-	r.wait("the meta group", whole)
+	r.wait("the meta group", healthy)
 	r.fill(3)
 	want := map[settled.Group]int{{}: 3}
 	for _, account := range realnats.Accounts {
@@ -177,15 +177,15 @@ func TestMoreAccountsThanAPageHas(t *testing.T) {
 				got[report.Group]++
 			}
 		}
-		return whole(o, v) && cmp.Equal(want, got)
+		return healthy(o, v) && cmp.Equal(want, got)
 	})
 }
 
 func TestStandaloneServer(t *testing.T) {
 	r := start(t, 1, 0)
-	r.wait("the server", whole)
+	r.wait("the server", healthy)
 	r.fill(1)
-	v := r.wait("the streams", whole)
+	v := r.wait("the streams", healthy)
 	if v.Message != "the server answers and its JetStream is up" || v.MetaLeader != "" {
 		t.Errorf("got %+v", v)
 	}
@@ -193,15 +193,15 @@ func TestStandaloneServer(t *testing.T) {
 
 // A scaled-up stream is Settled only when the new replicas have every message. nats-server lists them as current
 // earlier, and removing the original replica at that point would lose data.
-func TestACopyThatIsStillMade(t *testing.T) {
+func TestNewReplicaIsUnsettledUntilSynced(t *testing.T) {
 	const messages = 300_000
 	r := start(t, 3, 0)
-	r.wait("the meta group", whole)
+	r.wait("the meta group", healthy)
 	js := r.publish(jetstream.StreamConfig{Name: "MANY", Subjects: []string{"many"}, Replicas: 1}, messages)
 	if _, err := js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "MANY", Subjects: []string{"many"}, Replicas: 3}); err != nil {
 		t.Fatal(err)
 	}
-	r.wait("the replicas", whole)
+	r.wait("the replicas", healthy)
 	for _, server := range r.servers {
 		if copied := r.messages(server); copied != messages {
 			t.Errorf("it is settled, and %s has %d of %d messages", server.Name, copied, messages)
@@ -228,7 +228,7 @@ func (r peers) publish(config jetstream.StreamConfig, messages int) jetstream.Je
 	}
 	payload := make([]byte, 1024)
 	for range messages {
-		if _, err := js.PublishAsync(config.Subjects[0], payload, jetstream.WithStallWait(patience)); err != nil {
+		if _, err := js.PublishAsync(config.Subjects[0], payload, jetstream.WithStallWait(timeout)); err != nil {
 			r.Fatal(err)
 		}
 	}

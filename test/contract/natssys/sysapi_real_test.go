@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	patience = 60 * time.Second
-	glance   = 50 * time.Millisecond
+	timeout      = 60 * time.Second
+	pollInterval = 50 * time.Millisecond
 )
 
 // peers is a cluster of real nats-servers that trust an operator.
@@ -77,7 +77,7 @@ func start(t *testing.T, size int) peers {
 
 func (p peers) eventually(what string, holds func() bool) {
 	p.Helper()
-	gomega.NewWithT(p.T).Eventually(holds).WithTimeout(patience).WithPolling(glance).Should(gomega.BeTrue(), what)
+	gomega.NewWithT(p.T).Eventually(holds).WithTimeout(timeout).WithPolling(pollInterval).Should(gomega.BeTrue(), what)
 }
 
 func (p peers) options(credentials []byte) sysapi.Options {
@@ -148,8 +148,8 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 	}
 	var a, b settled.Verdict
 	p.eventually("both are settled", func() bool {
-		a = settled.Look(t.Context(), monitorapi.Client{}, overHTTP, true)
-		b = settled.Look(t.Context(), client, overSYS, true)
+		a = settled.Check(t.Context(), monitorapi.Client{}, overHTTP, true)
+		b = settled.Check(t.Context(), client, overSYS, true)
 		return a.Settled && b.Settled
 	})
 	if diff := cmp.Diff(a, b, cmpopts.IgnoreFields(settled.ServerFacts{}, "Uptime")); diff != "" {
@@ -243,7 +243,7 @@ func TestReload(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeAsked(t *testing.T) {
+func TestQueryErrors(t *testing.T) {
 	p := start(t, 1)
 	client := p.dial()
 	t.Run("a server that does not exist does not answer", func(t *testing.T) {
@@ -260,20 +260,20 @@ func TestWhatCannotBeAsked(t *testing.T) {
 		var none jwt.Permissions
 		none.Pub.Allow.Add("$SYS.REQ.SERVER.PING.STATSZ")
 		none.Sub.Allow.Add("_INBOX.cluster-controller.>")
-		err := p.askAs(p.operator.System.User("narrow", none))
+		err := p.queryAs(p.operator.System.User("narrow", none))
 		if err == nil || !strings.Contains(err.Error(), "$SYS.REQ.SERVER.PING.VARZ") || !strings.Contains(strings.ToLower(err.Error()), "permission") {
 			t.Errorf("error %v; want one that names the subject and the permission", err)
 		}
 	})
 	t.Run("a non-system account gets no reply", func(t *testing.T) {
 		account, _ := p.account("plain")
-		if err := p.askAs(account.User("plain")); err == nil {
+		if err := p.queryAs(account.User("plain")); err == nil {
 			t.Error("an ordinary account was answered")
 		}
 	})
 	t.Run("a user of another operator is refused, and no error has the credentials", func(t *testing.T) {
 		stranger := testjwt.NewOperator("other").System.User("stranger")
-		err := p.askAs(stranger)
+		err := p.queryAs(stranger)
 		token, _ := jwt.ParseDecoratedJWT(stranger)
 		if err == nil || !strings.Contains(strings.ToLower(err.Error()), "authorization") || strings.Contains(err.Error(), token) {
 			t.Errorf("error %v", err)
@@ -282,7 +282,7 @@ func TestWhatCannotBeAsked(t *testing.T) {
 }
 
 // queryAs queries the first server with other credentials.
-func (p peers) askAs(credentials []byte) error {
+func (p peers) queryAs(credentials []byte) error {
 	client, err := sysapi.Dial(p.Context(), p.options(credentials))
 	if err != nil {
 		return err
@@ -338,9 +338,9 @@ func TestPoolKeepsConnections(t *testing.T) {
 	if _, err := first.Varz(t.Context(), "demo-0"); err == nil {
 		t.Error("the connection of the old credentials is still open")
 	}
-	doubted := pool.get("b", one)
-	doubted.Doubt()
-	if next := pool.get("b", one); next == doubted || pool.dials != 4 {
+	suspect := pool.get("b", one)
+	suspect.MarkSuspect()
+	if next := pool.get("b", one); next == suspect || pool.dials != 4 {
 		t.Errorf("%d dials; want a suspect connection to be replaced", pool.dials)
 	}
 	// Requesting another connection closes the idle one.
@@ -381,7 +381,7 @@ func TestPoolConnectsAgain(t *testing.T) {
 }
 
 // A frozen server keeps its connections open. The pool must still move to another server quickly.
-func TestPoolLeavesAServerThatStandsStill(t *testing.T) {
+func TestPoolLeavesFrozenServer(t *testing.T) {
 	p := start(t, 3)
 	p.dial()
 	pool := p.pool()

@@ -68,7 +68,7 @@ func startTrusting(t *testing.T) (*lab, *testjwt.Operator) {
 	l.stopControllers = l.startController(controllerOptions{monitor: closed{}})
 	operator := testjwt.NewOperator("main")
 	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	return l, operator
 }
@@ -125,7 +125,7 @@ func TestReloads(t *testing.T) {
 		}},
 	} {
 		l.change("demo", change.how)
-		cluster := l.untilAtRest("demo")
+		cluster := l.untilSteady("demo")
 		if got := l.processes(); !cmp.Equal(processes, got) {
 			t.Fatalf("%s: %v before, %v after; want the same processes", change.what, processes, got)
 		}
@@ -145,9 +145,9 @@ func TestReloads(t *testing.T) {
 	// A restart-only change still restarts servers that have reloaded before.
 	from := l.mark()
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxFileStore = new(resource.MustParse("20Gi")) })
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.allNew(processes)
+	l.checkAllRestarted(processes)
 	if got := cluster.Status.Config; got.AppliedBy != v1beta1.ApplyRestart || got.RestartReason != "jetstream.max_file_store is restart-only" {
 		t.Errorf("%+v", got)
 	}
@@ -159,7 +159,7 @@ func TestScaleUpByReload(t *testing.T) {
 	l, _ := startTrusting(t)
 	before := l.processes()
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Replicas = 4 })
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	after := l.processes()
 	for server, process := range before {
 		if after[server] != process {
@@ -179,10 +179,10 @@ func TestScaleUpFromOne(t *testing.T) {
 	l.stopControllers = l.startController(controllerOptions{monitor: closed{}})
 	operator := testjwt.NewOperator("main")
 	l.create(trust(operator), credentials(operator), trusting(plain("relay", 1)))
-	l.untilAtRest("relay")
+	l.untilSteady("relay")
 	from := l.mark()
 	l.change("relay", func(s *v1beta1.NatsClusterSpec) { s.Replicas = 3 })
-	l.untilAtRest("relay")
+	l.untilSteady("relay")
 	if diff := cmp.Diff([]string{"relay-0"}, l.stops(from)); diff != "" {
 		t.Error(diff)
 	}
@@ -212,7 +212,7 @@ func TestTrustChanges(t *testing.T) {
 	l.Eventually(func() any {
 		return l.config("demo-2")["resolver_preload"].(map[string]any)[operator.System.Key]
 	}).Should(gomega.Equal(operator.System.JWT))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	if got := l.processes(); !cmp.Equal(before, got) {
 		t.Fatalf("a new JWT of the system account restarted servers: %v before, %v after", before, got)
 	}
@@ -224,9 +224,9 @@ func TestTrustChanges(t *testing.T) {
 		o.(*natsv1beta1.NatsOperatorTrust).Spec.OperatorJWT = operator.JWT
 	})
 	l.Eventually(func() any { return l.config("demo-0")["operator"] }).Should(gomega.Equal(operator.JWT))
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.allNew(before)
+	l.checkAllRestarted(before)
 	if got := cluster.Status.Config.RestartReason; got != "operator is restart-only" {
 		t.Errorf("restartReason %q", got)
 	}
@@ -252,7 +252,7 @@ func TestAccountsOutliveRestarts(t *testing.T) {
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.JetStream = nil
 	l.create(trust(operator), credentials(operator), cluster)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	account := operator.Account("orders", nil)
 	system, err := nats.Connect(l.clientURL("demo-0"), nats.UserCredentialBytes(operator.System.User("test")))
@@ -265,8 +265,8 @@ func TestAccountsOutliveRestarts(t *testing.T) {
 	}
 	before, from := l.processes(), l.mark()
 	l.change("demo", moreMemory)
-	l.untilAtRest("demo")
-	l.allNew(before)
+	l.untilSteady("demo")
+	l.checkAllRestarted(before)
 	var started time.Time
 	for _, event := range l.since(from) {
 		switch ran := event.Time.Sub(started); {
@@ -284,7 +284,7 @@ func TestAccountsOutliveRestarts(t *testing.T) {
 }
 
 // Nothing is written until the trust is valid and a grant permits the reference.
-func TestTrustHolds(t *testing.T) {
+func TestInvalidTrustBlocks(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -295,7 +295,7 @@ func TestTrustHolds(t *testing.T) {
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.Auth.TrustRef.Namespace = elsewhere
 	l.create(credentials(operator), cluster)
-	held := func(why string) {
+	blocked := func(why string) {
 		t.Helper()
 		l.until("demo", why, reason(v1beta1.ConditionProgressing, why))
 		var configs corev1.ConfigMapList
@@ -313,26 +313,26 @@ func TestTrustHolds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	held(v1beta1.ReasonNoGrant)
+	blocked(v1beta1.ReasonNoGrant)
 	grant := &natsv1beta1.NatsReferenceGrant{ObjectMeta: metav1.ObjectMeta{Name: "apps"}, Spec: natsv1beta1.NatsReferenceGrantSpec{
 		From: []natsv1beta1.ReferenceGrantFrom{{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.namespace}},
 		To:   []natsv1beta1.ReferenceGrantTo{{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust, Name: "main"}},
 	}}
 	put(grant.DeepCopy())
-	held(v1beta1.ReasonTrustNotFound)
+	blocked(v1beta1.ReasonTrustNotFound)
 	mixed := trust(operator)
 	mixed.Spec.SystemAccountJWT = other.System.JWT
 	put(mixed)
-	held(v1beta1.ReasonTrustInvalid)
+	blocked(v1beta1.ReasonTrustInvalid)
 	reference := mixed
 	l.edit(reference, func(o client.Object) {
 		o.(*natsv1beta1.NatsOperatorTrust).Spec = natsv1beta1.NatsOperatorTrustSpec{OperatorRef: natsv1beta1.ObjectReference{Name: "main"}}
 	})
-	held(v1beta1.ReasonTrustNotReady)
+	blocked(v1beta1.ReasonTrustNotReady)
 	l.edit(reference, func(o client.Object) {
 		o.(*natsv1beta1.NatsOperatorTrust).Spec = trust(operator).Spec
 	})
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 
 	// A revoked grant or a different system account leaves the running servers unchanged.
 	before := l.processes()
@@ -352,7 +352,7 @@ func TestTrustHolds(t *testing.T) {
 }
 
 // Without its credentials Secret the controller cannot observe the servers, which blocks the rollout.
-func TestSystemUserIsGone(t *testing.T) {
+func TestMissingCredentialsBlockRollout(t *testing.T) {
 	t.Parallel()
 	l, operator := startTrusting(t)
 	before := l.processes()
@@ -369,20 +369,20 @@ func TestSystemUserIsGone(t *testing.T) {
 	}
 	from := l.mark()
 	l.create(credentials(operator))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.allNew(before)
+	l.checkAllRestarted(before)
 }
 
 // Retained PVCs record their system account. Servers with a different one would delete every stream and must not start.
-func TestMadeAgainUnderAnotherAccount(t *testing.T) {
+func TestRecreateWithOtherSystemAccountIsBlocked(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
 	l.startController(controllerOptions{monitor: closed{}})
 	operator := testjwt.NewOperator("main")
 	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", 3)))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.delete(l.cluster("demo"))
 	var claim corev1.PersistentVolumeClaim // a StatefulSet reuses it by name, even without labels
 	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "data-demo-0-0"}, &claim)).To(gomega.Succeed())
@@ -392,11 +392,11 @@ func TestMadeAgainUnderAnotherAccount(t *testing.T) {
 	other, again := trust(testjwt.NewOperator("other")), trusting(withJetStream("demo", 3))
 	other.Name, again.Spec.Auth.TrustRef.Name = "other", "other"
 	l.create(other, again)
-	held := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	want := "Retained PVC data-demo-0-0 was written under system account " + operator.System.Key
-	if said := condition(held, v1beta1.ConditionProgressing).Message; !strings.HasPrefix(said, want) {
-		t.Errorf("%q, want %q", said, want)
+	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.HasPrefix(message, want) {
+		t.Errorf("%q, want %q", message, want)
 	}
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Auth.TrustRef.Name = "main" })
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // freezeTime is longer than the failover time that publishers should see.
-const frozen = 20 * time.Second
+const freezeTime = 20 * time.Second
 
 var trio = []string{"demo-0", "demo-1", "demo-2"}
 
@@ -30,7 +30,7 @@ var trio = []string{"demo-0", "demo-1", "demo-2"}
 func BenchmarkUnderLoad(b *testing.B) {
 	l := start(b)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	program := l.buildLedger()
 	b.Run("restart", func(b *testing.B) { l.measureRestarts(b, program) })
@@ -45,7 +45,7 @@ func BenchmarkUnderLoad(b *testing.B) {
 	b.Run("freeze", func(b *testing.B) {
 		l.measureGaps(b, program, func(server string) {
 			thaw := l.kubelet.Freeze(server + "-0")
-			<-time.After(frozen)
+			<-time.After(freezeTime)
 			thaw()
 		})
 	})
@@ -60,9 +60,9 @@ func (l *lab) measureRestarts(b *testing.B, program string) {
 		p99, longest []float64
 	)
 	for round := range benchutil.Rounds {
-		book := l.startLedger(program, fmt.Sprintf("restart%d", round))
-		gaps := book.during("restart", func() { rollouts = append(rollouts, l.restart(fmt.Sprintf("%dGi", 5+round))) })
-		book.finish()
+		ledger := l.startLedger(program, fmt.Sprintf("restart%d", round))
+		gaps := ledger.during("restart", func() { rollouts = append(rollouts, l.restart(fmt.Sprintf("%dGi", 5+round))) })
+		ledger.finish()
 		p99, longest = append(p99, gaps.P99Millis), append(longest, gaps.LongestMillis)
 	}
 	rollouts.Report(b)
@@ -73,20 +73,20 @@ func (l *lab) measureRestarts(b *testing.B, program string) {
 // measureGaps disrupts each server in turn and reports the longest publish delay.
 func (l *lab) measureGaps(b *testing.B, program string, do func(server string)) {
 	b.Helper()
-	book := l.startLedger(program, strings.ReplaceAll(b.Name(), "/", "-"))
+	ledger := l.startLedger(program, strings.ReplaceAll(b.Name(), "/", "-"))
 	from := l.mark()
 	var longest []float64
 	for _, server := range trio {
-		gaps := book.during(server, func() {
+		gaps := ledger.during(server, func() {
 			do(server)
-			l.untilAtRest("demo")
+			l.untilSteady("demo")
 		})
 		longest = append(longest, gaps.LongestMillis)
 	}
 	if stops := l.stops(from); len(stops) > 0 {
 		b.Fatalf("%v were stopped", stops)
 	}
-	book.finish()
+	ledger.finish()
 	benchutil.Report(b, "gap-longest-ms", longest)
 }
 
@@ -107,7 +107,7 @@ func (l *lab) restart(memory string) benchutil.Rolled {
 	}
 	r := benchutil.Rolled{Begun: time.Now()}
 	l.change("demo", withMemory(memory))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	r.Ended = time.Now()
 	watching.Wait()
 	r.Servers = benchutil.Restarts(l.since(from))

@@ -53,11 +53,11 @@ func (l *lab) image(server string) string {
 }
 
 // untilProgress waits until the Progressing message contains the text.
-func (l *lab) untilProgress(says string) {
+func (l *lab) untilProgress(want string) {
 	l.Helper()
 	l.Eventually(func() string {
 		return condition(l.cluster("demo"), v1beta1.ConditionProgressing).Message
-	}).Should(gomega.ContainSubstring(says))
+	}).Should(gomega.ContainSubstring(want))
 }
 
 // untilJournalled waits for a journalled step and returns its server.
@@ -73,11 +73,11 @@ func ofVersion(version string) func(*v1beta1.NatsClusterSpec) {
 
 // A revision that cannot start reaches only one server, even if another Pod is deleted. A corrected spec then rolls
 // out.
-func TestABadRevisionStaysWhereItIs(t *testing.T) {
+func TestBadRevisionReachesOneServer(t *testing.T) {
 	t.Parallel()
 	l := startWithCrasher(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.change("demo", ofVersion(crasher))
 	first := l.untilJournalled()
 	l.untilProgress("CrashLoopBackOff")
@@ -90,7 +90,7 @@ func TestABadRevisionStaysWhereItIs(t *testing.T) {
 	l.Eventually(func() int { return l.processes()[victim] }).ShouldNot(gomega.Or(gomega.Equal(before), gomega.BeZero()))
 	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).Should(gomega.Equal("nats:" + version))
 	l.change("demo", ofVersion(version))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 }
 
 // A corrected spec reaches a crashing server even without quorum.
@@ -100,11 +100,11 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 			t.Parallel()
 			l := startWithCrasher(t)
 			l.create(withJetStream("demo", replicas))
-			l.untilAtRest("demo")
+			l.untilSteady("demo")
 			l.change("demo", ofVersion(crasher))
 			l.untilProgress("CrashLoopBackOff")
 			l.change("demo", ofVersion(version))
-			l.untilAtRest("demo")
+			l.untilSteady("demo")
 		})
 	}
 	t.Run("never up", func(t *testing.T) {
@@ -115,15 +115,15 @@ func TestAServerThatCannotStartIsCorrected(t *testing.T) {
 		l.create(cluster)
 		l.untilProgress("CrashLoopBackOff")
 		l.change("demo", ofVersion(version))
-		l.untilAtRest("demo")
+		l.untilSteady("demo")
 	})
 }
 
-func TestScaledToNothing(t *testing.T) {
+func TestScaledToZeroIsRestored(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.stopControllers() // let the server stop before the controller reacts
 	l.editAs("kubectl-scale", get(l, "demo-2", &appsv1.StatefulSet{}), func(o client.Object) {
 		o.(*appsv1.StatefulSet).Spec.Replicas = new(int32(0))
@@ -131,18 +131,18 @@ func TestScaledToNothing(t *testing.T) {
 	l.Eventually(func() map[string]int { return l.processes() }).Should(gomega.HaveLen(2))
 	l.startController(controllerOptions{})
 	l.Eventually(func() int32 { return *get(l, "demo-2", &appsv1.StatefulSet{}).Spec.Replicas }).Should(gomega.Equal(int32(1)))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	if got := l.processes(); len(got) != 3 {
 		t.Errorf("processes %v", got)
 	}
 }
 
 // An unlabelled StatefulSet gets its labels back. It is not treated as missing, which would bypass the gates.
-func TestALostLabel(t *testing.T) {
+func TestLostLabelsAreRestored(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.change("demo", ofVersion(absent))
 	first := l.untilJournalled()
 	l.untilProgress("ImagePullBackOff")
@@ -151,7 +151,7 @@ func TestALostLabel(t *testing.T) {
 	l.Eventually(func() string { return get(l, victim, &appsv1.StatefulSet{}).Labels[v1beta1.LabelCluster] }).Should(gomega.Equal("demo"))
 	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).Should(gomega.Equal("nats:" + version))
 	l.change("demo", ofVersion(version))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 }
 
 // A server is not removed while the previous one is still shutting down.
@@ -159,14 +159,14 @@ func TestTwoRemovals(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(plain("demo", 5))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from := l.mark()
 	thaw := l.kubelet.Freeze("demo-4-0")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 2 })
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.Equal([]string{"demo-4"}))
 	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).Should(gomega.Equal([]string{"demo-4"}))
 	thaw()
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	if diff := cmp.Diff([]string{"demo-4", "demo-3", "demo-2"}, l.stops(from)[:3]); diff != "" {
 		t.Error(diff)
 	}
@@ -176,13 +176,13 @@ func TestEditedConfigurations(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	for name, how := range edits() {
 		config := get(l, "demo-1-config", &corev1.ConfigMap{})
 		was := config.Data["nats.conf"]
 		l.editAs("kubectl-edit", config, func(o client.Object) { o.(*corev1.ConfigMap).Data["nats.conf"] = how(was) })
 		l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).Should(gomega.Equal(was), name)
-		l.untilAtRest("demo")
+		l.untilSteady("demo")
 	}
 }
 
@@ -192,7 +192,7 @@ func TestAServerStartedWithAnEdit(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(true) })
 	config := get(l, "demo-1-config", &corev1.ConfigMap{})
 	was, digest := config.Data["nats.conf"], l.varz("demo-1").ConfigDigest
@@ -207,7 +207,7 @@ func TestAServerStartedWithAnEdit(t *testing.T) {
 	}).ShouldNot(gomega.Equal(digest))
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = nil })
 	l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).Should(gomega.Equal(was))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	if now := l.varz("demo-1").ConfigDigest; now != digest {
 		t.Errorf("demo-1 runs %s, and ran %s before the edit", now, digest)
 	}

@@ -97,13 +97,13 @@ func TestClientCertificate(t *testing.T) {
 		return c.Reason == v1beta1.ReasonClientCertificateNotReady && strings.Contains(c.Message, "relay-client")
 	}
 	waiting := l.until("relay", "waiting", missing)
-	if found := append(l.ours(&appsv1.StatefulSetList{}), l.ours(&corev1.ConfigMapList{})...); len(found) > 0 || waiting.Status.Config.Revision != "" {
+	if found := append(l.labelled(&appsv1.StatefulSetList{}), l.labelled(&corev1.ConfigMapList{})...); len(found) > 0 || waiting.Status.Config.Revision != "" {
 		t.Errorf("without the certificate: %v, revision %q", found, waiting.Status.Config.Revision)
 	}
 
 	secret, pool := selfSigned(t, "relay-client", host)
 	l.create(secret.DeepCopy())
-	running := l.untilAtRest("relay")
+	running := l.untilSteady("relay")
 	if running.Status.Endpoints.Client != "tls://"+host+":4222" {
 		t.Error(running.Status.Endpoints.Client)
 	}
@@ -117,7 +117,7 @@ func TestClientCertificate(t *testing.T) {
 		t.Errorf("while it is missing: %s, %d ready", diff, *waiting.Status.ReadyReplicas)
 	}
 	l.create(secret.DeepCopy())
-	l.untilAtRest("relay")
+	l.untilSteady("relay")
 	if stops := l.stops(from); len(stops) > 0 {
 		t.Errorf("the same certificate restarted %v", stops)
 	}
@@ -131,9 +131,9 @@ func TestClientCertificate(t *testing.T) {
 	}
 	// Secrets are not watched, so this relies on the periodic resync.
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(3))
-	cluster = l.untilAtRest("relay")
+	cluster = l.untilSteady("relay")
 	l.oneAtATime(from)
-	l.allNew(before)
+	l.checkAllRestarted(before)
 	l.serves(pool, host, "relay-0", "relay-1", "relay-2")
 	if cluster.Status.Config.RestartReason != "a certificate is restart-only without auth.systemCredentials" {
 		t.Errorf("restartReason %q", cluster.Status.Config.RestartReason)
@@ -151,7 +151,7 @@ func TestRouteCertificate(t *testing.T) {
 	clock := clocktesting.NewFakePassiveClock(now.Add(-244 * day))
 	l.startController(controllerOptions{clock: clock})
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	leaf, authority := get(l, "demo-routes-tls", &corev1.Secret{}), get(l, "demo-routes-ca", &corev1.Secret{})
 	from, before := l.mark(), l.processes()
 
@@ -160,7 +160,7 @@ func TestRouteCertificate(t *testing.T) {
 	l.poke("demo")
 	// A no-op spec change proves that a reconcile ran at the new time.
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Exporter.Enabled = new(true) })
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	for _, write := range writes() {
 		if !strings.Contains(write, "kubectl-annotate") {
 			t.Error("before it is due:", write)
@@ -170,9 +170,9 @@ func TestRouteCertificate(t *testing.T) {
 	clock.SetTime(now)
 	l.poke("demo")
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(3))
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.allNew(before)
+	l.checkAllRestarted(before)
 	renewed := get(l, "demo-routes-tls", &corev1.Secret{})
 	if string(renewed.Data[corev1.TLSCertKey]) == string(leaf.Data[corev1.TLSCertKey]) {
 		t.Error("the certificate is the old one")
@@ -234,9 +234,9 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}
 	l.create(trust(operator), credentials(operator), tlsSecret("demo-client", pair(t, ca, host, time.Hour)), cluster)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
-	before, routes := l.processes(), l.varz("demo-0").Cluster.CertificateEnds
+	before, routes := l.processes(), l.varz("demo-0").Cluster.CertificateNotAfter
 
 	renewed := pair(t, ca, host, 2*time.Hour)
 	l.replaceSecret("demo-client", renewed)
@@ -253,12 +253,12 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 		if connection, err := nats.Connect(strings.Replace(l.clientURL(server), "nats://", "tls://", 1), nats.Secure(config), nats.Timeout(10*time.Second)); err == nil {
 			connection.Close()
 		}
-		return bytes.Equal(shown, block.Bytes) && l.varz(server).Cluster.CertificateEnds.After(routes)
+		return bytes.Equal(shown, block.Bytes) && l.varz(server).Cluster.CertificateNotAfter.After(routes)
 	}
 	for server := range before {
 		l.Eventually(func() bool { return shows(server) }).Should(gomega.BeTrue(), server)
 	}
-	after := l.untilAtRest("demo")
+	after := l.untilSteady("demo")
 	if got := l.processes(); !cmp.Equal(before, got) {
 		t.Errorf("%v before, %v after; want the same processes", before, got)
 	}
@@ -278,7 +278,7 @@ func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
 	cluster := plain("demo", 3)
 	cluster.Spec.Routes.TLS.SecretRef.Name = "routes"
 	l.create(cluster)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from := l.mark()
 	good := get(l, "routes", &corev1.Secret{}).Data
 	replace := func(data map[string][]byte) {
@@ -289,5 +289,5 @@ func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
 	l.untilProgress("has routes to")
 	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).Should(gomega.Equal([]string{"demo-2"}))
 	replace(good)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 }

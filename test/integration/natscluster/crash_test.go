@@ -23,12 +23,12 @@ import (
 )
 
 // newInjector returns a crash injector. ends selects the crash points for each call.
-func newReaper(change string, ends func(c crashinject.Call, server string) []crashinject.Ending) *crashinject.Reaper {
-	return crashinject.New(crashinject.Options{Change: change, Ends: ends, Part: serverUnderWay})
+func newInjector(change string, ends func(c crashinject.Call, server string) []crashinject.Ending) *crashinject.Reaper {
+	return crashinject.New(crashinject.Options{Change: change, Ends: ends, Part: currentServer})
 }
 
 // currentServer extracts status.rollout.current from a request body.
-func serverUnderWay(_ string, body []byte) (string, bool) {
+func currentServer(_ string, body []byte) (string, bool) {
 	var cluster v1beta1.NatsCluster
 	if json.Unmarshal(body, &cluster) != nil {
 		return "", false
@@ -49,12 +49,12 @@ type victim struct {
 func victimOf(v *crashinject.Victim) *victim { return &victim{Victim: v, ids: map[string]string{}} }
 
 // crashingSystem passes system account requests through the crash injector.
-type asked struct {
+type crashingSystem struct {
 	clustercontroller.System
 	*victim
 }
 
-func (a asked) Varz(ctx context.Context, server string) (reply monitorapi.Varz, err error) {
+func (a crashingSystem) Varz(ctx context.Context, server string) (reply monitorapi.Varz, err error) {
 	err = a.Do("VARZ", server, func() (err error) { reply, err = a.System.Varz(ctx, server); return err })
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -62,12 +62,12 @@ func (a asked) Varz(ctx context.Context, server string) (reply monitorapi.Varz, 
 	return reply, err
 }
 
-func (a asked) Jsz(ctx context.Context, server string, offset, limit int) (reply monitorapi.Jsz, err error) {
+func (a crashingSystem) Jsz(ctx context.Context, server string, offset, limit int) (reply monitorapi.Jsz, err error) {
 	err = a.Do("JSZ", server, func() (err error) { reply, err = a.System.Jsz(ctx, server, offset, limit); return err })
 	return reply, err
 }
 
-func (a asked) Reload(ctx context.Context, id string) error {
+func (a crashingSystem) Reload(ctx context.Context, id string) error {
 	a.mu.Lock()
 	server := a.ids[id]
 	a.mu.Unlock()
@@ -80,7 +80,7 @@ func (v *victim) system(accounts clustercontroller.SystemAccounts) clustercontro
 			return nil, crashinject.ErrDead
 		}
 		system, err := accounts(ctx, key, options, trust)
-		return asked{system, v}, err
+		return crashingSystem{system, v}, err
 	}
 }
 
@@ -97,15 +97,15 @@ func (v *victim) start(l *lab, with fault) (stop func()) {
 
 // applyWithCrashes applies a spec change, crashing each controller at the first untested call until one finishes. It
 // returns the number of crashes.
-func through(l *lab, r *crashinject.Reaper, change string, how func(*v1beta1.NatsClusterSpec)) (ended int) {
+func applyWithCrashes(l *lab, r *crashinject.Reaper, change string, how func(*v1beta1.NatsClusterSpec)) (ended int) {
 	l.Helper()
 	r.Begin(change)
 	l.change("demo", how)
-	return r.Through(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, fault{}) }, l.restsUnless)
+	return r.Through(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, fault{}) }, l.waitSteadyOrDead)
 }
 
 // waitSteadyOrDead waits until the cluster is in steady state or the controller has crashed.
-func (l *lab) restsUnless(dead <-chan struct{}) {
+func (l *lab) waitSteadyOrDead(dead <-chan struct{}) {
 	l.Eventually(func() bool {
 		select {
 		case <-dead:
@@ -126,7 +126,7 @@ func TestKilledAtEveryCall(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
 	l.stopControllers()
-	r := newReaper("", func(c crashinject.Call, _ string) []crashinject.Ending {
+	r := newInjector("", func(c crashinject.Call, _ string) []crashinject.Ending {
 		due := []crashinject.Ending{crashinject.Before, crashinject.After}
 		if crashinject.Every() {
 			return due
@@ -134,24 +134,24 @@ func TestKilledAtEveryCall(t *testing.T) {
 		return c.One(due)
 	})
 	from, violations := l.mark(), []string(nil)
-	for round, ended := 0, 1; ended > 0 || !all(r); round++ {
+	for round, ended := 0, 1; ended > 0 || !allInjected(r); round++ {
 		if round == 20 {
 			calls, _, fired := r.Count()
 			t.Fatalf("after %d rounds: %d calls, %d crashes", round, calls, fired)
 		}
 		processes, tags := l.processes(), map[string]string{"round": fmt.Sprint(round)}
-		ended = through(l, r, reloading, func(s *v1beta1.NatsClusterSpec) { s.ServerTags = tags })
+		ended = applyWithCrashes(l, r, reloading, func(s *v1beta1.NatsClusterSpec) { s.ServerTags = tags })
 		if got := l.processes(); !cmp.Equal(processes, got) {
 			violations = append(violations, fmt.Sprintf("a reload restarted servers: %v before, %v after", processes, got))
 		}
 		memory := []string{"8Gi", "4Gi"}[round%2]
-		ended += through(l, r, restarting, withMemory(memory))
+		ended += applyWithCrashes(l, r, restarting, withMemory(memory))
 	}
 	violations = append(violations, l.downTogether(from)...)
 	for _, violation := range violations {
 		t.Error(violation)
 	}
-	complete(t, r, servers(l.cluster("demo")))
+	checkCoverage(t, r, servers(l.cluster("demo")))
 	calls, _, fired := r.Count()
 	fmt.Printf("%d calls, %d crashes, %d violations\n", calls, fired, len(violations))
 }
@@ -163,13 +163,13 @@ const (
 )
 
 // allInjected reports whether every planned crash has happened.
-func all(r *crashinject.Reaper) bool {
+func allInjected(r *crashinject.Reaper) bool {
 	calls, due, fired := r.Count()
 	return calls > 0 && fired == due
 }
 
 // checkCoverage checks that every planned crash happened, including in a reload and a restart of each server.
-func complete(t *testing.T, r *crashinject.Reaper, servers []string) {
+func checkCoverage(t *testing.T, r *crashinject.Reaper, servers []string) {
 	t.Helper()
 	if calls, due, fired := r.Count(); fired != due {
 		t.Errorf("%d calls and %d crashes, want %d", calls, fired, due)

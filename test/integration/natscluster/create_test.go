@@ -50,7 +50,7 @@ func TestCreate(t *testing.T) {
 	l.startKubelet()
 	stop := l.startController(controllerOptions{everywhere: true})
 	l.create(withJetStream("demo", 3))
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 
 	var entries []v1beta1.ServerStatus
 	for i := range 3 {

@@ -40,16 +40,16 @@ func TestDeletionGuard(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0"), 1)
 	before := l.processes()
 	if err := l.client.Delete(t.Context(), l.cluster("demo")); err != nil {
 		t.Fatal(err)
 	}
-	held := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
+	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To delete the cluster anyway, run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
-	if diff := cmp.Diff(want, condition(held, v1beta1.ConditionDeleting).Message); diff != "" {
+	if diff := cmp.Diff(want, condition(blocked, v1beta1.ConditionDeleting).Message); diff != "" {
 		t.Error(diff)
 	}
 
@@ -60,7 +60,7 @@ func TestDeletionGuard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	needed := []string{stream.CachedInfo().Cluster.Leader, held.Status.JetStream.MetaLeader}
+	needed := []string{stream.CachedInfo().Cluster.Leader, blocked.Status.JetStream.MetaLeader}
 	silent := slices.DeleteFunc([]string{"demo-0", "demo-1", "demo-2"}, func(s string) bool { return slices.Contains(needed, s) })[0]
 	thaw := l.kubelet.Freeze(silent + "-0")
 	l.until("demo", "unknown", reason(v1beta1.ConditionDeleting, v1beta1.ReasonObservationFailed))
@@ -85,7 +85,7 @@ func TestDeletionWithoutData(t *testing.T) {
 	never.Spec.Version = absent
 	l.create(withJetStream("empty", 1), withJetStream("full", 1), never, plain("relay", 3))
 	for _, name := range []string{"empty", "full", "relay"} {
-		l.untilAtRest(name)
+		l.untilSteady(name)
 	}
 	l.until("never", "stuck", func(c *v1beta1.NatsCluster) bool {
 		return condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonCreating
@@ -105,7 +105,7 @@ func TestDeletionInTheForeground(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 1))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	env.Policy(t, l.client, l.namespace, "cluster.nats.mikluko.io_natscluster-delete.yaml")
 	foreground := client.PropagationPolicy(metav1.DeletePropagationForeground)
 	l.Eventually(func() error { return l.client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll) }).Should(gomega.Satisfy(apierrors.IsForbidden))
@@ -124,11 +124,11 @@ func TestDeletionInTheForeground(t *testing.T) {
 }
 
 // Spec changes still apply while deletion is blocked.
-func TestHeldAndGoingOn(t *testing.T) {
+func TestSpecAppliesWhileDeletionIsBlocked(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 1))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	fill(t, l.clientURL("demo-0"), 1)
 	if err := l.client.Delete(t.Context(), l.cluster("demo")); err != nil {
 		t.Fatal(err)

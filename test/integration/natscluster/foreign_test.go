@@ -22,7 +22,7 @@ import (
 
 // foreignObjects returns objects whose names collide with those of the NatsCluster demo, keyed by "Kind name". Some
 // also carry the cluster label.
-func inTheWay() map[string]client.Object {
+func foreignObjects() map[string]client.Object {
 	selector := metav1.LabelSelector{MatchLabels: map[string]string{"app": "other"}}
 	pod := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{Labels: selector.MatchLabels},
@@ -54,7 +54,7 @@ func inTheWay() map[string]client.Object {
 func TestForeignObjects(t *testing.T) {
 	t.Parallel()
 	l := start(t)
-	objects := inTheWay()
+	objects := foreignObjects()
 	for _, object := range objects {
 		l.create(object)
 	}
@@ -82,7 +82,7 @@ func TestForeignObjects(t *testing.T) {
 	for _, called := range slices.Sorted(maps.Keys(objects)) {
 		l.delete(objects[called])
 	}
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 }
 
 // versionsOf fingerprints each object by its UID and managed fields, ignoring status.

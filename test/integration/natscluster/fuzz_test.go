@@ -31,7 +31,7 @@ func TestRandomSpecs(t *testing.T) {
 	secret, _ := selfSigned(t, "there", "f.svc")
 	l.create(secret)
 	accepted := specfuzz.Create(t, l.client, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster), l.namespace,
-		specDice{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
+		specGenerator{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	l.create(plain("good", 1))
 	l.Eventually(func() error {
 		return l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "good-0"}, &appsv1.StatefulSet{})
@@ -76,11 +76,11 @@ func TestUnreadableQuantity(t *testing.T) {
 }
 
 // specGenerator generates random specs.
-type specDice struct{ specfuzz.Dice }
+type specGenerator struct{ specfuzz.Dice }
 
-func (d specDice) labels() any { return d.Labels(v1beta1.LabelCluster) }
+func (d specGenerator) labels() any { return d.Labels(v1beta1.LabelCluster) }
 
-func (d specDice) spec() any {
+func (d specGenerator) spec() any {
 	spec := map[string]any{
 		"version": version, "replicas": d.One(int64(1), int64(3), int64(3), int64(2), int64(5)),
 	}
@@ -109,7 +109,7 @@ func (d specDice) spec() any {
 	return spec
 }
 
-func (d specDice) jetstream() any {
+func (d specGenerator) jetstream() any {
 	jetstream := map[string]any{}
 	d.Maybe(jetstream, 3, "limits", func() any { return map[string]any{d.One("maxMemoryStore", "maxFileStore").(string): d.Quantity()} })
 	d.Maybe(jetstream, 2, "volumeClaimTemplate", func() any {
@@ -130,7 +130,7 @@ func (d specDice) jetstream() any {
 	return jetstream
 }
 
-func (d specDice) exporter() any {
+func (d specGenerator) exporter() any {
 	exporter := map[string]any{}
 	d.Maybe(exporter, 3, "enabled", func() any { return d.One(true, false) })
 	d.Maybe(exporter, 3, "image", func() any {
@@ -145,7 +145,7 @@ func (d specDice) exporter() any {
 	return exporter
 }
 
-func (d specDice) podTemplate() any {
+func (d specGenerator) podTemplate() any {
 	template := map[string]any{}
 	d.Maybe(template, 8, "metadata", func() any { return map[string]any{d.One("labels", "annotations").(string): d.labels()} })
 	d.Maybe(template, 1, "spec", func() any {
@@ -163,7 +163,7 @@ func (d specDice) podTemplate() any {
 }
 
 // json returns a random object that mixes Pod field names with other strings.
-func (d specDice) json(depth int) any {
+func (d specGenerator) json(depth int) any {
 	words := []any{"containers", "name", "nats", "image", "$patch", "delete", "replace", "$setElementOrder/containers", "volumes", "env", "affinity", "", "\u0000", "ß", "metadata"}
 	object := map[string]any{}
 	for range d.IntN(4) {

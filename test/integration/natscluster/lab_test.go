@@ -127,7 +127,7 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 	stopped := false
 	l.Cleanup(func() {
 		if !stopped && !l.Failed() {
-			l.speaksOfTheLastSpec()
+			l.checkObservedGeneration()
 		}
 	})
 	return func() {
@@ -162,7 +162,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 }
 
 // checkObservedGeneration waits until every NatsCluster's status reflects its latest spec.
-func (l *lab) speaksOfTheLastSpec() {
+func (l *lab) checkObservedGeneration() {
 	l.Eventually(func(g gomega.Gomega) {
 		var list v1beta1.NatsClusterList
 		g.Expect(l.client.List(context.Background(), &list, client.InNamespace(l.namespace))).To(gomega.Succeed())
@@ -265,7 +265,7 @@ func reason(kind, reason string) func(*v1beta1.NatsCluster) bool {
 	return func(cluster *v1beta1.NatsCluster) bool { return condition(cluster, kind).Reason == reason }
 }
 
-func (l *lab) untilAtRest(name string) *v1beta1.NatsCluster {
+func (l *lab) untilSteady(name string) *v1beta1.NatsCluster {
 	l.Helper()
 	return l.until(name, "in steady state", steadystate.Holds)
 }

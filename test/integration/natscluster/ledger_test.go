@@ -17,7 +17,7 @@ import (
 )
 
 // ledgerProcess runs test/ledger, which publishes messages and records their acknowledgements.
-type book struct {
+type ledgerProcess struct {
 	l    *lab
 	base string
 	stop func()
@@ -43,15 +43,15 @@ func (l *lab) buildLedger() string {
 	l.Helper()
 	program := filepath.Join(l.TempDir(), "ledger")
 	build := exec.CommandContext(l.Context(), "go", "-C", filepath.Join("..", "..", "ledger"), "build", "-o", program, "./cmd/ledger")
-	if said, err := build.CombinedOutput(); err != nil {
-		l.Fatalf("%v\n%s", err, said)
+	if message, err := build.CombinedOutput(); err != nil {
+		l.Fatalf("%v\n%s", err, message)
 	}
 	return program
 }
 
 // startLedger starts the ledger and waits for the first acknowledgement on every stream. With eleven streams, each
 // server is very likely to have a client.
-func (l *lab) startLedger(program, name string) *book {
+func (l *lab) startLedger(program, name string) *ledgerProcess {
 	l.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(l.TB, 1)[0])
 	var output bytes.Buffer
@@ -61,7 +61,7 @@ func (l *lab) startLedger(program, name string) *book {
 	if err := cmd.Start(); err != nil {
 		l.Fatal(err)
 	}
-	b := &book{l: l, base: "http://" + address}
+	b := &ledgerProcess{l: l, base: "http://" + address}
 	b.stop = sync.OnceFunc(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		_ = cmd.Wait()
@@ -77,7 +77,7 @@ func (l *lab) startLedger(program, name string) *book {
 }
 
 // during returns the acknowledgement gaps measured while do runs.
-func (b *book) during(name string, do func()) gaps {
+func (b *ledgerProcess) during(name string, do func()) gaps {
 	b.l.Helper()
 	b.must(b.ask(http.MethodPost, "/mark?name="+url.QueryEscape(name), nil))
 	do()
@@ -88,7 +88,7 @@ func (b *book) during(name string, do func()) gaps {
 }
 
 // finish stops the ledger and fails if an acknowledged message was lost.
-func (b *book) finish() {
+func (b *ledgerProcess) finish() {
 	b.l.Helper()
 	var last ledgerReport
 	b.must(b.ask(http.MethodPost, "/finish", &last))
@@ -98,14 +98,14 @@ func (b *book) finish() {
 	}
 }
 
-func (b *book) must(err error) {
+func (b *ledgerProcess) must(err error) {
 	b.l.Helper()
 	if err != nil {
 		b.l.Fatal("the ledger:", err)
 	}
 }
 
-func (b *book) ask(method, path string, into any) error {
+func (b *ledgerProcess) ask(method, path string, into any) error {
 	request, err := http.NewRequestWithContext(b.l.Context(), method, b.base+path, nil)
 	if err != nil {
 		return err

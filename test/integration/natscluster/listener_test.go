@@ -15,14 +15,14 @@ import (
 )
 
 // With system credentials, the controller connects to the client port while TLS is being turned on or off on it.
-func TestEncryptionComesAndGoes(t *testing.T) {
+func TestToggleClientTLS(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
 	l.create(tlsSecret("demo-client", pair(t, newAuthority(t), "demo."+l.namespace+".svc", time.Hour)))
 	for _, listener := range []*v1beta1.ListenerTLS{{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}, nil} {
 		from := l.mark()
 		l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.TLS = listener })
-		cluster := l.untilAtRest("demo")
+		cluster := l.untilSteady("demo")
 		if encrypted := strings.HasPrefix(cluster.Status.Endpoints.Client, "tls://"); encrypted != (listener != nil) {
 			t.Errorf("client endpoint is %s", cluster.Status.Endpoints.Client)
 		}
@@ -35,7 +35,7 @@ func TestEncryptionComesAndGoes(t *testing.T) {
 
 // Users often delete the old Secret as soon as they reference a new one. The servers stay reachable if the CA is the
 // same, or once one server presents the new certificate.
-func TestAnOldCertificateIsGone(t *testing.T) {
+func TestOldCertificateSecretDeleted(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
 	host := "demo." + l.namespace + ".svc"
@@ -47,13 +47,13 @@ func TestAnOldCertificateIsGone(t *testing.T) {
 	}
 	l.create(tlsSecret("first", pair(t, ca, host, time.Hour)))
 	l.change("demo", named("first"))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 
 	from := l.mark()
 	l.create(tlsSecret("second", pair(t, ca, host, time.Hour)))
 	l.change("demo", named("second"))
 	l.delete(get(l, "first", &corev1.Secret{}))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATime(from)
 
 	from = l.mark()
@@ -68,6 +68,6 @@ func TestAnOldCertificateIsGone(t *testing.T) {
 		t.Errorf("restarted: %v", stops)
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) { o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "demo-2"}) })
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATime(from)
 }

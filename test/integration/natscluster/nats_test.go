@@ -50,7 +50,7 @@ func fill(t *testing.T, url string, copies int) {
 }
 
 // checkMessages checks that the stream has every message, in order.
-func kept(t *testing.T, url string) {
+func checkMessages(t *testing.T, url string) {
 	t.Helper()
 	js, end := connect(t, url)
 	defer end()

@@ -19,18 +19,18 @@ func TestMemoryChange(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0", "demo-1", "demo-2"), 3)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	before, from := l.processes(), l.mark()
 
 	l.change("demo", moreMemory)
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 
 	l.oneAtATime(from)
-	l.allNew(before)
-	order := l.chosen(cluster.Generation)
+	l.checkAllRestarted(before)
+	order := l.journalOrder(cluster.Generation)
 	if diff := cmp.Diff(order, l.stops(from)); diff != "" || len(order) != 3 {
 		t.Errorf("the journal and the servers differ:\n%s", diff)
 	}
@@ -42,7 +42,7 @@ func TestMemoryChange(t *testing.T) {
 	}
 	l.Eventually(func() []string { return l.steps("demo") }).Should(gomega.ConsistOf(
 		"Restart of demo-0", "Restart of demo-1", "Restart of demo-2"))
-	kept(t, l.clientURL("demo-0"))
+	checkMessages(t, l.clientURL("demo-0"))
 }
 
 // steps returns the sorted notes of the RolloutStep events.

@@ -27,23 +27,23 @@ func TestScaleUp(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0"), 3)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from, before := l.mark(), l.processes()
 
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 5 })
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.newOnesFirst(from)
-	if order := l.chosen(cluster.Generation); len(order) != 3 {
+	l.checkNewServersFirst(from)
+	if order := l.journalOrder(cluster.Generation); len(order) != 3 {
 		t.Errorf("restarted: %v", order)
 	} else {
 		if diff := cmp.Diff(order, l.stops(from)); diff != "" {
 			t.Errorf("the journal and the servers differ:\n%s", diff)
 		}
-		first := l.firstTouch("demo", order[0])
+		first := l.firstJournalled("demo", order[0])
 		if got := condition(first, v1beta1.ConditionSettled).Status; got != metav1.ConditionTrue || *first.Status.ReadyReplicas != 5 {
 			t.Errorf("the first of the old servers was touched while %s", conditionsOf(first))
 		}
@@ -55,17 +55,17 @@ func TestScaleUp(t *testing.T) {
 		t.Errorf("%v ran, now %v", before, after)
 	}
 
-	l.held("demo", v1beta1.ReasonScaleDownBlocked, []string{"demo-3, demo-4", "Set spec.replicas to 5"}, func(spec *v1beta1.NatsClusterSpec) {
+	l.checkBlocked("demo", v1beta1.ReasonScaleDownBlocked, []string{"demo-3, demo-4", "Set spec.replicas to 5"}, func(spec *v1beta1.NatsClusterSpec) {
 		spec.Replicas = 3
 	})
-	l.held("demo", v1beta1.ReasonReplacementBlocked, []string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
+	l.checkBlocked("demo", v1beta1.ReasonReplacementBlocked, []string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
 		spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("40Gi")
 	})
-	kept(t, l.clientURL("demo-4"))
+	checkMessages(t, l.clientURL("demo-4"))
 }
 
 // checkNewServersFirst checks that the new servers were ready before any existing one was stopped.
-func (l *lab) newOnesFirst(m mark) {
+func (l *lab) checkNewServersFirst(m mark) {
 	l.Helper()
 	ready := 0
 	for _, event := range l.since(m) {
@@ -83,14 +83,14 @@ func (l *lab) newOnesFirst(m mark) {
 }
 
 // checkBlocked applies a spec change that must be blocked, then reverts it. Only the status may change meanwhile.
-func (l *lab) held(name, why string, says []string, how func(*v1beta1.NatsClusterSpec)) {
+func (l *lab) checkBlocked(name, why string, want []string, how func(*v1beta1.NatsClusterSpec)) {
 	l.Helper()
 	good := l.cluster(name).Spec
 	before := l.processes()
 	writes := l.watchWrites(written()...)
 	l.change(name, how)
 	cluster := l.until(name, "blocked", reason(v1beta1.ConditionProgressing, why))
-	for _, text := range says {
+	for _, text := range want {
 		if message := condition(cluster, v1beta1.ConditionProgressing).Message; !strings.Contains(message, text) {
 			l.Errorf("message lacks %q: %s", text, message)
 		}
@@ -98,7 +98,7 @@ func (l *lab) held(name, why string, says []string, how func(*v1beta1.NatsCluste
 	l.Consistently(func() string { return l.cluster(name).ResourceVersion }).WithTimeout(3*time.Second).Should(gomega.Equal(cluster.ResourceVersion),
 		"retries must not rewrite the status")
 	l.change(name, func(spec *v1beta1.NatsClusterSpec) { *spec = good })
-	l.untilAtRest(name)
+	l.untilSteady(name)
 	// A reverted step leaves a fence annotation, which does not affect the server.
 	marks := func(write string) bool { return strings.Contains(write, clustercontroller.Owner+"-fence") }
 	if found := slices.DeleteFunc(writes(), marks); len(found) > 0 {
@@ -114,10 +114,10 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(plain("relay", 3))
-	l.untilAtRest("relay")
+	l.untilSteady("relay")
 	from := l.mark()
 	l.change("relay", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 2 })
-	cluster := l.untilAtRest("relay")
+	cluster := l.untilSteady("relay")
 
 	if diff := cmp.Diff([]string{"relay-2", "relay-1", "relay-0"}, l.stops(from)); diff != "" {
 		t.Error(diff)
@@ -134,7 +134,7 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 	if diff := cmp.Diff([]string{"relay-0", "relay-1"}, servers(cluster)); diff != "" || *cluster.Status.Replicas != 2 {
 		t.Errorf("%s, %d servers", diff, *cluster.Status.Replicas)
 	}
-	if l.firstTouch("relay", "relay-2") == nil {
+	if l.firstJournalled("relay", "relay-2") == nil {
 		t.Error("the removal was not journalled")
 	}
 	l.Eventually(func() []string { return l.steps("relay") }).Should(gomega.ConsistOf(

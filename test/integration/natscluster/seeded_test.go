@@ -29,12 +29,12 @@ type fault struct {
 }
 
 // accounts wraps the system account connections with the fault.
-func (f fault) accounts(whole clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+func (f fault) accounts(original clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
 	if f.memory == nil {
-		return whole
+		return original
 	}
 	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
-		system, err := whole(ctx, key, options, trust)
+		system, err := original(ctx, key, options, trust)
 		return remembered{f.memory.Of(system), system}, err
 	}
 }
@@ -46,7 +46,7 @@ type remembered struct {
 
 func (r remembered) Reload(ctx context.Context, id string) error { return r.system.Reload(ctx, id) }
 func (r remembered) Denied() string                              { return r.system.Denied() }
-func (r remembered) Doubt()                                      { r.system.Doubt() }
+func (r remembered) MarkSuspect()                                { r.system.MarkSuspect() }
 
 // Checks that crash injection detects seeded bugs. Each scenario passes with the real controller and must stop a second
 // server with the buggy one.
@@ -78,13 +78,13 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 func lateWrite(l *lab, with fault) []string {
 	l.Helper()
 	from := l.mark()
-	r := newReaper(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
+	r := newInjector(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
 		if server != "" && c.Verb == http.MethodPatch && c.Object == "statefulsets/"+server {
 			return []crashinject.Ending{crashinject.Sending}
 		}
 		return nil
 	})
-	endOne(l, r, with)
+	crashOne(l, r, with)
 	l.change("demo", withMemory("16Gi"))
 	l.startController(controllerOptions{monitor: closed{}, api: with.api})
 	l.Eventually(func() bool {
@@ -99,19 +99,19 @@ func lateWrite(l *lab, with fault) []string {
 }
 
 // unresponsive is a system account connection on which one server never replies.
-type deafTo struct {
+type unresponsive struct {
 	clustercontroller.System
 	silent string
 }
 
-func (d deafTo) Varz(ctx context.Context, id string) (monitorapi.Varz, error) {
+func (d unresponsive) Varz(ctx context.Context, id string) (monitorapi.Varz, error) {
 	if id == d.silent {
 		return monitorapi.Varz{}, context.DeadlineExceeded
 	}
 	return d.System.Varz(ctx, id)
 }
 
-func (d deafTo) Jsz(ctx context.Context, id string, offset, limit int) (monitorapi.Jsz, error) {
+func (d unresponsive) Jsz(ctx context.Context, id string, offset, limit int) (monitorapi.Jsz, error) {
 	if id == d.silent {
 		return monitorapi.Jsz{}, context.DeadlineExceeded
 	}
@@ -123,21 +123,21 @@ func (d deafTo) Jsz(ctx context.Context, id string, offset, limit int) (monitora
 func silentServer(l *lab, with fault) []string {
 	l.Helper()
 	from := l.mark()
-	r := newReaper(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
+	r := newInjector(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
 		if server != "" && c.Verb == http.MethodPut {
 			return []crashinject.Ending{crashinject.After}
 		}
 		return nil
 	})
-	endOne(l, r, with)
+	crashOne(l, r, with)
 	cluster := l.cluster("demo")
 	silent := slices.DeleteFunc(servers(cluster), func(server string) bool {
 		return server == r.Part() || server == cluster.Status.JetStream.MetaLeader
 	})[0]
-	l.startController(controllerOptions{monitor: closed{}, system: func(whole clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+	l.startController(controllerOptions{monitor: closed{}, system: func(original clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
 		return with.accounts(func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
-			system, err := whole(ctx, key, options, trust)
-			return deafTo{system, silent}, err
+			system, err := original(ctx, key, options, trust)
+			return unresponsive{system, silent}, err
 		})
 	}})
 	var found []string
@@ -145,14 +145,14 @@ func silentServer(l *lab, with fault) []string {
 		for _, server := range l.stops(from) {
 			found = append(found, server+" is stopped while "+silent+" does not answer")
 		}
-		said := condition(l.cluster("demo"), v1beta1.ConditionProgressing).Message
-		return len(found) > 0 || strings.Contains(said, "waiting for Settled: "+silent+" does not answer")
+		message := condition(l.cluster("demo"), v1beta1.ConditionProgressing).Message
+		return len(found) > 0 || strings.Contains(message, "waiting for Settled: "+silent+" does not answer")
 	}).Should(gomega.BeTrue(), "the step is taken, or %s holds it", silent)
 	return found
 }
 
 // crashOne starts a rolling restart and waits for the controller to crash.
-func endOne(l *lab, r *crashinject.Reaper, with fault) {
+func crashOne(l *lab, r *crashinject.Reaper, with fault) {
 	l.Helper()
 	r.One(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, with) }, func(dead <-chan struct{}) {
 		l.change("demo", withMemory("8Gi"))

@@ -32,7 +32,7 @@ func TestSingleServer(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("solo", 1))
-	cluster := l.untilAtRest("solo")
+	cluster := l.untilSteady("solo")
 	if leader := cluster.Status.JetStream.MetaLeader; leader != "" {
 		t.Errorf("%s leads a meta group", leader)
 	}
@@ -48,25 +48,25 @@ func TestSingleServer(t *testing.T) {
 	l.forceDelete("solo")
 	l.Eventually(l.processes).Should(gomega.BeEmpty())
 	l.create(withJetStream("solo", 3))
-	held := l.until("solo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
-	if message := condition(held, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "spec.replicas is 3") ||
+	blocked := l.until("solo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "spec.replicas is 3") ||
 		!strings.Contains(message, "solo-0") || !strings.Contains(message, "Recreate this NatsCluster with spec.replicas 1") {
 		t.Error(message)
 	}
 	for _, list := range []client.ObjectList{&appsv1.StatefulSetList{}, &corev1.ConfigMapList{}, &corev1.ServiceList{}, &corev1.SecretList{}} {
-		if found := l.ours(list); len(found) > 0 {
+		if found := l.labelled(list); len(found) > 0 {
 			t.Errorf("while blocked: %v", found)
 		}
 	}
 
-	l.delete(held)
+	l.delete(blocked)
 	l.create(withJetStream("solo", 1))
-	l.untilAtRest("solo")
-	kept(t, l.clientURL("solo-0"))
+	l.untilSteady("solo")
+	checkMessages(t, l.clientURL("solo-0"))
 }
 
 // labelled returns the names of the listed objects that carry the cluster label.
-func (l *lab) ours(list client.ObjectList) []string {
+func (l *lab) labelled(list client.ObjectList) []string {
 	l.Helper()
 	if err := l.client.List(l.Context(), list, client.InNamespace(l.namespace), client.HasLabels{v1beta1.LabelCluster}); err != nil {
 		l.Fatal(err)
@@ -107,7 +107,7 @@ func TestOneServerToThreeLosesStreams(t *testing.T) {
 	stop()
 	stop = serve(t, single)
 	eventually(t, "the single server again", func() error { return answers(ports[0]) })
-	kept(t, url) // a restart alone loses nothing
+	checkMessages(t, url) // a restart alone loses nothing
 	stop()
 
 	for i := range 3 {
@@ -196,28 +196,28 @@ func eventually(t *testing.T, what string, check func() error) {
 }
 
 // A server with the only replica of a stream on ephemeral storage restarts only when forced.
-func TestRestartWithoutClaim(t *testing.T) {
+func TestRestartWithoutPVC(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("brief", 1)
 	cluster.Spec.JetStream = &v1beta1.JetStream{}
 	l.create(cluster)
-	l.untilAtRest("brief")
+	l.untilSteady("brief")
 	fill(t, l.clientURL("brief-0"), 1)
 	before := l.processes()
 	l.change("brief", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"disk": "fast"} })
-	held := l.until("brief", "blocked", func(c *v1beta1.NatsCluster) bool {
+	blocked := l.until("brief", "blocked", func(c *v1beta1.NatsCluster) bool {
 		return c.Status.Rollout != nil && c.Status.Rollout.Gate != nil && c.Status.Rollout.Gate.WaitingFor == v1beta1.GateEvacuated
 	})
-	if message := condition(held, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "$G/KEEP") || !strings.Contains(message, "force-step=brief-0") {
+	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "$G/KEEP") || !strings.Contains(message, "force-step=brief-0") {
 		t.Error(message)
 	}
-	kept(t, l.clientURL("brief-0"))
+	checkMessages(t, l.clientURL("brief-0"))
 	if after := l.processes(); after["brief-0"] != before["brief-0"] {
 		t.Errorf("%v ran, now %v", before, after)
 	}
-	l.edit(held, func(o client.Object) { o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "brief-0"}) })
-	l.untilAtRest("brief")
+	l.edit(blocked, func(o client.Object) { o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "brief-0"}) })
+	l.untilSteady("brief")
 	if after := l.processes(); after["brief-0"] == before["brief-0"] {
 		t.Error("force-step did not restart the server")
 	}

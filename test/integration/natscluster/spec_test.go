@@ -25,15 +25,15 @@ func podTemplate(json string) func(*v1beta1.NatsClusterSpec) {
 
 // An invalid podTemplate, an object that the API server rejects and a missing image are each reported and can be
 // reverted safely.
-func TestSpecsThatCannotBe(t *testing.T) {
+func TestInvalidSpecsAreReported(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(plain("relay", 3))
-	good := l.untilAtRest("relay").Spec
-	l.held("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec.containers[nats].image"},
+	good := l.untilSteady("relay").Spec
+	l.checkBlocked("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec.containers[nats].image"},
 		podTemplate(`{"containers": [{"name": "nats", "image": "other"}]}`))
-	l.held("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec"}, podTemplate(`{"containers": "none"}`))
-	l.held("relay", v1beta1.ReasonReconcileFailed, []string{"StatefulSet relay-2", "spec.template.spec.tolerations[0].operator"},
+	l.checkBlocked("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec"}, podTemplate(`{"containers": "none"}`))
+	l.checkBlocked("relay", v1beta1.ReasonReconcileFailed, []string{"StatefulSet relay-2", "spec.template.spec.tolerations[0].operator"},
 		podTemplate(`{"tolerations": [{"key": "a", "operator": "Perhaps"}]}`))
 
 	from := l.mark()
@@ -47,7 +47,7 @@ func TestSpecsThatCannotBe(t *testing.T) {
 		t.Error(diff)
 	}
 	l.change("relay", func(spec *v1beta1.NatsClusterSpec) { *spec = good })
-	l.untilAtRest("relay")
+	l.untilSteady("relay")
 	l.oneAtATime(from)
 	if diff := cmp.Diff([]string{"relay-2"}, l.stops(from)); diff != "" {
 		t.Errorf("up-to-date servers were restarted: %s", diff)
@@ -55,7 +55,7 @@ func TestSpecsThatCannotBe(t *testing.T) {
 }
 
 // A new cluster with a nonexistent image recovers when the version is corrected.
-func TestImageNeverThere(t *testing.T) {
+func TestMissingImageIsCorrected(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 3)
@@ -68,7 +68,7 @@ func TestImageNeverThere(t *testing.T) {
 			condition(cluster, v1beta1.ConditionSettled).Status == metav1.ConditionUnknown
 	})
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Version = version })
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	for _, event := range l.kubelet.History() {
 		if event.Kind == kubelet.Exited || event.Kind == kubelet.Stopping {
 			t.Errorf("a server that could start was stopped again: %v", event)

@@ -51,17 +51,17 @@ func (v *valve) open(release chan struct{}) {
 }
 
 // resume sends the delayed request.
-func (v *valve) letGo() { v.open(v.release) }
+func (v *valve) resume() { v.open(v.release) }
 
 func (v *valve) RoundTrip(request *http.Request) (*http.Response, error) {
 	v.mu.Lock()
-	held := v.match != nil && v.match(request)
+	blocked := v.match != nil && v.match(request)
 	arrived, release, answer := v.arrived, v.release, v.answer
-	if held {
+	if blocked {
 		v.match = nil
 	}
 	v.mu.Unlock()
-	if !held {
+	if !blocked {
 		return v.next.RoundTrip(request)
 	}
 	arrived <- request
@@ -103,21 +103,21 @@ func TestLeaderThatStalls(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
-	held := &valve{}
-	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { held.next = next; return held }})
+	blocked := &valve{}
+	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked }})
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from, before := l.mark(), l.processes()
 
-	held.arm(t, rereads)
+	blocked.arm(t, rereads)
 	l.change("demo", moreMemory)
-	held.await(t)
+	blocked.await(t)
 	chosen := l.journalled()
 	failed := slices.DeleteFunc([]string{"demo-0", "demo-1", "demo-2"}, func(server string) bool { return server == chosen })[0]
 	thaw := l.kubelet.Freeze(failed + "-0")
 	l.Eventually(func() []corev1.PodCondition { return get(l, failed+"-0", &corev1.Pod{}).Status.Conditions }).Should(gomega.ContainElement(
 		gomega.And(gomega.HaveField("Type", corev1.PodReady), gomega.HaveField("Status", corev1.ConditionFalse))))
-	held.letGo()
+	blocked.resume()
 	l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
 		return strings.Contains(condition(cluster, v1beta1.ConditionProgressing).Message, "waiting for Settled: "+failed+" does not answer")
 	})
@@ -125,22 +125,22 @@ func TestLeaderThatStalls(t *testing.T) {
 		t.Errorf("%v stopped while %s was down", stops, failed)
 	}
 
-	held.arm(t, restarts)
+	blocked.arm(t, restarts)
 	thaw()
-	request := held.await(t)
+	request := blocked.await(t)
 	if current := l.journalled(); current != path.Base(request.URL.Path) {
 		t.Errorf("%s is about to be written, and the journal says %q", path.Base(request.URL.Path), current)
 	}
 	l.startController(controllerOptions{})
-	cluster := l.untilAtRest("demo")
-	held.letGo()
-	if code := <-held.answer; code != http.StatusConflict {
+	cluster := l.untilSteady("demo")
+	blocked.resume()
+	if code := <-blocked.answer; code != http.StatusConflict {
 		t.Errorf("the late write was answered with %d", code)
 	}
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATimeOf(from, slices.DeleteFunc(servers(cluster), func(server string) bool { return server == failed })...)
-	l.allNew(before)
-	if diff := cmp.Diff(l.chosen(cluster.Generation), l.stops(from)); diff != "" || len(l.stops(from)) != 3 {
+	l.checkAllRestarted(before)
+	if diff := cmp.Diff(l.journalOrder(cluster.Generation), l.stops(from)); diff != "" || len(l.stops(from)) != 3 {
 		t.Errorf("%v were stopped: %s", l.stops(from), diff)
 	}
 }
@@ -160,28 +160,28 @@ func TestLateWrite(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
-	held := &valve{}
-	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { held.next = next; return held }})
+	blocked := &valve{}
+	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked }})
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from, seen := l.mark(), map[string]bool{}
-	held.arm(t, func(request *http.Request) bool {
+	blocked.arm(t, func(request *http.Request) bool {
 		if restarts(request) {
 			seen[request.URL.Path] = true
 		}
 		return len(seen) == 3
 	})
 	l.change("demo", moreMemory)
-	held.await(t)
+	blocked.await(t)
 	l.startController(controllerOptions{})
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { *spec = withJetStream("demo", 3).Spec })
 	begun := len(l.stops(from))
 	l.Eventually(func() int { return len(l.stops(from)) }).Should(gomega.BeNumerically(">", begun))
-	held.letGo()
-	if code := <-held.answer; code != http.StatusConflict {
+	blocked.resume()
+	if code := <-blocked.answer; code != http.StatusConflict {
 		t.Errorf("the late write was answered with %d", code)
 	}
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATime(from)
 }
 
@@ -194,7 +194,7 @@ func TestStallsBeforeItRereads(t *testing.T) {
 	first, second := &valve{}, &valve{}
 	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { first.next = next; return first }})
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from := l.mark()
 	first.arm(t, rereads)
 	l.change("demo", moreMemory)
@@ -206,10 +206,10 @@ func TestStallsBeforeItRereads(t *testing.T) {
 	})
 	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { second.next = next; return second }})
 	second.await(t)
-	first.letGo()
+	first.resume()
 	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(5 * time.Second).ShouldNot(gomega.Equal([]string{begun, begun}))
-	second.letGo()
+	second.resume()
 	<-second.answer
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATime(from)
 }

@@ -41,8 +41,8 @@ func (s System) Reload(_ context.Context, id string) error {
 // Denied implements controller.System.
 func (s System) Denied() string { return "" }
 
-// Doubt implements controller.System: there is one connection for all.
-func (s System) Doubt() {}
+// MarkSuspect implements controller.System: there is one connection for all.
+func (s System) MarkSuspect() {}
 
 // onSystem returns the server's Pod if it is reachable over the system account. A clustered server needs its routes for
 // that.

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	year              = 365 * 24 * time.Hour
-	lifeOfCA          = 10 * year
-	lifeOfCertificate = year
+	year         = 365 * 24 * time.Hour
+	caLifetime   = 10 * year
+	leafLifetime = year
 	// backdated moves NotBefore into the past to tolerate clock skew.
 	backdated = time.Hour
 	// maxSteps bounds the loop in Ensure. No state needs more than three writes: create the CA, renew it, and issue a
@@ -34,32 +34,32 @@ const (
 // Ensure creates or renews the self-signed route certificate and returns the certificates to mount. It returns an
 // *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if another
 // client wrote the Secret concurrently.
-func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, now time.Time) (Named, error) {
+func Ensure(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, now time.Time) (Result, error) {
 	for range maxSteps {
-		w := readInput(ctx, applier.Client, applier.Reader, cluster)
-		if w.Own != nil {
-			if secret, _ := w.Own.TLS.Secret.Get(); secret != nil {
-				w.Own.Edited = !applier.Owns(secret, "data", corev1.TLSCertKey)
+		in := readInput(ctx, applier.Client, applier.Reader, cluster)
+		if in.SelfSigned != nil {
+			if secret, _ := in.SelfSigned.TLS.Secret.Get(); secret != nil {
+				in.SelfSigned.Edited = !applier.Owns(secret, "data", corev1.TLSCertKey)
 			}
 		}
-		plan := Decide(w, now)
+		plan := Decide(in, now)
 		if len(plan.Foreign) > 0 {
-			return plan.Named, apply.Taken("Secret", cluster.Namespace, plan.Foreign)
+			return plan.Result, apply.Taken("Secret", cluster.Namespace, plan.Foreign)
 		}
 		if plan.Action == nil {
-			return plan.Named, nil
+			return plan.Result, nil
 		}
-		if err := act(ctx, applier, cluster, w, *plan.Action, now); err != nil {
-			return plan.Named, err
+		if err := act(ctx, applier, cluster, in, *plan.Action, now); err != nil {
+			return plan.Result, err
 		}
 	}
-	return Named{}, fmt.Errorf("the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
+	return Result{}, fmt.Errorf("the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
 }
 
 // act writes one Secret. The write fails if the Secret changed after it was read.
-func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, w World, action Action, now time.Time) error {
-	name, data, err := w.data(action, now)
+func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, in Input, action Action, now time.Time) error {
+	name, data, err := in.data(action, now)
 	if err != nil {
 		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
 	}
@@ -70,7 +70,7 @@ func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 		Data:       data,
 	}
 	var at apply.Precondition // the zero value requires that the Secret does not exist
-	for _, of := range []Reference{w.Own.CA, w.Own.TLS} {
+	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
 		if seen, _ := of.Secret.Get(); of.Name == name && seen != nil {
 			at = apply.At(seen)
 		}
@@ -79,8 +79,8 @@ func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 }
 
 // data returns the name and new content of the Secret that the action writes.
-func (w World) data(action Action, now time.Time) (name string, data map[string][]byte, err error) {
-	caSecret, _ := w.Own.CA.Secret.Get()
+func (in Input) data(action Action, now time.Time) (name string, data map[string][]byte, err error) {
+	caSecret, _ := in.SelfSigned.CA.Secret.Get()
 	ca := authorityOf(caSecret)
 	switch action.Kind {
 	case CreateCA:
@@ -88,38 +88,38 @@ func (w World) data(action Action, now time.Time) (name string, data map[string]
 		if err != nil {
 			return "", nil, err
 		}
-		data, err = w.signCA(key, nil, now)
-		return w.Own.CA.Name, data, err
+		data, err = in.signCA(key, nil, now)
+		return in.SelfSigned.CA.Name, data, err
 	case RenewCA:
-		data, err = w.signCA(ca.key, w.subjectOf(ca), now)
-		return w.Own.CA.Name, data, err
+		data, err = in.signCA(ca.key, in.subjectOf(ca), now)
+		return in.SelfSigned.CA.Name, data, err
 	case Trust:
-		tlsSecret, _ := w.Own.TLS.Secret.Get()
+		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
 		data = map[string][]byte{
 			corev1.TLSCertKey:       tlsSecret.Data[corev1.TLSCertKey],
 			corev1.TLSPrivateKeyKey: tlsSecret.Data[corev1.TLSPrivateKeyKey],
 		}
 	case Issue:
-		if data, err = w.signLeaf(ca, now); err != nil {
+		if data, err = in.signLeaf(ca, now); err != nil {
 			return "", nil, err
 		}
 	}
-	data[render.KeyCA] = encodeAll(append([]*x509.Certificate{ca.certificate}, action.Also...)...)
-	return w.Own.TLS.Name, data, nil
+	data[render.KeyCA] = encodeAll(append([]*x509.Certificate{ca.certificate}, action.ExtraCAs...)...)
+	return in.SelfSigned.TLS.Name, data, nil
 }
 
 // subjectOf returns the CA's existing subject, or nil if no certificate for its key remains. A renewed CA must keep its
 // subject so that the previous CA certificate still verifies new leaf certificates.
-func (w World) subjectOf(ca authority) []byte {
+func (in Input) subjectOf(ca authority) []byte {
 	if ca.certificate != nil {
 		return ca.certificate.RawSubject
 	}
-	tlsSecret, _ := w.Own.TLS.Secret.Get()
+	tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
 	if tlsSecret == nil {
 		return nil
 	}
 	for _, root := range rootsOf(tlsSecret.Data[render.KeyCA]) {
-		if ca.is(root) {
+		if ca.matches(root) {
 			return root.RawSubject
 		}
 	}
@@ -127,12 +127,12 @@ func (w World) subjectOf(ca authority) []byte {
 }
 
 // signCA self-signs a CA certificate for key. subject is DER-encoded; nil selects the default subject.
-func (w World) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
+func (in Input) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: w.Cluster + " route CA"},
+		Subject:               pkix.Name{CommonName: in.Cluster + " route CA"},
 		RawSubject:            subject,
 		NotBefore:             now.Add(-backdated),
-		NotAfter:              now.Add(lifeOfCA),
+		NotAfter:              now.Add(caLifetime),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
@@ -141,16 +141,16 @@ func (w World) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (map
 	return sign(template, template, key, key)
 }
 
-func (w World) signLeaf(ca authority, now time.Time) (map[string][]byte, error) {
+func (in Input) signLeaf(ca authority, now time.Time) (map[string][]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
 	template := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: w.Cluster + " routes"},
-		DNSNames:    routeNames(w.RouteDomain),
+		Subject:     pkix.Name{CommonName: in.Cluster + " routes"},
+		DNSNames:    routeNames(in.RouteDomain),
 		NotBefore:   now.Add(-backdated),
-		NotAfter:    now.Add(lifeOfCertificate),
+		NotAfter:    now.Add(leafLifetime),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 // fixture is a three-server NatsCluster and a fake API server that counts requests.
-type bench struct {
+type fixture struct {
 	*testing.T
 	cluster *v1beta1.NatsCluster
 	store   client.WithWatch
@@ -31,13 +31,13 @@ type bench struct {
 	beforeWrite func(number int) error
 }
 
-func newBench(t *testing.T) *bench {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{T: t, beforeWrite: func(int) error { return nil }}
+	b := &fixture{T: t, beforeWrite: func(int) error { return nil }}
 	b.cluster = &v1beta1.NatsCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "demo", Namespace: "messaging", UID: testUID},
 		Spec:       v1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
@@ -77,22 +77,22 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-func (b *bench) keep() (Named, error) {
+func (b *fixture) ensure() (Result, error) {
 	b.Helper()
 	b.gets, b.writes = nil, 0
-	return Keep(b.Context(), b.applier, b.cluster, birth)
+	return Ensure(b.Context(), b.applier, b.cluster, startTime)
 }
 
-func (b *bench) mustKeep() Named {
+func (b *fixture) mustEnsure() Result {
 	b.Helper()
-	named, err := b.keep()
+	result, err := b.ensure()
 	if err != nil {
 		b.Fatal(err)
 	}
-	return named
+	return result
 }
 
-func (b *bench) secret(name string) *corev1.Secret {
+func (b *fixture) secret(name string) *corev1.Secret {
 	b.Helper()
 	var secret corev1.Secret
 	if err := b.store.Get(b.Context(), client.ObjectKey{Namespace: "messaging", Name: name}, &secret); err != nil {
@@ -102,19 +102,19 @@ func (b *bench) secret(name string) *corev1.Secret {
 }
 
 // The first reconcile creates both Secrets with owner and labels. The second writes nothing.
-func TestKeepMakesAndThenRests(t *testing.T) {
-	b := newBench(t)
-	named := b.mustKeep()
+func TestEnsureCreatesSecretsOnce(t *testing.T) {
+	b := newFixture(t)
+	result := b.mustEnsure()
 	for _, name := range []string{caName, tlsName} {
 		secret := b.secret(name)
 		if !metav1.IsControlledBy(secret, b.cluster) || secret.Labels[v1beta1.LabelCluster] != "demo" || secret.Type != corev1.SecretTypeTLS {
 			t.Errorf("%s has metadata %+v and type %s", name, secret.ObjectMeta, secret.Type)
 		}
 	}
-	if named.Routes == nil || named.Routes.Digest != routesCertificate(b.secret(tlsName)).Digest || named.Waiting != nil {
-		t.Fatalf("result %+v", named)
+	if result.Routes == nil || result.Routes.Digest != routesCertificate(b.secret(tlsName)).Digest || result.Waiting != nil {
+		t.Fatalf("result %+v", result)
 	}
-	if diff := cmp.Diff(named, b.mustKeep()); diff != "" {
+	if diff := cmp.Diff(result, b.mustEnsure()); diff != "" {
 		t.Errorf("the second reconcile returned a different result:\n%s", diff)
 	}
 	if b.writes != 0 {
@@ -125,7 +125,7 @@ func TestKeepMakesAndThenRests(t *testing.T) {
 	}
 }
 
-func TestKeepReadsOnlyWhatIsNamed(t *testing.T) {
+func TestEnsureReadsOnlyReferencedSecrets(t *testing.T) {
 	cases := map[string]struct {
 		change func(*v1beta1.NatsClusterSpec)
 		reads  []string
@@ -150,14 +150,14 @@ func TestKeepReadsOnlyWhatIsNamed(t *testing.T) {
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			test.change(&b.cluster.Spec)
-			named := b.mustKeep()
+			result := b.mustEnsure()
 			if diff := cmp.Diff(test.reads, b.gets); diff != "" {
 				t.Errorf("Secrets read (-want +got):\n%s", diff)
 			}
 			var waits []string
-			for _, wait := range named.Waiting {
+			for _, wait := range result.Waiting {
 				waits = append(waits, wait.Reason)
 			}
 			if diff := cmp.Diff(test.waits, waits); diff != "" || b.writes != 0 {
@@ -168,35 +168,35 @@ func TestKeepReadsOnlyWhatIsNamed(t *testing.T) {
 }
 
 // A named route certificate has to be valid for each planned server.
-func TestKeepAsksForEveryServersName(t *testing.T) {
-	b := newBench(t)
-	b.mustKeep()
+func TestEnsureRequiresEveryRouteHost(t *testing.T) {
+	b := newFixture(t)
+	b.mustEnsure()
 	mine := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "messaging", Name: "mine"}, Data: b.secret(tlsName).Data}
 	if err := b.store.Create(t.Context(), mine); err != nil {
 		t.Fatal(err)
 	}
 	b.cluster.Spec.Routes.TLS.SecretRef.Name = "mine"
-	if named := b.mustKeep(); named.Routes == nil || named.Routes.SecretName != "mine" || named.Waiting != nil {
-		t.Errorf("result %+v", named)
+	if result := b.mustEnsure(); result.Routes == nil || result.Routes.SecretName != "mine" || result.Waiting != nil {
+		t.Errorf("result %+v", result)
 	}
 	b.cluster.Name = "other"
-	if named := b.mustKeep(); named.Routes != nil || len(named.Waiting) != 1 {
-		t.Errorf("result %+v", named)
+	if result := b.mustEnsure(); result.Routes != nil || len(result.Waiting) != 1 {
+		t.Errorf("result %+v", result)
 	}
 }
 
 // Ensure converges after a failure at any write.
-func TestKeepAfterACrash(t *testing.T) {
+func TestEnsureResumesAfterCrash(t *testing.T) {
 	broken := errors.New("injected crash")
 	for crash := 1; ; crash++ {
-		b := newBench(t)
+		b := newFixture(t)
 		b.beforeWrite = func(number int) error {
 			if number == crash {
 				return broken
 			}
 			return nil
 		}
-		_, err := b.keep()
+		_, err := b.ensure()
 		if err == nil {
 			if crash < 3 {
 				t.Errorf("only %d writes", crash-1)
@@ -207,18 +207,18 @@ func TestKeepAfterACrash(t *testing.T) {
 			t.Fatalf("write %d: %v", crash, err)
 		}
 		b.beforeWrite = func(int) error { return nil }
-		if named := b.mustKeep(); named.Routes == nil {
-			t.Errorf("after a crash at write %d: result %+v", crash, named)
+		if result := b.mustEnsure(); result.Routes == nil {
+			t.Errorf("after a crash at write %d: result %+v", crash, result)
 		}
 	}
 }
 
 // When two leaders create a CA concurrently, the second write fails and that leader adopts the first CA.
-func TestKeepWithASecondLeader(t *testing.T) {
-	for name, before := range map[string]func(*bench){
-		"both create the CA": func(*bench) {},
-		"both replace a damaged one": func(b *bench) {
-			b.mustKeep()
+func TestEnsureWithTwoLeaders(t *testing.T) {
+	for name, before := range map[string]func(*fixture){
+		"both create the CA": func(*fixture) {},
+		"both replace a damaged one": func(b *fixture) {
+			b.mustEnsure()
 			damaged := b.secret(caName)
 			damaged.Data[corev1.TLSPrivateKeyKey] = []byte("x")
 			if err := b.store.Update(b.Context(), damaged); err != nil {
@@ -227,7 +227,7 @@ func TestKeepWithASecondLeader(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			before(b)
 			other := *b.applier
 			other.Client, other.Reader = b.store, b.store
@@ -235,15 +235,15 @@ func TestKeepWithASecondLeader(t *testing.T) {
 				if number > 1 {
 					return nil
 				}
-				_, err := Keep(t.Context(), &other, b.cluster, birth)
+				_, err := Ensure(t.Context(), &other, b.cluster, startTime)
 				return err
 			}
-			_, err := b.keep()
+			_, err := b.ensure()
 			if !apierrors.IsAlreadyExists(err) && !apierrors.IsConflict(err) {
 				t.Fatalf("the second leader got %v", err)
 			}
 			first := b.secret(caName)
-			b.mustKeep()
+			b.mustEnsure()
 			if diff := cmp.Diff(first.Data, b.secret(caName).Data); diff != "" || b.writes != 0 {
 				t.Errorf("the first leader's CA was replaced, with %d writes:\n%s", b.writes, diff)
 			}
@@ -251,15 +251,15 @@ func TestKeepWithASecondLeader(t *testing.T) {
 	}
 }
 
-func TestKeepRefusesForeignSecrets(t *testing.T) {
-	b := newBench(t)
+func TestEnsureRefusesForeignSecrets(t *testing.T) {
+	b := newFixture(t)
 	for _, name := range []string{caName, tlsName} {
 		theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "messaging", Name: name}, Data: map[string][]byte{"a": []byte("b")}}
 		if err := b.store.Create(t.Context(), theirs); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, err := b.keep()
+	_, err := b.ensure()
 	var got []apply.ForeignError
 	for _, foreign := range apply.Foreign(err) {
 		got = append(got, *foreign)
@@ -271,16 +271,16 @@ func TestKeepRefusesForeignSecrets(t *testing.T) {
 }
 
 // A manual edit of the leaf certificate is repaired without changing the CA.
-func TestKeepPutsAnEditRight(t *testing.T) {
-	b := newBench(t)
-	was := b.mustKeep()
+func TestEnsureRepairsManualEdit(t *testing.T) {
+	b := newFixture(t)
+	was := b.mustEnsure()
 	ca := b.secret(caName)
 	edited := b.secret(tlsName)
 	edited.Data[corev1.TLSCertKey] = []byte("mine now")
 	if err := b.store.Update(t.Context(), edited); err != nil {
 		t.Fatal(err)
 	}
-	now := b.mustKeep()
+	now := b.mustEnsure()
 	if now.Routes == nil || now.Routes.Digest == was.Routes.Digest {
 		t.Errorf("result %+v after %+v", now.Routes, was.Routes)
 	}

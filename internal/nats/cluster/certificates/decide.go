@@ -17,7 +17,7 @@ import (
 )
 
 // Result holds the usable certificate of each TLS listener and the reasons why others are not ready.
-type Named struct {
+type Result struct {
 	// Client and Routes are the certificates to mount, or nil if TLS is off or the certificate is not ready.
 	Client, Routes *render.Certificate
 	// Waiting lists the certificates that are not ready, the client certificate first.
@@ -50,47 +50,47 @@ const (
 type Action struct {
 	Kind ActionKind
 	// ExtraCAs are added to ca.crt after the current CA. Only Trust and Issue use them.
-	Also []*x509.Certificate
+	ExtraCAs []*x509.Certificate
 }
 
 // Plan is the output of Decide. If Action is set, Result is incomplete: apply the action and call Decide again.
 type Plan struct {
 	Action *Action
-	Named  Named
+	Result Result
 	// Foreign lists managed Secret names that are taken by Secrets the cluster does not control.
 	Foreign []string
 }
 
 // Decide validates the Secrets and returns the next write that the route certificate needs, if any.
-func Decide(w World, now time.Time) Plan {
+func Decide(in Input, now time.Time) Plan {
 	var plan Plan
-	if w.Client != nil {
-		secret, problem := w.Client.usable(now)
+	if in.Client != nil {
+		secret, problem := in.Client.usable(now)
 		if problem == "" {
-			plan.Named.Client = clientCertificate(secret)
+			plan.Result.Client = clientCertificate(secret)
 		} else {
 			plan.wait(v1beta1.ReasonClientCertificateNotReady, problem)
 		}
 	}
-	if w.Routes != nil {
-		secret, problem := w.Routes.usable(now)
+	if in.Routes != nil {
+		secret, problem := in.Routes.usable(now)
 		if problem == "" {
-			problem = routesProblem(w.Routes.Name, secret, w.RouteHosts, now)
+			problem = routesProblem(in.Routes.Name, secret, in.RouteHosts, now)
 		}
 		if problem == "" {
-			plan.Named.Routes = routesCertificate(secret)
+			plan.Result.Routes = routesCertificate(secret)
 		} else {
 			plan.wait(v1beta1.ReasonRouteCertificateNotReady, problem)
 		}
 	}
-	if w.Own != nil {
-		w.decideOwn(&plan, now)
+	if in.SelfSigned != nil {
+		in.decideSelfSigned(&plan, now)
 	}
 	return plan
 }
 
 func (p *Plan) wait(reason, message string) {
-	p.Named.Waiting = append(p.Named.Waiting, Wait{Reason: reason, Message: message})
+	p.Result.Waiting = append(p.Result.Waiting, Wait{Reason: reason, Message: message})
 }
 
 // usable returns the referenced Secret, or a message explaining why it cannot be used.
@@ -104,7 +104,7 @@ func (r Reference) usable(now time.Time) (*corev1.Secret, string) {
 	}
 	pair, problem := pairOf(secret)
 	if problem == "" {
-		problem = expiry(pair.leaf, now)
+		problem = validityProblem(pair.leaf, now)
 	}
 	if problem != "" {
 		return nil, fmt.Sprintf("Secret %s %s", r.Name, problem)
@@ -119,100 +119,100 @@ func routesProblem(name string, secret *corev1.Secret, hosts []string, now time.
 		return fmt.Sprintf("Secret %s has no certificate in ca.crt, which the servers need to verify each other", name)
 	}
 	pair, _ := pairOf(secret)
-	if problem := pair.servesRoutes(roots, hosts, now); problem != "" {
+	if problem := pair.routeProblem(roots, hosts, now); problem != "" {
 		return fmt.Sprintf("Secret %s %s", name, problem)
 	}
 	return ""
 }
 
 // decideSelfSigned plans the next write for the self-signed route certificate.
-func (w World) decideOwn(plan *Plan, now time.Time) {
-	for _, of := range []Reference{w.Own.CA, w.Own.TLS} {
+func (in Input) decideSelfSigned(plan *Plan, now time.Time) {
+	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
 		secret, known := of.Secret.Get()
 		if !known {
 			plan.wait(v1beta1.ReasonRouteCertificateNotReady, fmt.Sprintf("Secret %s cannot be read: %s", of.Name, of.Secret.Why()))
 			return
 		}
-		if secret != nil && !w.controls(secret) {
+		if secret != nil && !in.controls(secret) {
 			plan.Foreign = append(plan.Foreign, of.Name)
 		}
 	}
 	if len(plan.Foreign) > 0 {
 		return
 	}
-	caSecret, _ := w.Own.CA.Secret.Get()
-	tlsSecret, _ := w.Own.TLS.Secret.Get()
-	ca, shown := authorityOf(caSecret), w.shownIn(tlsSecret, now)
-	if ca.key == nil && !shown.usable {
-		w.beginAnew(plan)
+	caSecret, _ := in.SelfSigned.CA.Secret.Get()
+	tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
+	ca, current := authorityOf(caSecret), in.parseBundle(tlsSecret, now)
+	if ca.key == nil && !current.usable {
+		in.bootstrapCA(plan)
 		return
 	}
-	plan.Action = w.next(ca, shown, now)
+	plan.Action = in.next(ca, current, now)
 	if plan.Action == nil {
-		plan.Named.Routes = routesCertificate(tlsSecret)
+		plan.Result.Routes = routesCertificate(tlsSecret)
 	}
 }
 
 // next returns the next action towards a valid certificate, or nil if none is needed.
-func (w World) next(ca authority, shown shown, now time.Time) *Action {
+func (in Input) next(ca authority, current bundle, now time.Time) *Action {
 	if ca.key == nil {
 		return &Action{Kind: CreateCA}
 	}
-	if ca.certificate == nil || expiry(ca.certificate, now) != "" {
+	if ca.certificate == nil || validityProblem(ca.certificate, now) != "" {
 		return &Action{Kind: RenewCA}
 	}
 	switch {
-	case !shown.usable, !shown.trusts(ca) && w.Own.Edited && !w.anyHas(shown):
+	case !current.usable, !current.trusts(ca) && in.SelfSigned.Edited && !in.anyServerUses(current):
 		// Replace a user-supplied certificate that no server has loaded: the servers may not trust it.
-		return ca.issue(shown.others(ca, now), now)
-	case !shown.trusts(ca):
-		return &Action{Kind: Trust, Also: shown.others(ca, now)}
-	case !shown.signedBy(ca):
-		return w.succeed(ca, shown, now)
-	case due(shown.pair.leaf, now):
-		return w.renew(ca, shown, now)
+		return ca.issue(current.otherCAs(ca, now), now)
+	case !current.trusts(ca):
+		return &Action{Kind: Trust, ExtraCAs: current.otherCAs(ca, now)}
+	case !current.signedBy(ca):
+		return in.switchToNewCA(ca, current, now)
+	case dueForRenewal(current.pair.leaf, now):
+		return in.renew(ca, current, now)
 	}
 	return nil
 }
 
 // switchToNewCA replaces a certificate from a lost CA once every Pod trusts the new CA.
-func (w World) succeed(ca authority, shown shown, now time.Time) *Action {
-	if !w.allStartedWith(shown.digest) {
+func (in Input) switchToNewCA(ca authority, current bundle, now time.Time) *Action {
+	if !in.allStartedWith(current.digest) {
 		return nil
 	}
-	return ca.issue(shown.others(ca, now), now)
+	return ca.issue(current.otherCAs(ca, now), now)
 }
 
 // renew reissues the certificate from the same CA. It drops older CAs from ca.crt once every Pod presents the
 // certificate being replaced.
-func (w World) renew(ca authority, shown shown, now time.Time) *Action {
-	if w.allStartedWith(shown.digest) {
+func (in Input) renew(ca authority, current bundle, now time.Time) *Action {
+	if in.allStartedWith(current.digest) {
 		return ca.issue(nil, now)
 	}
-	return ca.issue(shown.others(ca, now), now)
+	return ca.issue(current.otherCAs(ca, now), now)
 }
 
 // controls reports whether this NatsCluster controls the Secret. Comparing UIDs excludes a deleted namesake.
-func (w World) controls(secret *corev1.Secret) bool {
+func (in Input) controls(secret *corev1.Secret) bool {
 	return slices.ContainsFunc(secret.OwnerReferences, func(o metav1.OwnerReference) bool {
-		return o.Controller != nil && *o.Controller && o.UID == w.UID
+		return o.Controller != nil && *o.Controller && o.UID == in.UID
 	})
 }
 
 // bootstrapCA plans the first CA. If servers are already running, both Secrets were lost and a new CA would isolate
 // each server as it restarts, so the user has to decide.
-func (w World) beginAnew(plan *Plan) {
-	servers, known := w.Own.Servers.Get()
+func (in Input) bootstrapCA(plan *Plan) {
+	servers, known := in.SelfSigned.Servers.Get()
 	if !known {
 		plan.wait(v1beta1.ReasonRouteCertificateNotReady, "Cannot determine whether running servers use an earlier CA: "+
-			w.Own.Servers.Why())
+			in.SelfSigned.Servers.Why())
 		return
 	}
 	for _, server := range servers {
-		if runs(server, w.Own.TLS.Name) {
+		if runsWithSecret(server, in.SelfSigned.TLS.Name) {
 			plan.wait(v1beta1.ReasonRouteCertificateNotReady, fmt.Sprintf("Secrets %s and %s contain no CA that the running servers "+
 				"trust, and a new CA would isolate each restarted server. Restore either Secret, or delete both and "+
-				"then all Pods of the NatsCluster so that they start together with a new CA.", w.Own.CA.Name, w.Own.TLS.Name))
+				"then all Pods of the NatsCluster so that they start together with a new CA.", in.SelfSigned.CA.Name, in.SelfSigned.TLS.Name))
 			return
 		}
 	}
@@ -220,7 +220,7 @@ func (w World) beginAnew(plan *Plan) {
 }
 
 // runsWithSecret reports whether the server has started with the Secret mounted.
-func runs(server observe.Server, secret string) bool {
+func runsWithSecret(server observe.Server, secret string) bool {
 	pod := server.Pod
 	if pod == nil || !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.Secret != nil && v.Secret.SecretName == secret
@@ -233,8 +233,8 @@ func runs(server observe.Server, secret string) bool {
 
 // allStartedWith reports whether every planned server has a Pod and every Pod started with the given Secret digest. It
 // returns false if the servers are unknown.
-func (w World) allStartedWith(digest string) bool {
-	servers, known := w.Own.Servers.Get()
+func (in Input) allStartedWith(digest string) bool {
+	servers, known := in.SelfSigned.Servers.Get()
 	if !known {
 		return false
 	}
@@ -243,8 +243,8 @@ func (w World) allStartedWith(digest string) bool {
 			return false
 		}
 	}
-	for ordinal := range w.Replicas {
-		if servers.Get(render.ServerName(w.Cluster, ordinal)).Pod == nil {
+	for ordinal := range in.Replicas {
+		if servers.Get(render.ServerName(in.Cluster, ordinal)).Pod == nil {
 			return false
 		}
 	}
@@ -253,19 +253,19 @@ func (w World) allStartedWith(digest string) bool {
 
 // anyServerUses reports whether a server started with the bundle, received it in a reload, or trusts the same CAs. The
 // last case covers an older certificate restored from a backup. It returns true if the servers are unknown.
-func (w World) anyHas(shown shown) bool {
-	servers, known := w.Own.Servers.Get()
+func (in Input) anyServerUses(current bundle) bool {
+	servers, known := in.SelfSigned.Servers.Get()
 	return !known || slices.ContainsFunc(servers, func(server observe.Server) bool {
-		if server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationRouteCertificate] == shown.digest {
+		if server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest {
 			return true
 		}
-		return server.ConfigMap != nil && (server.ConfigMap.Annotations[v1beta1.AnnotationRouteCertificate] == shown.digest ||
-			server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] == shown.authorities)
+		return server.ConfigMap != nil && (server.ConfigMap.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest ||
+			server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] == current.authorities)
 	})
 }
 
 // dueForRenewal reports whether at most a third of the certificate's lifetime remains.
-func due(certificate *x509.Certificate, now time.Time) bool {
+func dueForRenewal(certificate *x509.Certificate, now time.Time) bool {
 	life := certificate.NotAfter.Sub(certificate.NotBefore)
 	return certificate.NotAfter.Sub(now) <= life/3
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-func TestOwnCertificate(t *testing.T) {
+func TestSelfSignedCertificate(t *testing.T) {
 	lost := func(l *lab) { // the CA is lost and a new one is created
 		l.ca = nil
 		l.settle()
@@ -31,26 +31,26 @@ func TestOwnCertificate(t *testing.T) {
 		},
 		"in steady state": {given: func(*lab) {}, roots: 1},
 		"a moment before a third is left": {
-			given: func(l *lab) { l.now = l.third().Add(-time.Nanosecond) }, roots: 1,
+			given: func(l *lab) { l.now = l.renewalTime().Add(-time.Nanosecond) }, roots: 1,
 		},
 		"a third is left": {
-			given: func(l *lab) { l.now = l.third() }, want: kinds(Issue), roots: 1,
+			given: func(l *lab) { l.now = l.renewalTime() }, want: kinds(Issue), roots: 1,
 		},
 		"expired": {
-			given: func(l *lab) { l.now = l.now.Add(lifeOfCertificate + time.Second) }, want: kinds(Issue), roots: 1,
+			given: func(l *lab) { l.now = l.now.Add(leafLifetime + time.Second) }, want: kinds(Issue), roots: 1,
 		},
 		"a third of the CA's life is left": {
-			given: func(l *lab) { l.now = birth.Add(lifeOfCA * 2 / 3) }, want: kinds(RenewCA, Issue), roots: 1,
+			given: func(l *lab) { l.now = startTime.Add(caLifetime * 2 / 3) }, want: kinds(RenewCA, Issue), roots: 1,
 		},
 		"the CA is due, the certificate is not": {
 			given: func(l *lab) {
-				l.now = birth.Add(lifeOfCA*2/3 - time.Hour) // not due: the CA's life began an hour before its issue
+				l.now = startTime.Add(caLifetime*2/3 - time.Hour) // not due: the CA's life began an hour before its issue
 				l.settle()
 				l.now = l.now.Add(24 * time.Hour)
 			}, roots: 1,
 		},
 		"the CA has expired": {
-			given: func(l *lab) { l.now = birth.Add(lifeOfCA + time.Second) }, want: kinds(RenewCA, Issue), roots: 1,
+			given: func(l *lab) { l.now = startTime.Add(caLifetime + time.Second) }, want: kinds(RenewCA, Issue), roots: 1,
 		},
 		"a crash after the CA was made": {
 			given: func(l *lab) {
@@ -61,7 +61,7 @@ func TestOwnCertificate(t *testing.T) {
 		},
 		"a crash after the CA was renewed": {
 			given: func(l *lab) {
-				l.now = birth.Add(lifeOfCA * 2 / 3)
+				l.now = startTime.Add(caLifetime * 2 / 3)
 				l.step()
 			},
 			want: kinds(Issue), roots: 1,
@@ -81,9 +81,9 @@ func TestOwnCertificate(t *testing.T) {
 		},
 		"a certificate for other names": {
 			given: func(l *lab) {
-				w := l.world()
-				w.RouteDomain = "other-headless.messaging.svc"
-				_, l.tls.Data, _ = w.data(Action{Kind: Issue}, l.now)
+				in := l.input()
+				in.RouteDomain = "other-headless.messaging.svc"
+				_, l.tls.Data, _ = in.data(Action{Kind: Issue}, l.now)
 			},
 			want: kinds(Issue), roots: 1,
 		},
@@ -147,7 +147,7 @@ func TestOwnCertificate(t *testing.T) {
 		"old certificate expires before all servers trust the new CA": {
 			given: func(l *lab) {
 				lost(l)
-				l.now = l.now.Add(lifeOfCertificate + time.Second)
+				l.now = l.now.Add(leafLifetime + time.Second)
 			},
 			want: kinds(Issue), roots: 2,
 		},
@@ -157,7 +157,7 @@ func TestOwnCertificate(t *testing.T) {
 				l.start(2, 1, 0)
 				l.settle()
 				l.start(2, 1, 0)
-				l.now = l.third()
+				l.now = l.renewalTime()
 			},
 			want: kinds(Issue), roots: 1,
 		},
@@ -167,7 +167,7 @@ func TestOwnCertificate(t *testing.T) {
 				l.start(2, 1, 0)
 				l.settle()
 				l.start(2, 1)
-				l.now = l.third()
+				l.now = l.renewalTime()
 			},
 			want: kinds(Issue), roots: 2,
 		},
@@ -208,14 +208,14 @@ func TestOwnCertificate(t *testing.T) {
 				t.Errorf("done (-want +got):\n%s", diff)
 			}
 			if test.waits != "" {
-				waitsForRoutes(t, plan.Named, test.waits)
+				waitsForRoutes(t, plan.Result, test.waits)
 				return
 			}
 			if got := l.roots(); got != test.roots {
 				t.Errorf("ca.crt holds %d CAs, want %d", got, test.roots)
 			}
-			want := Named{Routes: &render.Certificate{SecretName: tlsName, Digest: routesCertificate(l.tls).Digest, Authorities: authoritiesOf(l.tls), Ends: endOf(l.tls), CA: true}}
-			if diff := cmp.Diff(want, plan.Named); diff != "" {
+			want := Result{Routes: &render.Certificate{SecretName: tlsName, Digest: routesCertificate(l.tls).Digest, Authorities: authoritiesOf(l.tls), NotAfter: notAfter(l.tls), CA: true}}
+			if diff := cmp.Diff(want, plan.Result); diff != "" {
 				t.Errorf("result (-want +got):\n%s", diff)
 			}
 			if slices.Contains(test.want, Trust) && !bytes.Equal(before.Data[corev1.TLSCertKey], l.tls.Data[corev1.TLSCertKey]) {
@@ -225,52 +225,52 @@ func TestOwnCertificate(t *testing.T) {
 	}
 }
 
-func waitsForRoutes(t *testing.T, named Named, says string) {
+func waitsForRoutes(t *testing.T, result Result, want string) {
 	t.Helper()
-	if len(named.Waiting) != 1 || named.Waiting[0].Reason != v1beta1.ReasonRouteCertificateNotReady ||
-		!strings.Contains(named.Waiting[0].Message, says) || named.Routes != nil {
-		t.Errorf("result %+v, want a wait that says %q", named, says)
+	if len(result.Waiting) != 1 || result.Waiting[0].Reason != v1beta1.ReasonRouteCertificateNotReady ||
+		!strings.Contains(result.Waiting[0].Message, want) || result.Routes != nil {
+		t.Errorf("result %+v, want a wait that says %q", result, want)
 	}
 }
 
 // An unreadable or foreign Secret blocks all actions and is named in the result.
-func TestOwnSecretOutOfReach(t *testing.T) {
+func TestUnreadableOrForeignSecretBlocks(t *testing.T) {
 	unreadable := func(name string) Reference {
 		return Reference{Name: name, Secret: fact.Unknown[*corev1.Secret]("forbidden")}
 	}
 	cases := map[string]struct {
-		given   func(*lab, *World)
+		given   func(*lab, *Input)
 		waits   string
 		foreign []string
 	}{
-		"the CA unreadable":   {given: func(_ *lab, w *World) { w.Own.CA = unreadable(caName) }, waits: "Secret demo-routes-ca cannot be read: forbidden"},
-		"the pair unreadable": {given: func(_ *lab, w *World) { w.Own.TLS = unreadable(tlsName) }, waits: "Secret demo-routes-tls cannot be read: forbidden"},
-		"the CA foreign":      {given: func(l *lab, _ *World) { l.ca.OwnerReferences = nil }, foreign: []string{caName}},
+		"the CA unreadable":   {given: func(_ *lab, in *Input) { in.SelfSigned.CA = unreadable(caName) }, waits: "Secret demo-routes-ca cannot be read: forbidden"},
+		"the pair unreadable": {given: func(_ *lab, in *Input) { in.SelfSigned.TLS = unreadable(tlsName) }, waits: "Secret demo-routes-tls cannot be read: forbidden"},
+		"the CA foreign":      {given: func(l *lab, _ *Input) { l.ca.OwnerReferences = nil }, foreign: []string{caName}},
 		"an earlier cluster's": {
-			given: func(l *lab, _ *World) { l.tls.OwnerReferences[0].UID = "old" }, foreign: []string{tlsName},
+			given: func(l *lab, _ *Input) { l.tls.OwnerReferences[0].UID = "old" }, foreign: []string{tlsName},
 		},
 		"owned, not controlled": {
-			given: func(l *lab, _ *World) { l.tls.OwnerReferences[0].Controller = new(false) }, foreign: []string{tlsName},
+			given: func(l *lab, _ *Input) { l.tls.OwnerReferences[0].Controller = new(false) }, foreign: []string{tlsName},
 		},
 		"both foreign": {
-			given: func(l *lab, _ *World) { l.ca.OwnerReferences, l.tls.OwnerReferences = nil, nil }, foreign: []string{caName, tlsName},
+			given: func(l *lab, _ *Input) { l.ca.OwnerReferences, l.tls.OwnerReferences = nil, nil }, foreign: []string{caName, tlsName},
 		},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := running(t)
-			l.now = l.third() // a renewal is due
-			w := l.world()
-			test.given(l, &w)
-			plan := Decide(w, l.now)
-			if plan.Action != nil || plan.Named.Routes != nil {
-				t.Errorf("unexpected action or certificate: %v, %v", plan.Action, plan.Named.Routes)
+			l.now = l.renewalTime() // a renewal is due
+			in := l.input()
+			test.given(l, &in)
+			plan := Decide(in, l.now)
+			if plan.Action != nil || plan.Result.Routes != nil {
+				t.Errorf("unexpected action or certificate: %v, %v", plan.Action, plan.Result.Routes)
 			}
 			var waits []Wait
 			if test.waits != "" {
 				waits = []Wait{{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: test.waits}}
 			}
-			if diff := cmp.Diff(waits, plan.Named.Waiting); diff != "" {
+			if diff := cmp.Diff(waits, plan.Result.Waiting); diff != "" {
 				t.Errorf("waits (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(test.foreign, plan.Foreign); diff != "" {
@@ -280,7 +280,7 @@ func TestOwnSecretOutOfReach(t *testing.T) {
 	}
 }
 
-func TestNamedCertificate(t *testing.T) {
+func TestReferencedCertificate(t *testing.T) {
 	good := func(l *lab) *corev1.Secret { return secret("mine", l.tls.Data) }
 	without := func(l *lab, key string) *corev1.Secret {
 		s := good(l)
@@ -331,20 +331,20 @@ func TestNamedCertificate(t *testing.T) {
 		},
 		"expired": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
-				l.now = birth.Add(lifeOfCertificate + time.Second)
+				l.now = startTime.Add(leafLifetime + time.Second)
 				return fact.Known(good(l))
 			},
 			client: "expired on 2027-11-29", routes: "expired on 2027-11-29",
 		},
 		"in its last second": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
-				l.now = birth.Add(lifeOfCertificate)
+				l.now = startTime.Add(leafLifetime)
 				return fact.Known(good(l))
 			},
 		},
 		"not yet valid": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
-				l.now = birth.Add(-2 * time.Hour)
+				l.now = startTime.Add(-2 * time.Hour)
 				return fact.Known(good(l))
 			},
 			client: "valid only from 2026-11-29T11:00:00Z", routes: "valid only from 2026-11-29T11:00:00Z",
@@ -359,9 +359,9 @@ func TestNamedCertificate(t *testing.T) {
 		},
 		"other names": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
-				w := l.world()
-				w.RouteDomain = "other-headless.messaging.svc"
-				_, data, _ := w.data(Action{Kind: Issue}, l.now)
+				in := l.input()
+				in.RouteDomain = "other-headless.messaging.svc"
+				_, data, _ := in.data(Action{Kind: Issue}, l.now)
 				return fact.Known(secret("mine", data))
 			},
 			routes: "is not valid for demo-0-0.demo-headless.messaging.svc",
@@ -371,20 +371,20 @@ func TestNamedCertificate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := running(t)
 			reference := &Reference{Name: "mine", Secret: test.given(l)}
-			plan := Decide(World{
+			plan := Decide(Input{
 				Client: reference, Routes: reference,
 				RouteHosts: []string{"demo-0-0." + testDomain, "demo-1-0." + testDomain},
 			}, l.now)
 			if plan.Action != nil || plan.Foreign != nil {
 				t.Errorf("would write a named Secret: %+v", plan)
 			}
-			said := map[string]string{}
-			for _, wait := range plan.Named.Waiting {
-				said[wait.Reason] = wait.Message
+			messages := map[string]string{}
+			for _, wait := range plan.Result.Waiting {
+				messages[wait.Reason] = wait.Message
 			}
-			says(t, said[v1beta1.ReasonClientCertificateNotReady], test.client, plan.Named.Client)
-			says(t, said[v1beta1.ReasonRouteCertificateNotReady], test.routes, plan.Named.Routes)
-			if len(plan.Named.Waiting) == 2 && plan.Named.Waiting[0].Reason != v1beta1.ReasonClientCertificateNotReady {
+			checkResult(t, messages[v1beta1.ReasonClientCertificateNotReady], test.client, plan.Result.Client)
+			checkResult(t, messages[v1beta1.ReasonRouteCertificateNotReady], test.routes, plan.Result.Routes)
+			if len(plan.Result.Waiting) == 2 && plan.Result.Waiting[0].Reason != v1beta1.ReasonClientCertificateNotReady {
 				t.Error("the client listener's wait is not the first")
 			}
 		})
@@ -392,10 +392,10 @@ func TestNamedCertificate(t *testing.T) {
 }
 
 // checkResult expects either a certificate, or a wait message with the Secret's name and want.
-func says(t *testing.T, got, want string, handedOn *render.Certificate) {
+func checkResult(t *testing.T, got, want string, certificate *render.Certificate) {
 	t.Helper()
-	if (handedOn != nil) != (want == "") || (got == "") != (want == "") {
-		t.Errorf("result %v and says %q, want %q", handedOn, got, want)
+	if (certificate != nil) != (want == "") || (got == "") != (want == "") {
+		t.Errorf("result %v and says %q, want %q", certificate, got, want)
 	}
 	if want != "" && (!strings.HasPrefix(got, "Secret mine ") || !strings.Contains(got, want)) {
 		t.Errorf("says %q, want %q", got, want)

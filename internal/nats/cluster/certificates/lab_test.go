@@ -21,7 +21,7 @@ const (
 	testDomain = "demo-headless.messaging.svc"
 )
 
-var birth = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
+var startTime = time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
 
 // fataler is implemented by testing.T and rapid.T.
 type fataler interface {
@@ -47,14 +47,14 @@ type simulated struct {
 	digest          string // as annotated
 	given           string // certificate digest on its ConfigMap, if any
 	trusts          string // CA digest on its ConfigMap
-	has             shown  // as read
+	has             bundle // as read
 }
 
 func newLab(t fataler) *lab {
-	return &lab{fataler: t, now: birth, servers: make([]simulated, 3)}
+	return &lab{fataler: t, now: startTime, servers: make([]simulated, 3)}
 }
 
-func (l *lab) world() World {
+func (l *lab) input() Input {
 	var servers observe.Servers
 	for i, s := range l.servers {
 		server := observe.Server{Name: fmt.Sprintf("demo-%d", i), Ordinal: i}
@@ -81,9 +81,9 @@ func (l *lab) world() World {
 	if l.unknown != "" {
 		known = fact.Unknown[observe.Servers](l.unknown)
 	}
-	return World{
+	return Input{
 		Cluster: "demo", UID: testUID, Replicas: 3, RouteDomain: testDomain,
-		Own: &Own{
+		SelfSigned: &SelfSigned{
 			CA:      Reference{Name: caName, Secret: fact.Known(l.ca)},
 			TLS:     Reference{Name: tlsName, Secret: fact.Known(l.tls)},
 			Servers: known, Edited: l.edited,
@@ -102,12 +102,12 @@ func secret(name string, data map[string][]byte) *corev1.Secret {
 // step calls Decide once and applies the action.
 func (l *lab) step() Plan {
 	l.Helper()
-	w := l.world()
-	plan := Decide(w, l.now)
+	in := l.input()
+	plan := Decide(in, l.now)
 	if plan.Action == nil {
 		return plan
 	}
-	name, data, err := w.data(*plan.Action, l.now)
+	name, data, err := in.data(*plan.Action, l.now)
 	if err != nil {
 		l.Fatalf("%s: %v", plan.Action.Kind, err)
 	}
@@ -143,7 +143,7 @@ func (l *lab) start(ordinals ...int) {
 	for _, i := range ordinals {
 		l.servers[i] = simulated{
 			exists: true, started: true, mounts: tlsName, digest: routesCertificate(l.tls).Digest,
-			has: l.world().shownIn(l.tls, l.now),
+			has: l.input().parseBundle(l.tls, l.now),
 		}
 	}
 }
@@ -173,7 +173,7 @@ func (l *lab) distrust() string {
 			}
 			seen[meeting{one.digest, other.digest}] = true
 			host := fmt.Sprintf("demo-%d-0.%s", i, testDomain)
-			if why := one.has.pair.servesRoutes(other.has.roots, []string{host}, l.now); why != "" {
+			if why := one.has.pair.routeProblem(other.has.roots, []string{host}, l.now); why != "" {
 				return fmt.Sprintf("demo-%d refuses demo-%d, which %s", j, i, why)
 			}
 		}
@@ -182,12 +182,12 @@ func (l *lab) distrust() string {
 }
 
 // converged reports whether every server has a certificate from the current CA.
-func (l *lab) whole() bool {
-	w := l.world()
-	if l.ca == nil || l.tls == nil || !w.allStartedWith(routesCertificate(l.tls).Digest) {
+func (l *lab) converged() bool {
+	in := l.input()
+	if l.ca == nil || l.tls == nil || !in.allStartedWith(routesCertificate(l.tls).Digest) {
 		return false
 	}
-	s := w.shownIn(l.tls, l.now)
+	s := in.parseBundle(l.tls, l.now)
 	return s.usable && s.signedBy(authorityOf(l.ca))
 }
 
@@ -195,8 +195,8 @@ func (l *lab) whole() bool {
 func (l *lab) roots() int { return len(rootsOf(l.tls.Data[render.KeyCA])) }
 
 // renewalTime returns when a third of the certificate's lifetime remains.
-func (l *lab) third() time.Time {
-	leaf := l.world().shownIn(l.tls, l.now).pair.leaf
+func (l *lab) renewalTime() time.Time {
+	leaf := l.input().parseBundle(l.tls, l.now).pair.leaf
 	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / 3)
 }
 

@@ -23,7 +23,7 @@ import (
 type pair struct {
 	leaf *x509.Certificate
 	// intermediates are the certificates that follow the leaf in tls.crt.
-	above *x509.CertPool
+	intermediates *x509.CertPool
 }
 
 // pairOf parses tls.crt and tls.key. problem is empty if they form a valid key pair.
@@ -37,17 +37,17 @@ func pairOf(secret *corev1.Secret) (p pair, problem string) {
 	if err != nil {
 		return pair{}, fmt.Sprintf("has a tls.crt and tls.key that cannot be used together (%v)", err)
 	}
-	p = pair{leaf: read.Leaf, above: x509.NewCertPool()}
+	p = pair{leaf: read.Leaf, intermediates: x509.NewCertPool()}
 	for _, der := range read.Certificate[1:] {
 		if above, err := x509.ParseCertificate(der); err == nil {
-			p.above.AddCert(above)
+			p.intermediates.AddCert(above)
 		}
 	}
 	return p, ""
 }
 
 // validityProblem returns why the certificate is not valid at now, or "".
-func expiry(certificate *x509.Certificate, now time.Time) string {
+func validityProblem(certificate *x509.Certificate, now time.Time) string {
 	switch {
 	case now.After(certificate.NotAfter):
 		return "has a certificate that expired on " + certificate.NotAfter.UTC().Format(time.DateOnly)
@@ -81,10 +81,10 @@ func pool(of []*x509.Certificate) *x509.CertPool {
 
 // routeProblem returns why the certificate cannot be used for routes, or "". Each server presents it as both TLS client
 // and TLS server, under its own host name.
-func (p pair) servesRoutes(roots []*x509.Certificate, hosts []string, now time.Time) string {
+func (p pair) routeProblem(roots []*x509.Certificate, hosts []string, now time.Time) string {
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		_, err := p.leaf.Verify(x509.VerifyOptions{
-			Roots: pool(roots), Intermediates: p.above, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
+			Roots: pool(roots), Intermediates: p.intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
 		})
 		if err != nil {
 			return fmt.Sprintf("has a certificate that does not verify against ca.crt for both server and client authentication (%v)", err)
@@ -114,7 +114,7 @@ func clientCertificate(secret *corev1.Secret) *render.Certificate {
 	return &render.Certificate{
 		SecretName: secret.Name,
 		Digest:     digestOf(secret, corev1.TLSCertKey, corev1.TLSPrivateKeyKey),
-		Ends:       endOf(secret),
+		NotAfter:   notAfter(secret),
 		CA:         len(secret.Data[render.KeyCA]) > 0,
 	}
 }
@@ -124,7 +124,7 @@ func routesCertificate(secret *corev1.Secret) *render.Certificate {
 		SecretName:  secret.Name,
 		Digest:      routesDigest(secret),
 		Authorities: authoritiesOf(secret),
-		Ends:        endOf(secret),
+		NotAfter:    notAfter(secret),
 		CA:          true,
 	}
 }
@@ -134,7 +134,7 @@ func routesDigest(secret *corev1.Secret) string {
 }
 
 // notAfter returns the certificate's expiry time, or zero if the key pair is invalid.
-func endOf(secret *corev1.Secret) time.Time {
+func notAfter(secret *corev1.Secret) time.Time {
 	if pair, problem := pairOf(secret); problem == "" {
 		return pair.leaf.NotAfter
 	}
@@ -167,7 +167,7 @@ type authority struct {
 }
 
 // allowsMutualTLS reports whether the CA may sign both server and client certificates.
-func vouchesForRoutes(ca *x509.Certificate) bool {
+func allowsMutualTLS(ca *x509.Certificate) bool {
 	may := func(usage x509.ExtKeyUsage) bool {
 		return len(ca.ExtKeyUsage) == 0 || slices.Contains(ca.ExtKeyUsage, usage) || slices.Contains(ca.ExtKeyUsage, x509.ExtKeyUsageAny)
 	}
@@ -194,7 +194,7 @@ func authorityOf(secret *corev1.Secret) authority {
 	}
 	ca := authority{key: key}
 	for _, certificate := range rootsOf(secret.Data[corev1.TLSCertKey]) {
-		if certificate.IsCA && vouchesForRoutes(certificate) && key.PublicKey.Equal(certificate.PublicKey) {
+		if certificate.IsCA && allowsMutualTLS(certificate) && key.PublicKey.Equal(certificate.PublicKey) {
 			ca.certificate = certificate
 			break
 		}
@@ -204,15 +204,15 @@ func authorityOf(secret *corev1.Secret) authority {
 
 // issue returns the next action towards a new leaf certificate. A CA that is due is renewed first, so that the leaf
 // does not outlive it.
-func (a authority) issue(also []*x509.Certificate, now time.Time) *Action {
-	if due(a.certificate, now) {
+func (a authority) issue(extraCAs []*x509.Certificate, now time.Time) *Action {
+	if dueForRenewal(a.certificate, now) {
 		return &Action{Kind: RenewCA}
 	}
-	return &Action{Kind: Issue, Also: also}
+	return &Action{Kind: Issue, ExtraCAs: extraCAs}
 }
 
 // bundle is the content of the mounted route Secret: the leaf certificate and the trusted CAs.
-type shown struct {
+type bundle struct {
 	pair   pair
 	roots  []*x509.Certificate
 	usable bool
@@ -222,20 +222,20 @@ type shown struct {
 }
 
 // parseBundle parses the mounted Secret. The bundle is usable if servers that all have it can connect to each other.
-func (w World) shownIn(secret *corev1.Secret, now time.Time) shown {
+func (in Input) parseBundle(secret *corev1.Secret, now time.Time) bundle {
 	if secret == nil {
-		return shown{}
+		return bundle{}
 	}
-	s := shown{roots: rootsOf(secret.Data[render.KeyCA]), digest: routesDigest(secret), authorities: authoritiesOf(secret)}
+	s := bundle{roots: rootsOf(secret.Data[render.KeyCA]), digest: routesDigest(secret), authorities: authoritiesOf(secret)}
 	var problem string
 	if s.pair, problem = pairOf(secret); problem != "" {
 		return s
 	}
 	var hosts []string
-	for _, name := range routeNames(w.RouteDomain) {
+	for _, name := range routeNames(in.RouteDomain) {
 		hosts = append(hosts, strings.Replace(name, "*", "any", 1))
 	}
-	s.usable = s.pair.servesRoutes(s.roots, hosts, now) == ""
+	s.usable = s.pair.routeProblem(s.roots, hosts, now) == ""
 	return s
 }
 
@@ -245,22 +245,22 @@ func routeNames(domain string) []string {
 }
 
 // trusts reports whether the roots include a certificate for the CA's key.
-func (s shown) trusts(ca authority) bool {
-	return slices.ContainsFunc(s.roots, ca.is)
+func (s bundle) trusts(ca authority) bool {
+	return slices.ContainsFunc(s.roots, ca.matches)
 }
 
-func (s shown) signedBy(ca authority) bool {
+func (s bundle) signedBy(ca authority) bool {
 	return s.pair.leaf.CheckSignatureFrom(ca.certificate) == nil
 }
 
 // otherCAs returns the unexpired roots other than ca.
-func (s shown) others(ca authority, now time.Time) []*x509.Certificate {
+func (s bundle) otherCAs(ca authority, now time.Time) []*x509.Certificate {
 	return slices.DeleteFunc(slices.Clone(s.roots), func(root *x509.Certificate) bool {
-		return ca.is(root) || now.After(root.NotAfter)
+		return ca.matches(root) || now.After(root.NotAfter)
 	})
 }
 
 // matches reports whether the certificate has the CA's public key.
-func (a authority) is(certificate *x509.Certificate) bool {
+func (a authority) matches(certificate *x509.Certificate) bool {
 	return a.key.PublicKey.Equal(certificate.PublicKey)
 }

@@ -12,7 +12,7 @@ import (
 
 // A user replaces demo-routes-tls with a certificate from another CA while the managed CA still exists. The first
 // restarted server must not be isolated.
-func TestAReplacedPairIsReissued(t *testing.T) {
+func TestReplacedCertificateIsReissued(t *testing.T) {
 	l := running(t)
 	other := running(t) // another authority for the same names
 	l.each(func(s *simulated) { s.given = s.digest })
@@ -20,16 +20,16 @@ func TestAReplacedPairIsReissued(t *testing.T) {
 	did, plan := l.settle()
 	l.start(2)
 	if why := l.distrust(); why != "" {
-		t.Errorf("after %v (certificate ready: %v) %s", did, plan.Named.Routes != nil, why)
+		t.Errorf("after %v (certificate ready: %v) %s", did, plan.Result.Routes != nil, why)
 	}
 	l.start(0, 1)
-	if !l.whole() {
+	if !l.converged() {
 		t.Error("the servers did not converge on a managed certificate")
 	}
 }
 
 // If a server may already use the replaced certificate, the managed CA is first added next to the user's CA.
-func TestAReplacedPairThatMayBeInUse(t *testing.T) {
+func TestReplacedCertificateInUseStaysTrusted(t *testing.T) {
 	for name, meanwhile := range map[string]func(*lab){
 		"a Pod was started with it":                   func(l *lab) { l.start(2) },
 		"the Pods are not known":                      func(l *lab) { l.unknown = "no list" },
@@ -43,7 +43,7 @@ func TestAReplacedPairThatMayBeInUse(t *testing.T) {
 			l := running(t)
 			l.tls, l.edited = secret(tlsName, running(t).tls.Data), true
 			meanwhile(l)
-			if plan := Decide(l.world(), l.now); plan.Action == nil || plan.Action.Kind != Trust {
+			if plan := Decide(l.input(), l.now); plan.Action == nil || plan.Action.Kind != Trust {
 				t.Errorf("%+v, want %s", plan.Action, Trust)
 			}
 		})
@@ -51,13 +51,13 @@ func TestAReplacedPairThatMayBeInUse(t *testing.T) {
 }
 
 // A clock that jumps and comes back leaves the servers trusting each other.
-func TestTheClockJumps(t *testing.T) {
+func TestClockJumpsPreserveTrust(t *testing.T) {
 	l := running(t)
 	for _, jump := range []int{-2, 400, -400, 4000, -4000, 11} {
 		l.now = l.now.AddDate(0, 0, jump)
 		l.settle()
 	}
-	l.now = birth
+	l.now = startTime
 	l.settle()
 	l.start(2)
 	if why := l.distrust(); why != "" {
@@ -66,7 +66,7 @@ func TestTheClockJumps(t *testing.T) {
 }
 
 // A user supplies a CA that is restricted to server authentication, as corporate CAs often are.
-func TestACAThatCannotVouchForClients(t *testing.T) {
+func TestServerOnlyCAConverges(t *testing.T) {
 	l := running(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -88,10 +88,10 @@ func TestACAThatCannotVouchForClients(t *testing.T) {
 
 // Both Secrets are lost, and the leaf is restored from a backup taken before its last renewal. No server uses that
 // certificate, but all trust its CA.
-func TestAnEarlierPairFromABackup(t *testing.T) {
+func TestRestoredCertificatePreservesTrust(t *testing.T) {
 	l := running(t)
 	backup := l.tls.DeepCopy()
-	l.now = l.third()
+	l.now = l.renewalTime()
 	l.settle()
 	l.start(0, 1, 2)
 	l.each(func(s *simulated) { s.given, s.trusts = s.digest, authoritiesOf(l.tls) })
@@ -106,7 +106,7 @@ func TestAnEarlierPairFromABackup(t *testing.T) {
 }
 
 // A user-supplied CA keeps its subject on renewal, so that its previous certificate verifies new leaves.
-func TestACAOfAUsersIsRenewedUnderItsName(t *testing.T) {
+func TestUserCAKeepsSubjectOnRenewal(t *testing.T) {
 	l := running(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -125,7 +125,7 @@ func TestACAOfAUsersIsRenewedUnderItsName(t *testing.T) {
 		l.start(0, 1, 2)
 	}
 	for range 4 {
-		l.now = l.third()
+		l.now = l.renewalTime()
 		l.settle()
 		l.start(2)
 		if why := l.distrust(); why != "" {

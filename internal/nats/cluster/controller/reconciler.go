@@ -26,9 +26,9 @@ const Owner = "nats-cluster-controller"
 
 // Polling intervals. Changes inside the servers and in referenced Secrets trigger no watch event.
 const (
-	whenSettled   = time.Minute
-	whenUnsettled = 10 * time.Second
-	whenBusy      = 2 * time.Second
+	defaultResyncPeriod = time.Minute
+	unsettledInterval   = 10 * time.Second
+	busyInterval        = 2 * time.Second
 )
 
 // System queries the servers of one cluster through its system account. sysapi.Client implements it.
@@ -38,7 +38,7 @@ type System interface {
 	// Denied returns the last permissions violation that a server reported, or "".
 	Denied() string
 	// MarkSuspect requests a new connection, because the connected server may be partitioned from the others.
-	Doubt()
+	MarkSuspect()
 }
 
 // SystemAccounts returns the connection cached under key, dialing if needed. trust is the CA bundle of options.TLS.
@@ -80,27 +80,27 @@ type Reconciler struct {
 
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster) (reconcile.Result, error) {
-	p := newPass(r, cluster)
-	concerns := []func(context.Context) outcome.Outcome{
-		p.readNamed,
-		p.guard, // before any server is created
-		p.readServers,
-		p.readTrust,
-		p.refuse,
-		p.keepCertificates,
-		p.render,
-		p.bringIntoBeing,
-		p.reload,
-		p.roll,
+	rc := newReconciliation(r, cluster)
+	steps := []func(context.Context) outcome.Outcome{
+		rc.readDeleting,
+		rc.syncFinalizer, // before any server is created
+		rc.readServers,
+		rc.readTrust,
+		rc.validate,
+		rc.ensureCertificates,
+		rc.render,
+		rc.ensureWorkloads,
+		rc.reload,
+		rc.advanceRollout,
 	}
-	out := outcome.InTurn(ctx, concerns...)
-	if order := p.dropOrder(ctx, out); order.Stops() {
-		return outcome.Result(order)
+	out := outcome.InTurn(ctx, steps...)
+	if discarded := rc.discardForceStep(ctx, out); discarded.Stops() {
+		return outcome.Result(discarded)
 	}
-	if p.released {
+	if rc.released {
 		return reconcile.Result{}, nil // owned objects are garbage collected; PVCs remain
 	}
-	return outcome.Told(out, p.report.Failure.Text, func() error { return p.writeStatus(ctx) }, p.wake)
+	return outcome.Told(out, rc.report.Failure.Text, func() error { return rc.writeStatus(ctx) }, rc.requeueAfter)
 }
 
 func (r *Reconciler) applier() *apply.Applier {

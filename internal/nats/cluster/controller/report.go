@@ -26,56 +26,56 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{Conditions: func(s v1beta1.
 		v1beta1.ReasonJetStreamDataRemains},
 }}
 
-func (p *pass) hold(hold workload.Hold) outcome.Outcome {
-	p.report.Hold = &hold
-	return outcome.Retry(p.wake(), hold.Reason)
+func (rc *reconciliation) block(blocker workload.Blocker) outcome.Outcome {
+	rc.report.Blocker = &blocker
+	return outcome.Retry(rc.requeueAfter(), blocker.Reason)
 }
 
 // failed records a non-transient error for the status and stops the reconcile.
-func (p *pass) failed(err error) outcome.Outcome {
-	why, out := apply.Stopped(err, *metav1.NewControllerRef(p.cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster)), whenUnsettled)
-	p.report.Failure.Text = cmp.Or(why, p.report.Failure.Text)
+func (rc *reconciliation) failed(err error) outcome.Outcome {
+	why, out := apply.Stopped(err, *metav1.NewControllerRef(rc.cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster)), unsettledInterval)
+	rc.report.Failure.Text = cmp.Or(why, rc.report.Failure.Text)
 	return out
 }
 
 // requeueAfter returns the delay until the next poll.
-func (p *pass) wake() time.Duration {
+func (rc *reconciliation) requeueAfter() time.Duration {
 	switch {
-	case len(p.report.Workload.Create) > 0 || len(p.report.Reload.Pending()) > 0:
-		return whenBusy
-	case p.report.Rollout != nil && p.report.Rollout.Journal != nil:
-		return p.whenRolling()
-	case p.report.Settled.Settled && len(p.report.Settled.Apart("")) == 0 && p.report.Hold == nil && p.report.Deletion.Reason == "":
-		return cmp.Or(p.ResyncPeriod, whenSettled)
+	case len(rc.report.Workload.Create) > 0 || len(rc.report.Reload.Pending()) > 0:
+		return busyInterval
+	case rc.report.Rollout != nil && rc.report.Rollout.Journal != nil:
+		return rc.rolloutInterval()
+	case rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil && rc.report.Deletion.Reason == "":
+		return cmp.Or(rc.ResyncPeriod, defaultResyncPeriod)
 	}
-	return whenUnsettled
+	return unsettledInterval
 }
 
 // fastPollWindow limits how long a closed gate is polled rapidly, because each poll reads every stream's state.
-const patience = 10 * time.Minute
+const fastPollWindow = 10 * time.Minute
 
 // rolloutInterval returns the polling interval during a rollout.
-func (p *pass) whenRolling() time.Duration {
-	gate := p.report.Rollout.Journal.Gate
-	if p.report.Rollout.Paused || gate != nil && p.Clock.Since(gate.Since.Time) >= patience {
-		return whenUnsettled
+func (rc *reconciliation) rolloutInterval() time.Duration {
+	gate := rc.report.Rollout.Journal.Gate
+	if rc.report.Rollout.Paused || gate != nil && rc.Clock.Since(gate.Since.Time) >= fastPollWindow {
+		return unsettledInterval
 	}
-	return whenBusy
+	return busyInterval
 }
 
 // writeStatus writes the status if it changed and updates the metrics.
-func (p *pass) writeStatus(ctx context.Context) error {
-	next := status.Build(p.report, p.Clock.Now())
-	key := client.ObjectKeyFromObject(p.cluster)
+func (rc *reconciliation) writeStatus(ctx context.Context) error {
+	next := status.Build(rc.report, rc.Clock.Now())
+	key := client.ObjectKeyFromObject(rc.cluster)
 	defer func() {
-		p.Metrics.Conditions(v1beta1.KindNatsCluster, key, p.cluster.Status.Conditions)
-		if p.report.Rollout != nil { // keep the previous values if the rollout step did not run
+		rc.Metrics.Conditions(v1beta1.KindNatsCluster, key, rc.cluster.Status.Conditions)
+		if rc.report.Rollout != nil { // keep the previous values if the rollout step did not run
 			pending := 0
-			if journal := p.report.Rollout.Journal; journal != nil {
+			if journal := rc.report.Rollout.Journal; journal != nil {
 				pending = len(journal.Pending)
 			}
-			p.Metrics.Rollout(v1beta1.KindNatsCluster, key, pending, gates.Names(p.report.Rollout.Gates)...)
+			rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, pending, gates.Names(rc.report.Rollout.Gates)...)
 		}
 	}()
-	return kind.Write(ctx, p.Client, p.Events, p.cluster, &p.cluster.Status, next)
+	return kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)
 }

@@ -23,8 +23,8 @@ import (
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
 func Cached() map[client.Object]cache.ByObject {
-	whole := []client.Object{&v1beta1.NatsCluster{}, &natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsReferenceGrant{}}
-	return manager.Cached(v1beta1.LabelCluster, whole, labelled())
+	unfiltered := []client.Object{&v1beta1.NatsCluster{}, &natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsReferenceGrant{}}
+	return manager.Cached(v1beta1.LabelCluster, unfiltered, labelled())
 }
 
 // labelled returns the kinds that are selected by the cluster label, regardless of owner.

@@ -25,27 +25,27 @@ import (
 // observe queries the servers through the system account if the spec has credentials, and through their monitoring
 // ports otherwise. It never falls back: the ports may be closed, and a credentials problem would then be reported as
 // unresponsive servers.
-func (p *pass) observe(ctx context.Context, servers observe.Servers) settled.Verdict {
-	api, targets, err := p.api(ctx, servers)
+func (rc *reconciliation) observe(ctx context.Context, servers observe.Servers) settled.Verdict {
+	api, targets, err := rc.api(ctx, servers)
 	if err != nil {
 		return settled.NotObserved(err.Error())
 	}
-	verdict := settled.Look(ctx, api, targets, p.cluster.Spec.JetStream != nil)
-	if p.system != nil && 2*len(verdict.Silent) > len(targets) {
-		p.system.Doubt()
+	verdict := settled.Check(ctx, api, targets, rc.cluster.Spec.JetStream != nil)
+	if rc.system != nil && 2*len(verdict.Silent) > len(targets) {
+		rc.system.MarkSuspect()
 	}
-	if p.system == nil || verdict.Known {
+	if rc.system == nil || verdict.Known {
 		return verdict
 	}
-	if denied := p.system.Denied(); denied != "" {
+	if denied := rc.system.Denied(); denied != "" {
 		return settled.NotObserved("the system user lacks permission: " + denied)
 	}
 	return verdict
 }
 
 // streams lists the streams on all servers.
-func (p *pass) streams(ctx context.Context, servers observe.Servers) fact.Fact[[]string] {
-	api, targets, err := p.api(ctx, servers)
+func (rc *reconciliation) streams(ctx context.Context, servers observe.Servers) fact.Fact[[]string] {
+	api, targets, err := rc.api(ctx, servers)
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
 	}
@@ -53,21 +53,21 @@ func (p *pass) streams(ctx context.Context, servers observe.Servers) fact.Fact[[
 }
 
 // api returns the monitoring client and the servers to query.
-func (p *pass) api(ctx context.Context, servers observe.Servers) (settled.MonitorAPI, []settled.Target, error) {
+func (rc *reconciliation) api(ctx context.Context, servers observe.Servers) (settled.MonitorAPI, []settled.Target, error) {
 	var targets []settled.Target
-	if !p.hasSystemUser() {
+	if !rc.hasSystemUser() {
 		for _, server := range servers.Running() {
-			targets = append(targets, settled.Target{Name: server.Name, At: address(server, "http", render.PortMonitor), Began: server.Began()})
+			targets = append(targets, settled.Target{Name: server.Name, At: address(server, "http", render.PortMonitor), ContainerStart: server.ContainerStart()})
 		}
-		return p.Monitor, targets, nil
+		return rc.Monitor, targets, nil
 	}
-	system, err := p.connect(ctx, servers)
+	system, err := rc.connect(ctx, servers)
 	if err != nil {
 		return nil, nil, err
 	}
-	p.system = system
+	rc.system = system
 	for _, server := range servers.Running() {
-		targets = append(targets, settled.Target{Name: server.Name, At: server.Name, Began: server.Began()})
+		targets = append(targets, settled.Target{Name: server.Name, At: server.Name, ContainerStart: server.ContainerStart()})
 	}
 	return system, targets, nil
 }
@@ -80,46 +80,46 @@ func address(server observe.Server, scheme string, port int) string {
 	return scheme + "://" + net.JoinHostPort(server.Pod.Status.PodIP, strconv.Itoa(port))
 }
 
-func (p *pass) hasSystemUser() bool {
-	return p.cluster.Spec.Auth != nil && p.cluster.Spec.Auth.SystemCredentials != nil
+func (rc *reconciliation) hasSystemUser() bool {
+	return rc.cluster.Spec.Auth != nil && rc.cluster.Spec.Auth.SystemCredentials != nil
 }
 
 // connect connects to the system account with the credentials in the spec.
-func (p *pass) connect(ctx context.Context, servers observe.Servers) (System, error) {
+func (rc *reconciliation) connect(ctx context.Context, servers observe.Servers) (System, error) {
 	dial := func(ctx context.Context, key, cluster string, to observe.Servers) (System, error) {
-		by, err := p.reach(ctx, to)
+		target, err := rc.dialConfigFor(ctx, to)
 		if err != nil {
 			return nil, err
 		}
-		by.options.Cluster = cluster
-		system, err := p.System(ctx, key, by.options, by.trust)
-		if err != nil && by.gone != nil {
-			err = fmt.Errorf("%w; %w", by.gone, err)
+		target.options.Cluster = cluster
+		system, err := rc.System(ctx, key, target.options, target.trust)
+		if err != nil && target.missingSecret != nil {
+			err = fmt.Errorf("%w; %w", target.missingSecret, err)
 		}
 		return system, err
 	}
-	key := string(p.cluster.UID)
-	if p.cluster.Spec.Replicas == 1 {
+	key := string(rc.cluster.UID)
+	if rc.cluster.Spec.Replicas == 1 {
 		return dial(ctx, key, "", servers.Running())
 	}
-	system, err := dial(ctx, key, p.cluster.Name, servers.Running())
-	if err != nil || p.cluster.Spec.JetStream != nil {
+	system, err := dial(ctx, key, rc.cluster.Name, servers.Running())
+	if err != nil || rc.cluster.Spec.JetStream != nil {
 		return system, err
 	}
-	return oneByOne{system, func(ctx context.Context, server string) (System, error) {
+	return perServerSystem{system, func(ctx context.Context, server string) (System, error) {
 		return dial(ctx, key+"/"+server, "", observe.Servers{servers.Get(server)})
 	}}, nil
 }
 
 // perServerSystem queries each server over its own connection. Without JetStream a single server can be scaled up, and
 // it has no routes to the new servers until it restarts.
-type oneByOne struct {
+type perServerSystem struct {
 	System
 	to func(ctx context.Context, server string) (System, error)
 }
 
 // Varz queries the server directly. It is the only query needed without JetStream.
-func (o oneByOne) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
+func (o perServerSystem) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	own, err := o.to(ctx, server)
 	switch {
 	case errors.Is(err, errNoSecret): // its certificate cannot be verified, so try a route from another server
@@ -131,43 +131,43 @@ func (o oneByOne) Varz(ctx context.Context, server string) (monitorapi.Varz, err
 }
 
 // dialConfig describes how to connect to a set of servers.
-type way struct {
+type dialConfig struct {
 	options sysapi.Options
 	// trust is the PEM CA bundle that verifies their certificate.
 	trust []byte
 	// missingSecret, if set, is added to a dial error as a likely cause.
-	gone error
+	missingSecret error
 }
 
 // dialConfigFor returns the addresses, credentials and TLS settings for the servers.
-func (p *pass) reach(ctx context.Context, servers observe.Servers) (way, error) {
-	certificate, alike := p.listeners(servers)
-	by, err := p.with(ctx, certificate)
-	next := p.certificate()
+func (rc *reconciliation) dialConfigFor(ctx context.Context, servers observe.Servers) (dialConfig, error) {
+	certificate, alike := rc.listeners(servers)
+	target, err := rc.loadDialConfig(ctx, certificate)
+	next := rc.certificate()
 	renewed := withCertificate(servers, next)
 	if errors.Is(err, errNoSecret) && next != certificate && (next != "" || len(renewed) > 0) {
 		// The old Secret was deleted before the rollout finished. Use the new Secret and try updated servers first. The
 		// others often have a certificate from the same CA.
 		alike = slices.Concat(renewed, alike)
 		gone := err
-		by, err = p.with(ctx, next)
-		by.gone = gone
+		target, err = rc.loadDialConfig(ctx, next)
+		target.missingSecret = gone
 	}
 	if err != nil {
-		return way{}, err
+		return dialConfig{}, err
 	}
 	for _, server := range alike {
 		if at := address(server, "nats", render.PortClient); at != "" {
-			by.options.URLs = append(by.options.URLs, at)
+			target.options.URLs = append(target.options.URLs, at)
 		}
 	}
-	return by, nil
+	return target, nil
 }
 
 // listeners returns the largest group of servers that share a client certificate, and its Secret name ("" for
 // plaintext). It can differ from the spec during a rollout. Any server in the group can route to all the others.
-func (p *pass) listeners(servers observe.Servers) (certificate string, alike observe.Servers) {
-	certificate = p.certificate()
+func (rc *reconciliation) listeners(servers observe.Servers) (certificate string, alike observe.Servers) {
+	certificate = rc.certificate()
 	alike = withCertificate(servers, certificate)
 	for _, server := range servers {
 		if server.Pod == nil {
@@ -182,8 +182,8 @@ func (p *pass) listeners(servers observe.Servers) (certificate string, alike obs
 }
 
 // certificate returns the client TLS Secret name in the spec, or "" if TLS is off.
-func (p *pass) certificate() string {
-	if listener := p.cluster.Spec.TLS; listener != nil {
+func (rc *reconciliation) certificate() string {
+	if listener := rc.cluster.Spec.TLS; listener != nil {
 		return listener.SecretRef.Name
 	}
 	return ""
@@ -197,24 +197,24 @@ func withCertificate(servers observe.Servers, secret string) observe.Servers {
 }
 
 // loadDialConfig reads the credentials and the CA for the given certificate Secret. It sets no addresses.
-func (p *pass) with(ctx context.Context, certificate string) (way, error) {
-	ref := p.cluster.Spec.Auth.SystemCredentials.SecretKeyRef
-	credentials, err := p.secretKey(ctx, ref.Name, ref.Key)
+func (rc *reconciliation) loadDialConfig(ctx context.Context, certificate string) (dialConfig, error) {
+	ref := rc.cluster.Spec.Auth.SystemCredentials.SecretKeyRef
+	credentials, err := rc.secretKey(ctx, ref.Name, ref.Key)
 	if err != nil || certificate == "" {
-		return way{options: sysapi.Options{Credentials: credentials}}, err
+		return dialConfig{options: sysapi.Options{Credentials: credentials}}, err
 	}
-	config, ca, err := p.clientTLS(ctx, certificate)
-	return way{options: sysapi.Options{Credentials: credentials, TLS: config}, trust: ca}, err
+	config, ca, err := rc.clientTLS(ctx, certificate)
+	return dialConfig{options: sysapi.Options{Credentials: credentials, TLS: config}, trust: ca}, err
 }
 
 // clientTLS verifies servers with the Secret's CA, or the system roots if it has none. It expects the client Service's
 // host name because Pod IPs change.
-func (p *pass) clientTLS(ctx context.Context, name string) (*tls.Config, []byte, error) {
-	secret, err := p.secret(ctx, name)
+func (rc *reconciliation) clientTLS(ctx context.Context, name string) (*tls.Config, []byte, error) {
+	secret, err := rc.secret(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: render.ClientHost(p.cluster)}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: render.ClientHost(rc.cluster)}
 	ca := secret.Data[render.KeyCA]
 	if len(ca) == 0 {
 		return config, nil, nil
@@ -226,8 +226,8 @@ func (p *pass) clientTLS(ctx context.Context, name string) (*tls.Config, []byte,
 	return config, ca, nil
 }
 
-func (p *pass) secretKey(ctx context.Context, name, key string) ([]byte, error) {
-	secret, err := p.secret(ctx, name)
+func (rc *reconciliation) secretKey(ctx context.Context, name, key string) ([]byte, error) {
+	secret, err := rc.secret(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -241,9 +241,9 @@ func (p *pass) secretKey(ctx context.Context, name, key string) ([]byte, error) 
 var errNoSecret = errors.New("does not exist")
 
 // secret reads a Secret from the API server. Errors never include its data.
-func (p *pass) secret(ctx context.Context, name string) (*corev1.Secret, error) {
+func (rc *reconciliation) secret(ctx context.Context, name string) (*corev1.Secret, error) {
 	var secret corev1.Secret
-	err := p.Live.Get(ctx, client.ObjectKey{Namespace: p.cluster.Namespace, Name: name}, &secret)
+	err := rc.Live.Get(ctx, client.ObjectKey{Namespace: rc.cluster.Namespace, Name: name}, &secret)
 	switch {
 	case apierrors.IsNotFound(err):
 		return nil, fmt.Errorf("connect to the system account: Secret %s %w", name, errNoSecret)

@@ -10,17 +10,17 @@ import (
 )
 
 // stubSystem answers Varz with the requested name and err.
-type said struct {
+type stubSystem struct {
 	System
 	err error
 }
 
-func (s said) Varz(_ context.Context, server string) (monitorapi.Varz, error) {
+func (s stubSystem) Varz(_ context.Context, server string) (monitorapi.Varz, error) {
 	return monitorapi.Varz{Name: server}, s.err
 }
 
 // A server is queried directly, and through a peer only if its certificate Secret is missing.
-func TestOneByOne(t *testing.T) {
+func TestPerServerSystemFallback(t *testing.T) {
 	refused := errors.New("refused")
 	for name, c := range map[string]struct {
 		others, own, dial error
@@ -32,7 +32,7 @@ func TestOneByOne(t *testing.T) {
 		"missing Secret falls back to a peer":     {dial: fmt.Errorf("Secret a %w", errNoSecret)},
 		"missing Secret and no route from a peer": {dial: fmt.Errorf("Secret a %w", errNoSecret), others: refused, want: refused},
 	} {
-		system := oneByOne{said{err: c.others}, func(context.Context, string) (System, error) { return said{err: c.own}, c.dial }}
+		system := perServerSystem{stubSystem{err: c.others}, func(context.Context, string) (System, error) { return stubSystem{err: c.own}, c.dial }}
 		if got, err := system.Varz(t.Context(), "demo-1"); !errors.Is(err, c.want) || err == nil && got.Name != "demo-1" {
 			t.Errorf("%s: %v, %v", name, got.Name, err)
 		}

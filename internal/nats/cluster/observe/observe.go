@@ -35,24 +35,24 @@ type Server struct {
 	StatefulSet *appsv1.StatefulSet
 	ConfigMap   *corev1.ConfigMap
 	Pod         *corev1.Pod
-	Claim       *corev1.PersistentVolumeClaim
+	PVC         *corev1.PersistentVolumeClaim
 	// MissingSecret names a mounted Secret that does not exist. It is set only while the server is stopped.
-	Lacks string
+	MissingSecret string
 	// ignoreSidecars makes readiness depend only on the nats container.
-	alone bool
+	ignoreSidecars bool
 }
 
 // WithoutSidecars returns a copy that counts as ready if its nats container is ready. Use it only for a server that
 // responds, because container statuses go stale when a Kubernetes node is lost.
-func (s Server) Itself() Server {
-	s.alone = true
+func (s Server) WithoutSidecars() Server {
+	s.ignoreSidecars = true
 	return s
 }
 
 // ready reports whether the Pod is ready. The Pod must exist.
 func (s Server) ready() bool {
 	status := s.container()
-	return pods.Ready(s.Pod) || s.alone && status != nil && status.Ready
+	return pods.Ready(s.Pod) || s.ignoreSidecars && status != nil && status.Ready
 }
 
 // Servers lists every server that has at least one object, sorted by ordinal.
@@ -84,12 +84,12 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 		sets       appsv1.StatefulSetList
 		configs    corev1.ConfigMapList
 		pods       corev1.PodList
-		claims     corev1.PersistentVolumeClaimList
+		pvcs       corev1.PersistentVolumeClaimList
 		inCluster  = client.MatchingLabels{v1beta1.LabelCluster: cluster.Name}
 		byOrdinal  = map[int]*Server{}
 		namespaced = client.InNamespace(cluster.Namespace)
 	)
-	for _, list := range []client.ObjectList{&sets, &configs, &pods, &claims} {
+	for _, list := range []client.ObjectList{&sets, &configs, &pods, &pvcs} {
 		if err := reader.List(ctx, list, namespaced, inCluster); err != nil {
 			return fact.Unknown[Servers](fmt.Sprintf("cannot list the servers' objects: %v", err))
 		}
@@ -117,8 +117,8 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 	for i := range pods.Items {
 		at(pods.Items[i].Name, "", "-0").Pod = &pods.Items[i]
 	}
-	for i := range claims.Items {
-		at(claims.Items[i].Name, "data-", "-0").Claim = &claims.Items[i]
+	for i := range pvcs.Items {
+		at(pvcs.Items[i].Name, "data-", "-0").PVC = &pvcs.Items[i]
 	}
 	servers := make(Servers, 0, len(byOrdinal))
 	for _, server := range byOrdinal {
@@ -130,7 +130,7 @@ func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluste
 
 // FindMissingSecrets sets MissingSecret on stopped servers, because Pod status does not report that cause. live must
 // bypass the cache, which has no Secrets.
-func (s Servers) FindLacking(ctx context.Context, live client.Reader) {
+func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
 	for i, server := range s {
 		if server.Pod == nil || !server.Stopped() {
 			continue
@@ -141,7 +141,7 @@ func (s Servers) FindLacking(ctx context.Context, live client.Reader) {
 			}
 			err := live.Get(ctx, client.ObjectKey{Namespace: server.Pod.Namespace, Name: volume.Secret.SecretName}, &corev1.Secret{})
 			if apierrors.IsNotFound(err) {
-				s[i].Lacks = volume.Secret.SecretName
+				s[i].MissingSecret = volume.Secret.SecretName
 			}
 		}
 	}
@@ -173,24 +173,24 @@ func ReadNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsC
 
 // FindPVCs adds unlabelled PVCs to the named servers that have no StatefulSet yet, because a new StatefulSet reuses any
 // PVC with the right name. It treats a PVC without the controller's annotations as pre-provisioned and skips it.
-func FindClaims(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers Servers, names []string) fact.Fact[Servers] {
+func FindPVCs(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers Servers, names []string) fact.Fact[Servers] {
 	found := slices.Clone(servers)
 	for _, name := range names {
 		server := servers.Get(name)
-		if server.StatefulSet != nil || server.Claim != nil {
+		if server.StatefulSet != nil || server.PVC != nil {
 			continue
 		}
-		claim := &corev1.PersistentVolumeClaim{}
-		switch err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}, claim); {
+		pvc := &corev1.PersistentVolumeClaim{}
+		switch err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}, pvc); {
 		case apierrors.IsNotFound(err):
 			continue
 		case err != nil:
 			return fact.Unknown[Servers](fmt.Sprintf("cannot read the PVC of %s: %v", name, err))
 		}
-		if claim.Annotations[v1beta1.AnnotationStandalone] == "" && claim.Annotations[v1beta1.AnnotationSystemAccount] == "" {
+		if pvc.Annotations[v1beta1.AnnotationStandalone] == "" && pvc.Annotations[v1beta1.AnnotationSystemAccount] == "" {
 			continue
 		}
-		server.Claim = claim
+		server.PVC = pvc
 		server.Ordinal, _ = ordinalOf(name, cluster.Name+"-", "")
 		found = append(slices.DeleteFunc(found, func(s Server) bool { return s.Name == name }), server)
 	}
@@ -275,13 +275,13 @@ func (s Server) NotReady() string {
 	case pod != nil && pod.DeletionTimestamp == nil && !metav1.IsControlledBy(pod, set):
 		return fmt.Sprintf("Pod %s is not controlled by the current StatefulSet", pod.Name)
 	case pod != nil && pod.DeletionTimestamp == nil && pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
-		return fmt.Sprintf("Pod %s has an outdated template", pod.Name) + heldBack(set)
+		return fmt.Sprintf("Pod %s has an outdated template", pod.Name) + partitionHint(set)
 	}
 	return s.NotServing()
 }
 
 // partitionHint returns the command that clears a rolling-update partition, or "" if none is set.
-func heldBack(set *appsv1.StatefulSet) string {
+func partitionHint(set *appsv1.StatefulSet) string {
 	rolling := set.Spec.UpdateStrategy.RollingUpdate
 	if rolling == nil || ptr.Deref(rolling.Partition, 0) == 0 {
 		return ""
@@ -296,8 +296,8 @@ func (s Server) NotServing() string {
 		return fmt.Sprintf("Pod %s-0 does not exist yet", s.Name)
 	case pod.DeletionTimestamp != nil:
 		return fmt.Sprintf("Pod %s is shutting down", pod.Name)
-	case s.Lacks != "":
-		return fmt.Sprintf("Pod %s is not Ready: Secret %s does not exist", pod.Name, s.Lacks)
+	case s.MissingSecret != "":
+		return fmt.Sprintf("Pod %s is not Ready: Secret %s does not exist", pod.Name, s.MissingSecret)
 	case !s.ready():
 		return msgfmt.Because(fmt.Sprintf("Pod %s is not Ready", pod.Name), pods.Trouble(pod))
 	}
@@ -309,15 +309,15 @@ func (s Server) Orphaned(revision string) bool {
 	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil || s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded {
 		return false
 	}
-	marked := slices.ContainsFunc(marks, func(mark string) bool { _, has := s.Pod.Annotations[mark]; return has })
+	marked := slices.ContainsFunc(restartAnnotations, func(mark string) bool { _, has := s.Pod.Annotations[mark]; return has })
 	return marked || s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
 }
 
 // restartAnnotations are added to a Pod template to force a restart. They are never rendered.
-var marks = []string{v1beta1.AnnotationFence, "kubectl.kubernetes.io/restartedAt"}
+var restartAnnotations = []string{v1beta1.AnnotationFence, "kubectl.kubernetes.io/restartedAt"}
 
 // PVCTerminating reports whether the PVC is being deleted. It disappears as soon as no Pod uses it.
-func (s Server) ClaimGoes() bool { return s.Claim != nil && s.Claim.DeletionTimestamp != nil }
+func (s Server) PVCTerminating() bool { return s.PVC != nil && s.PVC.DeletionTimestamp != nil }
 
 // Stopped reports whether the server has no running nats container.
 func (s Server) Stopped() bool {
@@ -334,21 +334,21 @@ func (s Server) Stuck() bool {
 	if set := s.StatefulSet; set != nil && set.Spec.Replicas != nil && *set.Spec.Replicas == 0 {
 		return true
 	}
-	if s.Pod != nil && (s.ConfigMap == nil || s.Lacks != "" || pods.Unschedulable(s.Pod)) {
+	if s.Pod != nil && (s.ConfigMap == nil || s.MissingSecret != "" || pods.Unschedulable(s.Pod)) {
 		return true
 	}
-	return s.givenUp()
+	return s.cannotStart()
 }
 
 // cannotStart reports whether the nats container is waiting because of a persistent failure.
-func (s Server) givenUp() bool {
+func (s Server) cannotStart() bool {
 	status := s.container()
 	return status != nil && pods.GivenUp(*status)
 }
 
 // ContainerStart returns the start time of the nats container if it is ready, and zero otherwise. A ready container has
 // finished recovering its JetStream data.
-func (s Server) Began() time.Time {
+func (s Server) ContainerStart() time.Time {
 	status := s.container()
 	if status == nil || !status.Ready || status.State.Running == nil {
 		return time.Time{}

@@ -60,7 +60,7 @@ func TestRead(t *testing.T) {
 	}
 	var got []shape
 	for _, s := range servers {
-		got = append(got, shape{s.Name, s.Ordinal, s.StatefulSet != nil, s.ConfigMap != nil, s.Pod != nil, s.Claim != nil})
+		got = append(got, shape{s.Name, s.Ordinal, s.StatefulSet != nil, s.ConfigMap != nil, s.Pod != nil, s.PVC != nil})
 	}
 	want := []shape{{"demo-2", 2, true, true, true, true}, {"demo-3", 3, false, false, false, true}, {"demo-10", 10, true, false, false, false}}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -92,7 +92,7 @@ func TestReadNamed(t *testing.T) {
 	servers, _ := ReadNamed(t.Context(), counted, demo, []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}).Get()
 	var got []string
 	for _, s := range servers {
-		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil, s.Pod != nil, s.Claim != nil))
+		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil, s.Pod != nil, s.PVC != nil))
 	}
 	want := []string{"demo-2 2 set=true pod=false PVC=false", "demo-3 3 set=false pod=true PVC=true", "demo-10 10 set=true pod=false PVC=false"}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -117,21 +117,21 @@ func TestReadNamed(t *testing.T) {
 }
 
 // An unlabelled PVC is found by name before its server is created.
-func TestFindClaims(t *testing.T) {
+func TestFindPVCs(t *testing.T) {
 	bare := &corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-1-0", "")}
 	bare.Labels, bare.Annotations = nil, map[string]string{v1beta1.AnnotationStandalone: "true"}
 	made := &corev1.PersistentVolumeClaim{ObjectMeta: meta("data-demo-2-0", "")} // by hand
 	made.Labels = nil
 	api := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(bare, made).Build()
-	there := Servers{{Name: "demo-0", Claim: &corev1.PersistentVolumeClaim{}}, {Name: "demo-3", Ordinal: 3}}
-	servers, known := FindClaims(t.Context(), api, demo, there, []string{"demo-0", "demo-1", "demo-2", "demo-3"}).Get()
-	if !known || len(servers) != 3 || servers[1].Name != "demo-1" || servers[1].Ordinal != 1 || servers[1].Claim == nil || servers[2].Claim != nil {
+	there := Servers{{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}}, {Name: "demo-3", Ordinal: 3}}
+	servers, known := FindPVCs(t.Context(), api, demo, there, []string{"demo-0", "demo-1", "demo-2", "demo-3"}).Get()
+	if !known || len(servers) != 3 || servers[1].Name != "demo-1" || servers[1].Ordinal != 1 || servers[1].PVC == nil || servers[2].PVC != nil {
 		t.Errorf("%+v, known: %t", servers, known)
 	}
 	fails := interceptor.NewClient(api, interceptor.Funcs{Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
 		return errors.New("no answer")
 	}})
-	if _, known := FindClaims(t.Context(), fails, demo, there, []string{"demo-1"}).Get(); known {
+	if _, known := FindPVCs(t.Context(), fails, demo, there, []string{"demo-1"}).Get(); known {
 		t.Error("without an answer the PVCs are known")
 	}
 }
@@ -162,7 +162,7 @@ func scheme(t *testing.T) *runtime.Scheme {
 }
 
 // healthy returns a server whose Pod is ready and up to date.
-func whole() Server {
+func healthy() Server {
 	return Server{
 		Name:        "demo-1",
 		ConfigMap:   &corev1.ConfigMap{},
@@ -223,7 +223,7 @@ func TestNotReady(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			server := whole()
+			server := healthy()
 			tc.change(&server)
 			if got := server.NotReady(); got != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
@@ -259,7 +259,7 @@ func TestStoppedAndStuck(t *testing.T) {
 		"a Secret is missing":             {waits("CreateContainerConfigError"), true, true},
 		"it has just crashed":             {container(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), true, false},
 		"its ConfigMap is gone":           {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
-		"a Secret is gone":                {func(s *Server) { waits("ContainerCreating")(s); s.Lacks = "certificate" }, true, true},
+		"a Secret is gone":                {func(s *Server) { waits("ContainerCreating")(s); s.MissingSecret = "certificate" }, true, true},
 		"ConfigMap deleted while running": {func(s *Server) { running(s); s.ConfigMap = nil }, false, false},
 		"ConfigMap and Pod deleted":       {func(s *Server) { s.Pod, s.ConfigMap = nil, nil }, true, false},
 		"crashing and terminating":        {func(s *Server) { waits("CrashLoopBackOff")(s); s.Pod.DeletionTimestamp = &metav1.Time{} }, true, false},
@@ -277,7 +277,7 @@ func TestStoppedAndStuck(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			server := whole()
+			server := healthy()
 			tc.change(&server)
 			if server.Stopped() != tc.stopped || server.Stuck() != tc.stuck {
 				t.Errorf("stopped %t, stuck %t; want %t, %t", server.Stopped(), server.Stuck(), tc.stopped, tc.stuck)
@@ -333,7 +333,7 @@ func TestOrphaned(t *testing.T) {
 		"neither a StatefulSet nor a Pod": {func(s *Server) { s.StatefulSet, s.Pod = nil, nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			server := whole()
+			server := healthy()
 			server.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "old"}
 			tc.change(&server)
 			if got := server.Orphaned("new"); got != tc.want {

@@ -24,21 +24,21 @@ type Reloader interface {
 
 // Act applies every change in the plan except restarts. It continues after an error on one server. reloader is nil
 // without system credentials, and no reload is requested then.
-func Act(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, w World, plan Plan, now time.Time) error {
+func Act(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, in Input, plan Plan, now time.Time) error {
 	var errs []error
 	for _, change := range plan.Changes {
-		server := w.Servers.Get(change.Server)
-		wanted, _ := w.Rendered.Server(change.Server) // changes exist only for planned servers
+		server := in.Servers.Get(change.Server)
+		wanted, _ := in.Rendered.Server(change.Server) // changes exist only for planned servers
 		switch change.Need {
 		case Rewrite:
-			errs = append(errs, put(ctx, applier, cluster, Carry(wanted.ConfigMap, server.ConfigMap), server))
+			errs = append(errs, put(ctx, applier, cluster, WithApplyState(wanted.ConfigMap, server.ConfigMap), server))
 		case Reload:
 			errs = append(errs, put(ctx, applier, cluster, toReload(wanted.ConfigMap, now), server))
 		case Confirm:
-			errs = append(errs, ask(ctx, applier, reloader, cluster, w, wanted, server))
+			errs = append(errs, requestReload(ctx, applier, reloader, cluster, in, wanted, server))
 		case Restart:
 			if change.Renew && reloader != nil {
-				_ = reloader.Reload(ctx, w.Processes[change.Server].ID) // best effort: the pending restart also loads it
+				_ = reloader.Reload(ctx, in.Processes[change.Server].ID) // best effort: the pending restart also loads it
 			}
 		case Nothing:
 		}
@@ -56,13 +56,13 @@ func put(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 
 // requestReload reloads the server. An unanswered request is retried on the next reconcile until the window ends. A
 // rejection is recorded on the ConfigMap, which schedules a restart.
-func ask(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, w World, wanted render.Server, server observe.Server) error {
-	process, answers := w.Processes[server.Name]
+func requestReload(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, in Input, wanted render.Server, server observe.Server) error {
+	process, answers := in.Processes[server.Name]
 	if reloader == nil || !answers {
 		return nil
 	}
 	err := reloader.Reload(ctx, process.ID)
-	if err == nil || !errors.Is(err, sysapi.ErrRefused) || process.ConfigRevision == w.Rendered.Revision && w.showsCertificates(process) {
+	if err == nil || !errors.Is(err, sysapi.ErrRefused) || process.ConfigRevision == in.Rendered.Revision && in.certificatesCurrent(process) {
 		return nil
 	}
 	return put(ctx, applier, cluster, toRestart(wanted.ConfigMap, fmt.Sprintf("reload failed: %v", err)), server)
@@ -70,7 +70,7 @@ func ask(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster
 
 // WithApplyState returns a copy of rendered with the reload and restart annotations of present, provided that both have
 // the same revision.
-func Carry(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
+func WithApplyState(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
 	if present == nil || present.Annotations[v1beta1.AnnotationConfigRevision] != rendered.Annotations[v1beta1.AnnotationConfigRevision] {
 		return out

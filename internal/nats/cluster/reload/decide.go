@@ -19,62 +19,62 @@ import (
 const window = 3 * time.Minute
 
 // Decide returns the change that each existing, planned server needs.
-func Decide(w World, now time.Time) Plan {
+func Decide(in Input, now time.Time) Plan {
 	var plan Plan
-	for _, wanted := range w.Rendered.Servers {
-		server := w.Servers.Get(wanted.Name)
+	for _, wanted := range in.Rendered.Servers {
+		server := in.Servers.Get(wanted.Name)
 		if server.StatefulSet == nil {
 			continue
 		}
-		need, reason := w.need(wanted, server, now)
-		plan.Changes = append(plan.Changes, Change{Server: wanted.Name, Need: need, Reason: reason, Renew: need == Restart && w.renews(wanted, server)})
+		need, reason := in.need(wanted, server, now)
+		plan.Changes = append(plan.Changes, Change{Server: wanted.Name, Need: need, Reason: reason, Renew: need == Restart && in.canRenewEarly(wanted, server)})
 	}
 	return plan
 }
 
 // canRenewEarly reports whether a server awaiting a restart can reload a renewed certificate from its mounted Secret.
 // The restart may be blocked until after the old certificate expires.
-func (w World) renews(wanted render.Server, server observe.Server) bool {
-	process, answers := w.Processes[server.Name]
-	if !w.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil || process.ConfigDigest != Digest(server.ConfigMap.Data[render.ConfigKey]) ||
+func (in Input) canRenewEarly(wanted render.Server, server observe.Server) bool {
+	process, answers := in.Processes[server.Name]
+	if !in.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil || process.ConfigDigest != Digest(server.ConfigMap.Data[render.ConfigKey]) ||
 		wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] != server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] {
 		return false
 	}
-	return slices.ContainsFunc(w.listeners(process), func(l listener) bool {
-		return l.secret == l.mounted(server.Pod) && !l.shown.IsZero() && !l.shows() && Reloads(w.version(server), l.path, nil, nil)
+	return slices.ContainsFunc(in.listeners(process), func(l listener) bool {
+		return l.secret == l.mounted(server.Pod) && !l.presented.IsZero() && !l.isCurrent() && CanReload(in.version(server), l.path, nil, nil)
 	})
 }
 
-func (w World) need(wanted render.Server, server observe.Server, now time.Time) (Need, string) {
+func (in Input) need(wanted render.Server, server observe.Server, now time.Time) (Need, string) {
 	if server.ConfigMap == nil {
-		return w.missing(wanted, server)
+		return in.needWithoutConfigMap(wanted, server)
 	}
-	if reason := w.podReason(wanted, server); reason != "" {
+	if reason := in.podReason(wanted, server); reason != "" {
 		return Restart, reason
 	}
-	given := given(server)
-	if given.apply != v1beta1.ApplyReload && !startedWith(server) {
+	state := applyStateOf(server)
+	if state.apply != v1beta1.ApplyReload && !startedWith(server) {
 		// An earlier reconcile chose a restart and wrote the ConfigMap, but not yet the Pod template.
-		if given.reason != "" {
-			return Restart, given.reason
+		if state.reason != "" {
+			return Restart, state.reason
 		}
 		return Restart, "the StatefulSet spec is restart-only"
 	}
 	changed := differences(server.ConfigMap.Data[render.ConfigKey], wanted.ConfigMap.Data[render.ConfigKey])
-	if reason := w.configReason(server, changed); reason != "" {
+	if reason := in.configReason(server, changed); reason != "" {
 		return Restart, reason
 	}
-	if reason := w.certificateReason(wanted, server); reason != "" {
+	if reason := in.certificateReason(wanted, server); reason != "" {
 		return Restart, reason
 	}
 	switch {
-	case given.revision != w.Rendered.Revision, w.edited(changed):
+	case state.revision != in.Rendered.Revision, in.edited(changed):
 		return Reload, ""
-	case !w.Configs[server.Name]:
+	case !in.Configs[server.Name]:
 		return Rewrite, ""
-	case given.apply == v1beta1.ApplyReload:
-		return w.confirm(server, given, now)
-	case w.strayed(server, given):
+	case state.apply == v1beta1.ApplyReload:
+		return in.confirm(server, state, now)
+	case in.drifted(server, state):
 		return Restart, "the process started with a manually edited configuration"
 	}
 	return Nothing, ""
@@ -82,32 +82,32 @@ func (w World) need(wanted render.Server, server observe.Server, now time.Time) 
 
 // edited reports whether a manual ConfigMap edit can be reverted by a reload. At the target revision, any difference is
 // a manual edit, and the process may have loaded it.
-func (w World) edited(changed []difference) bool { return len(changed) > 0 && w.Credentials }
+func (in Input) edited(changed []difference) bool { return len(changed) > 0 && in.Credentials }
 
 // needWithoutConfigMap handles a deleted ConfigMap. A replacement Pod could not start without it, so it is restored
 // immediately if the process runs the rendered configuration. If the process reached that configuration by a reload,
 // the ConfigMap must record the reload, because the Pod template has an older revision.
-func (w World) missing(wanted render.Server, server observe.Server) (Need, string) {
-	process, answers := w.Processes[server.Name]
+func (in Input) needWithoutConfigMap(wanted render.Server, server observe.Server) (Need, string) {
+	process, answers := in.Processes[server.Name]
 	switch {
-	case !w.Pods[server.Name]:
-	case madeFor(server, wanted.ConfigMap):
+	case !in.Pods[server.Name]:
+	case templateMatches(server, wanted.ConfigMap):
 		return Rewrite, ""
-	case answers && process.ConfigDigest == Digest(wanted.ConfigMap.Data[render.ConfigKey]) && w.showsCertificates(process):
+	case answers && process.ConfigDigest == Digest(wanted.ConfigMap.Data[render.ConfigKey]) && in.certificatesCurrent(process):
 		return Reload, ""
 	}
 	return Restart, fmt.Sprintf("ConfigMap %s does not exist", wanted.ConfigMap.Name)
 }
 
 // drifted reports whether an up-to-date Pod runs a different revision than its ConfigMap has.
-func (w World) strayed(server observe.Server, given handed) bool {
-	process, answers := w.Processes[server.Name]
-	return answers && process.ConfigRevision != given.revision && server.NotReady() == ""
+func (in Input) drifted(server observe.Server, state applyState) bool {
+	process, answers := in.Processes[server.Name]
+	return answers && process.ConfigRevision != state.revision && server.NotReady() == ""
 }
 
 // podReason returns why the Pod template change needs a restart, or "" if it is unchanged.
-func (w World) podReason(wanted render.Server, server observe.Server) string {
-	if w.Pods[server.Name] {
+func (in Input) podReason(wanted render.Server, server observe.Server) string {
+	if in.Pods[server.Name] {
 		return ""
 	}
 	from, to := server.ImageTag(), observe.ImageTag(wanted.StatefulSet)
@@ -118,30 +118,30 @@ func (w World) podReason(wanted render.Server, server observe.Server) string {
 }
 
 // startedWith reports whether the Pod template matches the server's current ConfigMap.
-func startedWith(server observe.Server) bool { return madeFor(server, server.ConfigMap) }
+func startedWith(server observe.Server) bool { return templateMatches(server, server.ConfigMap) }
 
 // templateMatches reports whether the Pod template has the ConfigMap's revision and certificate digests.
-func madeFor(server observe.Server, of *corev1.ConfigMap) bool {
+func templateMatches(server observe.Server, of *corev1.ConfigMap) bool {
 	config, template := of.Annotations, server.StatefulSet.Spec.Template.Annotations
 	return !slices.ContainsFunc(render.StartedWith, func(key string) bool { return config[key] != template[key] })
 }
 
 // certificateReason returns why a certificate change needs a restart, or "". A server reports only the expiry time of
 // its certificates and nothing about its CAs. Changes that cannot be verified that way need a restart.
-func (w World) certificateReason(wanted render.Server, server observe.Server) string {
+func (in Input) certificateReason(wanted render.Server, server observe.Server) string {
 	next, has := wanted.ConfigMap.Annotations, server.ConfigMap.Annotations
 	if next[v1beta1.AnnotationRouteAuthorities] != has[v1beta1.AnnotationRouteAuthorities] {
 		return "the CA of the routes is restart-only"
 	}
-	process, answers := w.Processes[server.Name]
-	for _, of := range w.listeners(process) {
+	process, answers := in.Processes[server.Name]
+	for _, of := range in.listeners(process) {
 		switch {
 		case next[of.annotation] == has[of.annotation]:
-		case !Reloads(w.version(server), of.path, nil, nil):
+		case !CanReload(in.version(server), of.path, nil, nil):
 			return "a certificate is restart-only"
-		case !w.Credentials:
+		case !in.Credentials:
 			return "a certificate is restart-only without auth.systemCredentials"
-		case answers && of.shows() && (has[of.ends] == "" || has[of.ends] == next[of.ends]): // otherwise already reloaded
+		case answers && of.isCurrent() && (has[of.expiryAnnotation] == "" || has[of.expiryAnnotation] == next[of.expiryAnnotation]): // otherwise already reloaded
 			return "a certificate with an unchanged expiry time is restart-only"
 		}
 	}
@@ -152,48 +152,48 @@ func (w World) certificateReason(wanted render.Server, server observe.Server) st
 type listener struct {
 	path, annotation string
 	// expiryAnnotation is the ConfigMap annotation that holds the expiry time.
-	ends string
+	expiryAnnotation string
 	// secret is the desired Secret name, and mounted returns the name that a Pod uses.
 	secret  string
 	mounted func(*corev1.Pod) string
 	// wanted and presented are the expiry times of the desired and the reported certificate.
-	wanted, shown time.Time
+	wanted, presented time.Time
 }
 
-func (l listener) shows() bool { return l.shown.Equal(l.wanted) }
+func (l listener) isCurrent() bool { return l.presented.Equal(l.wanted) }
 
-func (w World) listeners(process settled.ServerFacts) []listener {
+func (in Input) listeners(process settled.ServerFacts) []listener {
 	var found []listener
-	if to := w.Rendered.ClientTLS; to != nil {
-		found = append(found, listener{ClientCertificate, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationClientCertificateEnds, to.SecretName, render.ClientCertificate, to.Ends, process.ClientCertificateEnds})
+	if to := in.Rendered.ClientTLS; to != nil {
+		found = append(found, listener{ClientCertificate, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationClientCertificateEnds, to.SecretName, render.ClientCertificate, to.NotAfter, process.ClientCertNotAfter})
 	}
-	if to := w.Rendered.RoutesTLS; to != nil {
-		found = append(found, listener{RouteCertificate, v1beta1.AnnotationRouteCertificate, v1beta1.AnnotationRouteCertificateEnds, to.SecretName, render.RouteCertificate, to.Ends, process.RouteCertificateEnds})
+	if to := in.Rendered.RoutesTLS; to != nil {
+		found = append(found, listener{RouteCertificate, v1beta1.AnnotationRouteCertificate, v1beta1.AnnotationRouteCertificateEnds, to.SecretName, render.RouteCertificate, to.NotAfter, process.RouteCertNotAfter})
 	}
 	return found
 }
 
 // certificatesCurrent reports whether every TLS listener presents the desired certificate.
-func (w World) showsCertificates(process settled.ServerFacts) bool {
-	return !slices.ContainsFunc(w.listeners(process), func(l listener) bool { return !l.shows() })
+func (in Input) certificatesCurrent(process settled.ServerFacts) bool {
+	return !slices.ContainsFunc(in.listeners(process), func(l listener) bool { return !l.isCurrent() })
 }
 
 // configReason returns why the changed keys need a restart, or "".
-func (w World) configReason(server observe.Server, changed []difference) string {
+func (in Input) configReason(server observe.Server, changed []difference) string {
 	var restartOnly, all []string
 	for _, change := range changed {
 		if change.path == "server_metadata" {
 			continue // the revision, which changes with everything
 		}
 		all = append(all, change.path)
-		if !Reloads(w.version(server), change.path, change.old, change.next) {
+		if !CanReload(in.version(server), change.path, change.old, change.next) {
 			restartOnly = append(restartOnly, change.path)
 		}
 	}
 	switch {
 	case len(restartOnly) > 0:
 		return paths(restartOnly, "restart-only")
-	case len(all) > 0 && !w.Credentials:
+	case len(all) > 0 && !in.Credentials:
 		return paths(all, "restart-only without auth.systemCredentials")
 	}
 	return ""
@@ -208,8 +208,8 @@ func paths(of []string, are string) string {
 }
 
 // version returns the version that the process reports, or the image tag if it does not respond.
-func (w World) version(server observe.Server) string {
-	if process, answers := w.Processes[server.Name]; answers {
+func (in Input) version(server observe.Server) string {
+	if process, answers := in.Processes[server.Name]; answers {
 		return process.Version
 	}
 	return server.ImageTag()
@@ -217,20 +217,20 @@ func (w World) version(server observe.Server) string {
 
 // confirm checks whether a pending reload has completed. An unresponsive server may be restarting and will then read
 // the ConfigMap anyway. A server that reports the revision has applied every reloadable setting.
-func (w World) confirm(server observe.Server, given handed, now time.Time) (Need, string) {
-	process, answers := w.Processes[server.Name]
-	shows := w.showsCertificates(process)
-	late := answers && now.Sub(given.since) > window
+func (in Input) confirm(server observe.Server, state applyState, now time.Time) (Need, string) {
+	process, answers := in.Processes[server.Name]
+	current := in.certificatesCurrent(process)
+	late := answers && now.Sub(state.since) > window
 	switch {
-	case answers && shows && process.ConfigDigest == Digest(server.ConfigMap.Data[render.ConfigKey]):
+	case answers && current && process.ConfigDigest == Digest(server.ConfigMap.Data[render.ConfigKey]):
 		return Nothing, ""
-	case late && process.ConfigRevision != given.revision:
+	case late && process.ConfigRevision != state.revision:
 		return Restart, "reload failed: the server did not load its new configuration within three minutes"
-	case late && !shows:
+	case late && !current:
 		return Restart, "reload failed: the server did not load its new certificate within three minutes"
-	case !w.Credentials:
+	case !in.Credentials:
 		return Nothing, "" // a reload cannot be requested
-	case w.unreached(server) && now.Sub(given.since) > window:
+	case in.unreachable(server) && now.Sub(state.since) > window:
 		return Restart, "reload failed: the controller cannot reach any server"
 	}
 	return Confirm, ""
@@ -238,21 +238,21 @@ func (w World) confirm(server observe.Server, given handed, now time.Time) (Need
 
 // unreachable reports whether the Pod is ready but no server responds. One cause is an untrusted certificate that the
 // pending change would replace.
-func (w World) unreached(server observe.Server) bool {
-	return len(w.Processes) == 0 && server.NotReady() == ""
+func (in Input) unreachable(server observe.Server) bool {
+	return len(in.Processes) == 0 && server.NotReady() == ""
 }
 
 // applyState is the reload or restart progress recorded in a ConfigMap's annotations.
-type handed struct {
+type applyState struct {
 	revision string
 	apply    v1beta1.ApplyMethod
 	since    time.Time
 	reason   string
 }
 
-func given(server observe.Server) handed {
+func applyStateOf(server observe.Server) applyState {
 	annotations := server.ConfigMap.Annotations
-	out := handed{
+	out := applyState{
 		revision: annotations[v1beta1.AnnotationConfigRevision],
 		apply:    v1beta1.ApplyMethod(annotations[v1beta1.AnnotationConfigApply]),
 		reason:   annotations[v1beta1.AnnotationRestartReason],

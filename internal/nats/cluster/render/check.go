@@ -41,7 +41,7 @@ func check(cluster *v1beta1.NatsCluster) error {
 		checkResources("spec.resources", spec.Resources),
 		checkMetadata("spec.podTemplate.metadata", spec.PodTemplate.Metadata),
 		checkExporter(spec.Exporter),
-		checkClaim(spec.JetStream),
+		checkPVCTemplate(spec.JetStream),
 	} {
 		if err != nil {
 			return err
@@ -151,7 +151,7 @@ func checkPeer(path string, peer networkingv1.NetworkPolicyPeer) error {
 
 // checkPVCTemplate rejects templates that a StatefulSet accepts but cannot create usable PVCs from. Those failures
 // would appear only in events.
-func checkClaim(jetstream *v1beta1.JetStream) error {
+func checkPVCTemplate(jetstream *v1beta1.JetStream) error {
 	if jetstream == nil || jetstream.VolumeClaimTemplate == nil {
 		return nil
 	}

@@ -106,7 +106,7 @@ func configFor(p plan, ordinal int) config {
 	if p.trust != nil {
 		out.Operator, out.SystemAccount = p.trust.OperatorJWT, p.trust.SystemAccount
 		out.Resolver = resolverFor(p.cluster.Spec.Auth.Resolver)
-		if LearnsAccounts(p.cluster) > 0 {
+		if AccountSyncTime(p.cluster) > 0 {
 			out.Resolver.Interval = accountInterval.String()
 		}
 	}
@@ -119,7 +119,7 @@ const accountInterval = 10 * time.Second
 
 // AccountSyncTime returns the uptime that a restarted server needs to fetch account JWTs from its peers. It returns 0
 // if no sync is needed or possible, for example with a PVC or a single server.
-func LearnsAccounts(cluster *v1beta1.NatsCluster) time.Duration {
+func AccountSyncTime(cluster *v1beta1.NatsCluster) time.Duration {
 	spec := cluster.Spec
 	if spec.Auth == nil || spec.Auth.Resolver == v1beta1.ResolverCache || spec.Replicas == 1 || spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
 		return 0

@@ -21,7 +21,7 @@ type exporter struct {
 // exporterOf applies the installation's defaults to spec. The default digest is used only with the default image,
 // because it would override a custom repository or tag.
 func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, error) {
-	if !on(spec.Enabled) {
+	if !defaultTrue(spec.Enabled) {
 		return exporter{}, nil
 	}
 	image := spec.Image

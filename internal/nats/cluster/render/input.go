@@ -50,7 +50,7 @@ type Certificate struct {
 	// client listener.
 	Authorities string
 	// NotAfter is the certificate's expiry time.
-	Ends time.Time
+	NotAfter time.Time
 	// CA is true if the Secret has ca.crt.
 	CA bool
 }

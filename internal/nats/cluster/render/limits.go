@@ -16,10 +16,10 @@ import (
 // remaining disk for filesystem and index overhead. Ephemeral storage gets a larger margin: exceeding it evicts the Pod
 // with its data, and all replicas fill at the same rate.
 const (
-	percentMemoryStore  = 75
-	percentFileStore    = 95
-	percentScratchStore = 75
-	percentGoMemory     = 90
+	percentMemoryStore    = 75
+	percentFileStore      = 95
+	percentEphemeralStore = 75
+	percentGoMemory       = 90
 )
 
 // limits are the bytes that a server may use; zero leaves nats-server's default.
@@ -47,12 +47,12 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 		}
 		out.file = percent(request, percentFileStore)
 	}
-	scratch, err := scratchOf(spec)
+	scratch, err := ephemeralLimit(spec)
 	if err != nil {
 		return limits{}, err
 	}
 	if scratch > 0 {
-		out.file = percent(scratch, percentScratchStore)
+		out.file = percent(scratch, percentEphemeralStore)
 	}
 	own := spec.JetStream.Limits
 	if out.memory, err = override(own.MaxMemoryStore, out.memory, pathMaxMemory); err != nil {
@@ -70,7 +70,7 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 
 // ephemeralLimit returns the bytes that a server without a PVC can store before eviction. It returns zero with a PVC or
 // without a limit.
-func scratchOf(spec v1beta1.NatsClusterSpec) (int64, error) {
+func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 	if spec.JetStream.VolumeClaimTemplate != nil {
 		return 0, nil
 	}

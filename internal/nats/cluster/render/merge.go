@@ -58,21 +58,21 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	var fields map[string]any
-	if err := strictly(raw, &fields); err != nil {
+	if err := unmarshalStrict(raw, &fields); err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
 	}
 	plain, err := json.Marshal(withoutDirectives(fields))
 	if err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
 	}
-	if err := strictly(plain, &corev1.PodSpec{}); err != nil {
+	if err := unmarshalStrict(plain, &corev1.PodSpec{}); err != nil {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a valid partial Pod spec: %v", err)}
 	}
 	return raw, fields, nil
 }
 
 // unmarshalStrict decodes JSON and rejects duplicate or unknown fields.
-func strictly(data []byte, v any) error {
+func unmarshalStrict(data []byte, v any) error {
 	strict, err := kjson.UnmarshalStrict(data, v)
 	if err == nil && len(strict) > 0 {
 		return strict[0]
@@ -111,5 +111,5 @@ func strategicMerge(base corev1.PodSpec, patch []byte) (corev1.PodSpec, error) {
 		return corev1.PodSpec{}, err
 	}
 	var merged corev1.PodSpec
-	return merged, strictly(data, &merged)
+	return merged, unmarshalStrict(data, &merged)
 }

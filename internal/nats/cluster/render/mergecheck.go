@@ -135,9 +135,9 @@ func sameStop(want, got *corev1.Lifecycle) bool {
 
 func volumeRules(base, merged corev1.PodSpec) []rule {
 	var rules []rule
-	claimed := true // with a PVC, the rendered Pod has no data volume
+	hasPVC := true // with a PVC, the rendered Pod has no data volume
 	for _, want := range base.Volumes {
-		claimed = claimed && want.Name != volumeData
+		hasPVC = hasPVC && want.Name != volumeData
 		rules = append(rules, rule{
 			fmt.Sprintf("volumes[%s]", want.Name),
 			!slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return sameVolume(v, want) }),
@@ -146,7 +146,7 @@ func volumeRules(base, merged corev1.PodSpec) []rule {
 	}
 	return append(rules, rule{
 		fmt.Sprintf("volumes[%s]", volumeData),
-		claimed && slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return v.Name == volumeData }),
+		hasPVC && slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return v.Name == volumeData }),
 		"is reserved for the JetStream PVC; choose another name",
 	})
 }

@@ -126,7 +126,7 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 		add(volumeRoutesTLS, dirRoutesTLS, true, secretVolume(p.routesTLS, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, KeyCA))
 	}
 	switch {
-	case p.claim() != nil:
+	case p.pvc() != nil:
 		mounts = append(mounts, corev1.VolumeMount{Name: volumeData, MountPath: dirData})
 	case p.keepsData():
 		add(volumeData, dirData, false, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})

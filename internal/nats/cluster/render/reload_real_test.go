@@ -40,13 +40,13 @@ type keyChange struct {
 }
 
 // resigned stands for the current operator JWT with an additional signing key.
-type signedAnew struct{}
+type resigned struct{}
 
 // renewal stands for new content in the certificate files in dir.
 type renewal struct{ dir string }
 
 // keyChanges has a row for each key that is rendered.
-func keyChanges(b box) map[string][]keyChange {
+func keyChanges(b rootFS) map[string][]keyChange {
 	other := testjwt.NewOperator("other")
 	memory, file := []string{"jetstream", "config", "max_memory"}, []string{"jetstream", "config", "max_storage"}
 	return map[string][]keyChange{
@@ -90,7 +90,7 @@ func keyChanges(b box) map[string][]keyChange {
 		},
 		"operator": {
 			{what: "another", to: other.JWT, seen: []string{"trusted_operators_jwt"}},
-			{what: "re-signed", to: signedAnew{}, seen: []string{"trusted_operators_jwt"}},
+			{what: "re-signed", to: resigned{}, seen: []string{"trusted_operators_jwt"}},
 		},
 		"system_account":        {{what: "another", to: other.System.Key, seen: []string{"system_account"}}},
 		"resolver.type":         {{what: "cache", to: "cache"}},
@@ -104,7 +104,7 @@ func keyChanges(b box) map[string][]keyChange {
 // Changes every rendered key on a running server of each version and reloads it. Allowlisted changes must take effect.
 // The outcome of the others is printed.
 func TestRealServerReloads(t *testing.T) {
-	rows := keyChanges(newBox(t))
+	rows := keyChanges(newRootFS(t))
 	for _, key := range render.ConfigKeys() {
 		if rows[key] == nil {
 			t.Errorf("no row changes %s", key)
@@ -115,7 +115,7 @@ func TestRealServerReloads(t *testing.T) {
 			for i := range rows[key] {
 				what := rows[key][i].what
 				t.Run(version+"/"+key+" "+what, func(t *testing.T) {
-					b := newBox(t)
+					b := newRootFS(t)
 					tryReload(t, b, version, program, key, keyChanges(b)[key][i])
 				})
 			}
@@ -123,7 +123,7 @@ func TestRealServerReloads(t *testing.T) {
 	}
 }
 
-func tryReload(t *testing.T, b box, version, program, key string, change keyChange) {
+func tryReload(t *testing.T, b rootFS, version, program, key string, change keyChange) {
 	t.Helper()
 	operator := testjwt.NewOperator("main")
 	out := mustRender(t, with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
@@ -133,7 +133,7 @@ func tryReload(t *testing.T, b box, version, program, key string, change keyChan
 		spec.Auth, in.Trust = &v1beta1.Auth{}, trust(operator)
 	}))
 	base := freePorts(t)
-	config := decode(t, b.move(out.Servers[0].Config, base))
+	config := decode(t, b.relocate(out.Servers[0].Config, base))
 	cluster := config["cluster"].(map[string]any)
 	routes := freePorts(t)
 	cluster["listen"] = fmt.Sprintf("127.0.0.1:%d", routes)
@@ -157,14 +157,14 @@ func tryReload(t *testing.T, b box, version, program, key string, change keyChan
 	}
 	err := client.Reload(t.Context(), process.ID)
 	text := encode(t, config)
-	listed := reload.Reloads(version, key, old, at(decode(t, text), strings.SplitN(key, ".", 2)))
+	listed := reload.CanReload(version, key, old, at(decode(t, text), strings.SplitN(key, ".", 2)))
 	seen := change.seen != nil && fmt.Sprint(at(before, change.seen)) != fmt.Sprint(at(varz(t, url), change.seen))
 	fmt.Printf("%-7s %-30s %-10s listed %-5t  %s\n", version, key, change.what, listed, verdict(err, change.seen != nil, seen))
 	if listed != change.reload || listed && (err != nil || !seen) {
 		t.Errorf("listed: %t, want %t; the reload: %s", listed, change.reload, verdict(err, change.seen != nil, seen))
 	}
 	if renews {
-		b.shown(t, certificate.dir, base, routes)
+		b.checkPresented(t, certificate.dir, base, routes)
 	}
 	after, digest := mustVarz(t, client), reload.Digest(string(text))
 	if err != nil {
@@ -176,7 +176,7 @@ func tryReload(t *testing.T, b box, version, program, key string, change keyChan
 }
 
 // renew replaces the certificate and key in dir but keeps the CA.
-func (b box) renew(t *testing.T, dir string) {
+func (b rootFS) renew(t *testing.T, dir string) {
 	t.Helper()
 	certificate, key := selfSigned(t, 2*time.Hour)
 	for name, data := range map[string][]byte{"tls.crt": certificate, "tls.key": key} {
@@ -187,7 +187,7 @@ func (b box) renew(t *testing.T, dir string) {
 }
 
 // checkPresented verifies with a TLS handshake that the listener presents the certificate in dir, as /varz claims.
-func (b box) shown(t *testing.T, dir string, client, routes int) {
+func (b rootFS) checkPresented(t *testing.T, dir string, client, routes int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(b.path(dir), "tls.crt"))
 	if err != nil {
@@ -219,7 +219,7 @@ func (b box) shown(t *testing.T, dir string, client, routes int) {
 }
 
 func (c keyChange) value(operator *testjwt.Operator) any {
-	if _, is := c.to.(signedAnew); !is {
+	if _, is := c.to.(resigned); !is {
 		return c.to
 	}
 	operator.Sign("main", testjwt.NewOperator("signer").Key)
@@ -239,7 +239,7 @@ func verdict(err error, visible, seen bool) string {
 	return "accepted, took no effect"
 }
 
-func systemClient(t *testing.T, b box, operator *testjwt.Operator, port int) *sysapi.Client {
+func systemClient(t *testing.T, b rootFS, operator *testjwt.Operator, port int) *sysapi.Client {
 	t.Helper()
 	ca, err := os.ReadFile(b.path("/etc/nats-client-tls/ca.crt"))
 	if err != nil {

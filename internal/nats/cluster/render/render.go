@@ -1,3 +1,8 @@
+// Package render builds the Kubernetes objects for a NatsCluster: a StatefulSet and a ConfigMap per server, and the
+// shared Services, PodDisruptionBudget and NetworkPolicy.
+//
+// Rendering is deterministic and does no I/O. It validates the spec again, so that the API server does not reject an
+// object after others have been written.
 package render
 
 import (
@@ -28,7 +33,7 @@ func (p plan) clustered() bool { return p.cluster.Spec.Replicas > 1 }
 func (p plan) keepsData() bool { return p.cluster.Spec.JetStream != nil || p.trust != nil }
 
 // pvc returns the PVC template, or nil if storage is ephemeral.
-func (p plan) claim() *v1beta1.VolumeClaimTemplate {
+func (p plan) pvc() *v1beta1.VolumeClaimTemplate {
 	if p.cluster.Spec.JetStream == nil {
 		return nil
 	}
@@ -61,7 +66,7 @@ func Render(in Input) (Output, error) {
 		stamp(&servers[ordinal], revision)
 	}
 	shared := []client.Object{clientService(p), headlessService(p), disruptionBudget(p)}
-	if on(p.cluster.Spec.Monitor.NetworkPolicy) {
+	if defaultTrue(p.cluster.Spec.Monitor.NetworkPolicy) {
 		shared = append(shared, networkPolicy(p))
 	}
 	return Output{
@@ -96,9 +101,9 @@ func planOf(in Input) (plan, error) {
 		trust:               in.Trust,
 	}
 	if spec.TLS != nil {
-		p.clientTLS = orNamed(in.ClientTLS, spec.TLS.SecretRef.Name)
+		p.clientTLS = orPlaceholder(in.ClientTLS, spec.TLS.SecretRef.Name)
 	}
-	if !p.clustered() || !on(spec.Routes.TLS.Enabled) {
+	if !p.clustered() || !defaultTrue(spec.Routes.TLS.Enabled) {
 		return p, nil
 	}
 	// Without ca.crt, nats-server would verify peers against the system roots, and any publicly trusted certificate
@@ -111,13 +116,13 @@ func planOf(in Input) (plan, error) {
 	if name == "" {
 		name = RoutesSecretName(in.Cluster.Name)
 	}
-	p.routesTLS = orNamed(in.RoutesTLS, name)
+	p.routesTLS = orPlaceholder(in.RoutesTLS, name)
 	return p, nil
 }
 
 // orPlaceholder substitutes a name-only certificate for one that is not ready, so that a TLS listener is never rendered
 // as plaintext.
-func orNamed(certificate *Certificate, name string) *Certificate {
+func orPlaceholder(certificate *Certificate, name string) *Certificate {
 	if certificate != nil {
 		return certificate
 	}
@@ -125,7 +130,7 @@ func orNamed(certificate *Certificate, name string) *Certificate {
 }
 
 // defaultTrue returns *b, or true if b is nil.
-func on(b *bool) bool { return b == nil || *b }
+func defaultTrue(b *bool) bool { return b == nil || *b }
 
 func endpoints(p plan) v1beta1.Endpoints {
 	scheme := "nats"

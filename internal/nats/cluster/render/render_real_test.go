@@ -91,9 +91,9 @@ func TestRealServerReadsConfig(t *testing.T) {
 		for name, in := range variants() {
 			t.Run(version+"/"+name, func(t *testing.T) {
 				in.Cluster.Spec.Version = version
-				box := newBox(t)
+				box := newRootFS(t)
 				for _, server := range mustRender(t, in).Servers {
-					config := box.write(t, server.Name, box.move(server.Config, 0))
+					config := box.write(t, server.Name, box.relocate(server.Config, 0))
 					if out, err := exec.Command(program, "-t", "-c", config).CombinedOutput(); err != nil {
 						t.Errorf("nats-server refuses the configuration of %s: %v\n%s\n%s", server.Name, err, out, server.Config)
 					}
@@ -112,10 +112,10 @@ func TestRealServerReportsRevision(t *testing.T) {
 				spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}
 				spec.ServerTags = map[string]string{"zone": "b", "rack": "7"}
 			}))
-			box := newBox(t)
+			box := newRootFS(t)
 			base := freePorts(t)
 			url := fmt.Sprintf("http://127.0.0.1:%d", base+portShift)
-			config := box.write(t, "demo-0", box.move(out.Servers[0].Config, base))
+			config := box.write(t, "demo-0", box.relocate(out.Servers[0].Config, base))
 			exited := start(t, program, config)
 
 			g := gomega.NewWithT(t)
@@ -181,11 +181,11 @@ func checkVarz(t *testing.T, url, version string, out render.Output) {
 const portShift = 1
 
 // rootFS is a directory that stands in for a container's filesystem.
-type box struct{ root string }
+type rootFS struct{ root string }
 
-func newBox(t *testing.T) box {
+func newRootFS(t *testing.T) rootFS {
 	t.Helper()
-	b := box{root: t.TempDir()}
+	b := rootFS{root: t.TempDir()}
 	for _, dir := range []string{"/var/run/nats", "/data/jetstream", "/etc/nats-client-tls", "/etc/nats-routes-tls"} {
 		if err := os.MkdirAll(b.path(dir), 0o755); err != nil {
 			t.Fatal(err)
@@ -202,10 +202,10 @@ func newBox(t *testing.T) box {
 	return b
 }
 
-func (b box) path(inContainer string) string { return b.root + inContainer }
+func (b rootFS) path(inContainer string) string { return b.root + inContainer }
 
 // relocate rewrites the configuration's paths into the directory. If base is set, it also moves listeners to loopback.
-func (b box) move(config []byte, base int) []byte {
+func (b rootFS) relocate(config []byte, base int) []byte {
 	text := string(config)
 	for _, dir := range []string{"/var/run", "/data", "/etc"} {
 		text = strings.ReplaceAll(text, `"`+dir+"/", `"`+b.path(dir)+"/")
@@ -217,7 +217,7 @@ func (b box) move(config []byte, base int) []byte {
 	return []byte(text)
 }
 
-func (b box) write(t *testing.T, name string, config []byte) string {
+func (b rootFS) write(t *testing.T, name string, config []byte) string {
 	t.Helper()
 	path := b.path("/" + name + ".conf")
 	if err := os.WriteFile(path, config, 0o600); err != nil {

@@ -259,7 +259,7 @@ func TestImages(t *testing.T) {
 }
 
 // A TLS listener is rendered with TLS even while its certificate is not ready.
-func TestTLSIsNeverDropped(t *testing.T) {
+func TestTLSIsRenderedWithoutCertificate(t *testing.T) {
 	out := mustRender(t, with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 		in.RoutesTLS = nil
 		spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-cert"}}

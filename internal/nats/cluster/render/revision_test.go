@@ -21,7 +21,7 @@ import (
 )
 
 // drawInput draws random values for the fields that affect running servers.
-func restarting(t *rapid.T) render.Input {
+func drawInput(t *rapid.T) render.Input {
 	in := quickstart()
 	spec := &in.Cluster.Spec
 	spec.Version = rapid.SampledFrom([]string{"2.15.2", "2.15.3"}).Draw(t, "version")
@@ -46,7 +46,7 @@ func restarting(t *rapid.T) render.Input {
 }
 
 // effectiveSpec serializes the parts of an Input that affect the servers. It is the oracle for the revision.
-func reached(t *rapid.T, in render.Input) string {
+func effectiveSpec(t *rapid.T, in render.Input) string {
 	spec := *in.Cluster.Spec.DeepCopy()
 	routes := in.RoutesTLS.Digest
 	if spec.Replicas == 1 { // a single server has no routes
@@ -74,16 +74,16 @@ func drawn(t *rapid.T, in render.Input) render.Output {
 }
 
 // Two specs share a revision exactly if they are equivalent for the servers.
-func TestRevisionIsWhatServersNotice(t *testing.T) {
+func TestRevisionTracksEffectiveSpec(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b := restarting(t), restarting(t)
+		a, b := drawInput(t), drawInput(t)
 		if rapid.Bool().Draw(t, "change one thing only") {
 			b = copyOf(a)
 			changeOne(t, &b)
 		}
-		same := reached(t, a) == reached(t, b)
+		same := effectiveSpec(t, a) == effectiveSpec(t, b)
 		if got := drawn(t, a).Revision == drawn(t, b).Revision; got != same {
-			t.Errorf("same revision %v, same servers %v:\n%s\n%s", got, same, reached(t, a), reached(t, b))
+			t.Errorf("same revision %v, same servers %v:\n%s\n%s", got, same, effectiveSpec(t, a), effectiveSpec(t, b))
 		}
 	})
 }
@@ -172,7 +172,7 @@ func TestRevisionIgnores(t *testing.T) {
 // Render is deterministic and does not modify its input.
 func TestRenderIsDeterministic(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		in := restarting(t)
+		in := drawInput(t)
 		before := in.Cluster.DeepCopy()
 		first, second := drawn(t, in), drawn(t, copyOf(in))
 		if diff := cmp.Diff(first, second); diff != "" {

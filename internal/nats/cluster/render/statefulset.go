@@ -17,10 +17,10 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 	certificates := certificateAnnotations(p)
 	if p.routesTLS != nil {
 		certificates[v1beta1.AnnotationRouteAuthorities] = p.routesTLS.Authorities
-		certificates[v1beta1.AnnotationRouteCertificateEnds] = p.routesTLS.Ends.UTC().Format(time.RFC3339)
+		certificates[v1beta1.AnnotationRouteCertificateEnds] = p.routesTLS.NotAfter.UTC().Format(time.RFC3339)
 	}
 	if p.clientTLS != nil {
-		certificates[v1beta1.AnnotationClientCertificateEnds] = p.clientTLS.Ends.UTC().Format(time.RFC3339)
+		certificates[v1beta1.AnnotationClientCertificateEnds] = p.clientTLS.NotAfter.UTC().Format(time.RFC3339)
 	}
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
@@ -65,8 +65,8 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 			},
 		},
 	}
-	if p.claim() != nil {
-		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{claimTemplate(p, server)}
+	if p.pvc() != nil {
+		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{pvcTemplate(p, server)}
 	}
 	return set, nil
 }
@@ -84,8 +84,8 @@ func certificateAnnotations(p plan) map[string]string {
 	return out
 }
 
-func claimTemplate(p plan, server string) corev1.PersistentVolumeClaim {
-	template := p.claim()
+func pvcTemplate(p plan, server string) corev1.PersistentVolumeClaim {
+	template := p.pvc()
 	spec := *template.Spec.DeepCopy()
 	if len(spec.AccessModes) == 0 {
 		spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}

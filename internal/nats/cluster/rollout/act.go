@@ -23,22 +23,22 @@ type Actor struct {
 	// Applier writes the servers' objects.
 	Applier *apply.Applier
 	// Reread builds a new Input from the API server and a new observation of the servers.
-	Reread func(ctx context.Context) World
+	Reread func(ctx context.Context) Input
 }
 
 // Act re-reads the state and performs step if Decide still chooses it. Otherwise it returns an outcome that requeues.
 // The caller must journal the step first. The error reports a failed write other than a conflict.
 func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, step Step) (outcome.Outcome, error) {
-	world := a.Reread(ctx)
-	again := Decide(world, metav1.Time{})
+	in := a.Reread(ctx)
+	again := Decide(in, metav1.Time{})
 	if again.Step == nil || *again.Step != step {
 		return outcome.Moved(fmt.Sprintf("the cluster state changed before %s of %s", step.Kind, step.Server)), nil
 	}
-	servers, _ := world.Servers.Get() // known, or Decide would return no step
+	servers, _ := in.Servers.Get() // known, or Decide would return no step
 	var err error
 	switch step.Kind {
 	case Restart:
-		err = a.restart(ctx, cluster, out, world, servers.Get(step.Server))
+		err = a.restart(ctx, cluster, out, in, servers.Get(step.Server))
 	case Remove:
 		err = a.remove(ctx, servers.Get(step.Server))
 	}
@@ -53,7 +53,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out rende
 
 // restart writes the ConfigMap before the Pod template, so that the new Pod starts with the new configuration. If the
 // template is already correct but the process has drifted, an annotation forces the restart.
-func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, world World, server observe.Server) error {
+func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, in Input, server observe.Server) error {
 	wanted, planned := out.Server(server.Name)
 	if !planned {
 		return fmt.Errorf("%s is not rendered", server.Name)
@@ -74,21 +74,21 @@ func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out r
 	}
 	if server.StatefulSet != nil {
 		if same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet); same || err != nil {
-			strayed := world.strayed(server, wanted) && server.NotReady() == ""
-			return errors.Join(err, a.mark(ctx, cluster, server, strayed)) // a no-op apply would not fence earlier writes
+			drifted := in.drifted(server, wanted) && server.NotReady() == ""
+			return errors.Join(err, a.annotateFence(ctx, cluster, server, drifted)) // a no-op apply would not fence earlier writes
 		}
 	}
 	return a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set)
 }
 
 // drifted reports whether the process runs another revision, or a manually edited ConfigMap that kept its revision.
-func (w World) strayed(server observe.Server, wanted render.Server) bool {
-	process, answers := w.Settled.Servers[server.Name]
+func (in Input) drifted(server observe.Server, wanted render.Server) bool {
+	process, answers := in.Settled.Servers[server.Name]
 	if !answers || server.ConfigMap == nil {
-		return answers && process.ConfigRevision != w.Target
+		return answers && process.ConfigRevision != in.Target
 	}
 	had, has := server.ConfigMap.Data[render.ConfigKey], wanted.ConfigMap.Data[render.ConfigKey]
-	return process.ConfigRevision != w.Target || had != has && process.ConfigDigest == reload.Digest(had)
+	return process.ConfigRevision != in.Target || had != has && process.ConfigDigest == reload.Digest(had)
 }
 
 // remove deletes the StatefulSet or, once that is gone, the ConfigMap.
@@ -107,14 +107,14 @@ func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server 
 		return fmt.Errorf("fencing StatefulSet %s: the servers' objects could not be read", server)
 	}
 	if live := servers.Get(server); live.StatefulSet != nil {
-		return a.mark(ctx, cluster, live, false)
+		return a.annotateFence(ctx, cluster, live, false)
 	}
 	return nil // a write for a StatefulSet that is gone fails anyway
 }
 
 // annotateFence sets the fence annotation on the StatefulSet, and on its Pod template if restart is true. It uses a
 // separate field owner because the annotation is not rendered.
-func (a *Actor) mark(ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool) error {
+func (a *Actor) annotateFence(ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool) error {
 	if _, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {
 		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
 		if restart {

@@ -34,45 +34,45 @@ type Plan struct {
 
 // view is the Input together with the step being evaluated.
 type view struct {
-	World
+	Input
 	servers observe.Servers
 	// next is the step's server, or "" if no step remains.
 	next string
 	// removes is true if the step is a removal.
 	removes bool
 	// inProgress is true if the step is already journalled. The gates then ignore that server's own health.
-	apart bool
+	inProgress bool
 }
 
 // Decide returns the next rollout step and the gates that block it. now only timestamps a newly closed gate.
-func Decide(w World, now metav1.Time) Plan {
-	servers, known := w.Servers.Get()
+func Decide(in Input, now metav1.Time) Plan {
+	servers, known := in.Servers.Get()
 	if !known {
-		return Plan{Gates: []gates.Gate{{Name: string(v1beta1.GateReady), Why: w.Servers.Why()}}, Journal: w.Journal}
+		return Plan{Gates: []gates.Gate{{Name: string(v1beta1.GateReady), Why: in.Servers.Why()}}, Journal: in.Journal}
 	}
-	waiting := order(w, servers)
-	if len(waiting) == 0 && w.current() == "" {
+	waiting := pendingSteps(in, servers)
+	if len(waiting) == 0 && in.current() == "" {
 		return Plan{} // no step is pending or in progress
 	}
-	plan := next(w, servers, waiting)
+	plan := next(in, servers, waiting)
 	if plan.Next != nil || len(plan.Gates) > 0 { // otherwise the rollout is complete
-		plan.Journal = journal(w, servers, waiting, plan, now)
+		plan.Journal = journal(in, servers, waiting, plan, now)
 	}
-	plan.Fence = fence(w, servers, plan.Journal)
+	plan.Fence = fence(in, servers, plan.Journal)
 	return plan
 }
 
 // next chooses the next step and evaluates its gates.
-func next(w World, servers observe.Servers, waiting []Step) Plan {
-	v := view{World: w, servers: servers}
+func next(in Input, servers observe.Servers, waiting []Step) Plan {
+	v := view{Input: in, servers: servers}
 	var plan Plan
 	if len(waiting) > 0 {
 		plan.Next, plan.Forced = choose(v, waiting)
-		plan.Paused = w.Paused && !plan.Forced && !halfGone(servers, *plan.Next)
+		plan.Paused = in.Paused && !plan.Forced && !removalStarted(servers, *plan.Next)
 		v.next, v.removes = plan.Next.Server, plan.Next.Kind == Remove
-		v.apart = v.next == w.current()
+		v.inProgress = v.next == in.current()
 	}
-	if plan.Next == nil || plan.Next.Kind == Remove || !v.takesNothing(v.next) {
+	if plan.Next == nil || plan.Next.Kind == Remove || !v.canSkipGates(v.next) {
 		plan.Gates = gates.Closed(v, checks)
 	}
 	if plan.Forced || len(plan.Gates) == 0 && !plan.Paused {
@@ -82,16 +82,16 @@ func next(w World, servers observe.Servers, waiting []Step) Plan {
 }
 
 // removalStarted reports whether the step finishes a partial removal, which continues even while paused.
-func halfGone(servers observe.Servers, step Step) bool {
+func removalStarted(servers observe.Servers, step Step) bool {
 	return step.Kind == Remove && servers.Get(step.Server).StatefulSet == nil
 }
 
 // current returns the server whose step is journalled but not confirmed, or "".
-func (w World) current() string {
-	if w.Journal == nil {
+func (in Input) current() string {
+	if in.Journal == nil {
 		return ""
 	}
-	return w.Journal.Current
+	return in.Journal.Current
 }
 
 // canSkipGates reports whether the server is stopped and can safely get a new template now. That is the case if it has
@@ -99,38 +99,38 @@ func (w World) current() string {
 //
 // A server that is merely restarting keeps its working template, in case the target is broken. So does a server with
 // data in its Pod, which may still recover.
-func (v view) takesNothing(name string) bool {
+func (v view) canSkipGates(name string) bool {
 	server := v.servers.Get(name)
 	if _, answers := v.Settled.Servers[name]; answers || !server.Stopped() {
 		return false
 	}
 	current := v.current()
 	switch {
-	case !v.EverUp[name] && v.recorded(), current == name && server.TemplateRevision() == v.Journal.TargetRevision:
+	case !v.EverUp[name] && v.historyReliable(), current == name && server.TemplateRevision() == v.Journal.TargetRevision:
 		return true
-	case !server.Stuck(), v.keeps(server):
+	case !server.Stuck(), v.mayHoldEphemeralData(server):
 		return false
 	case current == "":
 		return true
 	case current == name: // journalled, but the template was not written
-		return !v.unproven(name)
+		return !v.otherUpdateUnconfirmed(name)
 	}
-	return !v.servers.Get(current).Stopped() && !v.unproven(name)
+	return !v.servers.Get(current).Stopped() && !v.otherUpdateUnconfirmed(name)
 }
 
 // mayHoldEphemeralData reports whether replacing the Pod could lose data that the server has served.
-func (v view) keeps(server observe.Server) bool {
-	return v.goes(server) && server.HasRun() && (v.Served[server.Name] || !v.recorded())
+func (v view) mayHoldEphemeralData(server observe.Server) bool {
+	return v.storageIsEphemeral(server) && server.HasRun() && (v.Served[server.Name] || !v.historyReliable())
 }
 
 // storageIsEphemeral reports whether deleting the Pod deletes its data: it has no PVC, or the PVC is terminating.
-func (v view) goes(server observe.Server) bool {
-	return v.Ephemeral || server.ClaimGoes()
+func (v view) storageIsEphemeral(server observe.Server) bool {
+	return v.Ephemeral || server.PVCTerminating()
 }
 
 // historyReliable reports whether every ready server responds, so that EverUp and Served can be trusted. Servers that
 // the controller cannot reach, for example behind a NetworkPolicy, may have run for months unrecorded.
-func (v view) recorded() bool {
+func (v view) historyReliable() bool {
 	return !slices.ContainsFunc(v.Planned, func(name string) bool {
 		_, answers := v.Settled.Servers[name]
 		return !answers && v.servers.Get(name).NotServing() == ""
@@ -140,7 +140,7 @@ func (v view) recorded() bool {
 // otherUpdateUnconfirmed reports whether another server was updated but does not report the target revision. The
 // journal cannot show this, because it names one server and may have advanced on stale data. Container state cannot
 // either: a crash-looping container runs briefly. Readiness is not required, since it may depend on the other servers.
-func (v view) unproven(name string) bool {
+func (v view) otherUpdateUnconfirmed(name string) bool {
 	return slices.ContainsFunc(v.Planned, func(other string) bool {
 		server := v.servers.Get(other)
 		return other != name && server.StatefulSet != nil && !v.needsRestart(server) && v.Settled.Servers[other].ConfigRevision != v.Target
@@ -149,12 +149,12 @@ func (v view) unproven(name string) bool {
 
 // fence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
 // updated StatefulSet needs no fence, because its resourceVersion has already changed.
-func fence(w World, servers observe.Servers, next *v1beta1.RolloutStatus) string {
-	if w.current() == "" || next != nil && next.Current == w.current() && next.TargetRevision == w.Journal.TargetRevision {
+func fence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) string {
+	if in.current() == "" || next != nil && next.Current == in.current() && next.TargetRevision == in.Journal.TargetRevision {
 		return ""
 	}
-	server := servers.Get(w.current())
-	if server.StatefulSet == nil || server.TemplateRevision() == w.Journal.TargetRevision {
+	server := servers.Get(in.current())
+	if server.StatefulSet == nil || server.TemplateRevision() == in.Journal.TargetRevision {
 		return ""
 	}
 	return server.Name
@@ -162,16 +162,16 @@ func fence(w World, servers observe.Servers, next *v1beta1.RolloutStatus) string
 
 // pendingSteps returns removals and then restarts, each from the highest ordinal down. The meta leader restarts last,
 // because each election pauses stream creation and updates.
-func order(w World, servers observe.Servers) []Step {
+func pendingSteps(in Input, servers observe.Servers) []Step {
 	var removals, restarts, last []Step
 	for _, server := range slices.Backward(servers) {
 		switch {
-		case !slices.Contains(w.Planned, server.Name):
+		case !slices.Contains(in.Planned, server.Name):
 			if server.StatefulSet != nil || server.ConfigMap != nil {
 				removals = append(removals, Step{Remove, server.Name})
 			}
-		case !w.needsRestart(server):
-		case server.Name == w.Settled.MetaLeader:
+		case !in.needsRestart(server):
+		case server.Name == in.Settled.MetaLeader:
 			last = append(last, Step{Restart, server.Name})
 		default:
 			restarts = append(restarts, Step{Restart, server.Name})
@@ -180,9 +180,9 @@ func order(w World, servers observe.Servers) []Step {
 	return slices.Concat(removals, restarts, last)
 }
 
-func (w World) needsRestart(server observe.Server) bool {
-	_, needs := w.Restarts[server.Name]
-	return needs || server.Orphaned(w.Target)
+func (in Input) needsRestart(server observe.Server) bool {
+	_, needs := in.Restarts[server.Name]
+	return needs || server.Orphaned(in.Target)
 }
 
 // choose picks the next step. It prefers a forced restart, then a stopped server that can skip the gates (the others
@@ -192,7 +192,7 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 		return &waiting[i], true
 	}
 	for _, is := range []func(Step) bool{
-		func(s Step) bool { return s.Kind == Restart && v.takesNothing(s.Server) },
+		func(s Step) bool { return s.Kind == Restart && v.canSkipGates(s.Server) },
 		func(s Step) bool { return s.Server == v.current() },
 	} {
 		if i := slices.IndexFunc(waiting, is); i >= 0 {
@@ -203,19 +203,19 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 }
 
 // journal returns status.rollout for the plan.
-func journal(w World, servers observe.Servers, waiting []Step, plan Plan, now metav1.Time) *v1beta1.RolloutStatus {
-	next := &v1beta1.RolloutStatus{TargetRevision: w.Target}
-	if w.Journal != nil {
-		next.Current, next.Minors = w.Journal.Current, w.Journal.Minors
+func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now metav1.Time) *v1beta1.RolloutStatus {
+	next := &v1beta1.RolloutStatus{TargetRevision: in.Target}
+	if in.Journal != nil {
+		next.Current, next.Minors = in.Journal.Current, in.Journal.Minors
 	}
 	if plan.Step != nil {
 		next.Current = plan.Step.Server
 	}
 	if plan.Step != nil && plan.Step.Kind == Restart {
-		next.Minors = minors(w, servers.Get(plan.Step.Server), next.Minors)
+		next.Minors = minors(in, servers.Get(plan.Step.Server), next.Minors)
 	}
-	for _, name := range w.Planned {
-		if server := servers.Get(name); name != next.Current && server.StatefulSet != nil && !w.needsRestart(server) {
+	for _, name := range in.Planned {
+		if server := servers.Get(name); name != next.Current && server.StatefulSet != nil && !in.needsRestart(server) {
 			next.Updated = append(next.Updated, name)
 		}
 	}
@@ -225,16 +225,16 @@ func journal(w World, servers observe.Servers, waiting []Step, plan Plan, now me
 		}
 	}
 	if len(plan.Gates) > 0 {
-		next.Gate = &v1beta1.GateStatus{WaitingFor: v1beta1.GateName(plan.Gates[0].Name), Since: since(w.Journal, next, now)}
+		next.Gate = &v1beta1.GateStatus{WaitingFor: v1beta1.GateName(plan.Gates[0].Name), Since: since(in.Journal, next, now)}
 	}
 	return next
 }
 
 // minors adds the server's old and new minor versions to the journalled ones. A process can start and exit between two
 // polls, leaving no other record of the version that wrote its data.
-func minors(w World, server observe.Server, journalled []string) []string {
+func minors(in Input, server observe.Server, journalled []string) []string {
 	next := slices.Clone(journalled)
-	for _, version := range []string{server.ImageTag(), w.Version} {
+	for _, version := range []string{server.ImageTag(), in.Version} {
 		if minor := observe.Minor(version); minor != "" && !slices.Contains(next, minor) {
 			next = append(next, minor)
 		}
@@ -262,12 +262,12 @@ var checks = []gates.Check[view]{
 // an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
 func notEvacuated(v view) (string, bool) {
 	process, answers := v.Settled.Servers[v.next]
-	server, sole, on := v.servers.Get(v.next), process.Sole, "on ephemeral storage"
+	server, sole, on := v.servers.Get(v.next), process.Unreplicated, "on ephemeral storage"
 	if !v.Ephemeral {
 		on = "on a PVC that is being deleted"
 	}
 	switch {
-	case !v.goes(server) || server.Pod == nil: // no Pod, so no data to lose
+	case !v.storageIsEphemeral(server) || server.Pod == nil: // no Pod, so no data to lose
 		return "", false
 	case !answers && !v.EverUp[v.next] && !server.HasRun():
 		return "", false // it has never stored data
@@ -283,10 +283,10 @@ func notEvacuated(v view) (string, bool) {
 // server must also be a member of the meta group.
 func notSettled(v view) (string, bool) {
 	verdict := v.Settled
-	if !verdict.SettledApart(v.forgiven) {
+	if !verdict.SettledExcept(v.exempt) {
 		return verdict.Message, true
 	}
-	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.forgiven)
+	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.exempt)
 	if len(outside) > 0 {
 		return msgfmt.Reasons(outside) + ": not in the meta leader's list of members", true
 	}
@@ -295,8 +295,8 @@ func notSettled(v view) (string, bool) {
 
 // exempt reports whether the gates ignore the server's own health. A removal exempts all surplus servers, or two failed
 // ones would block each other.
-func (v view) forgiven(name string) bool {
-	return v.apart && name == v.next || v.removes && !slices.Contains(v.Planned, name)
+func (v view) exempt(name string) bool {
+	return v.inProgress && name == v.next || v.removes && !slices.Contains(v.Planned, name)
 }
 
 // notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. The
@@ -306,7 +306,7 @@ func notReady(v view) (string, bool) {
 	var why []string
 	for _, name := range v.Planned {
 		reason := v.unready(name)
-		if !v.forgiven(name) && reason != "" {
+		if !v.exempt(name) && reason != "" {
 			why = append(why, reason)
 		}
 	}
@@ -315,7 +315,7 @@ func notReady(v view) (string, bool) {
 			why = append(why, fmt.Sprintf("Pod %s still exists", server.Pod.Name))
 		}
 	}
-	why = append(why, v.Settled.Apart(v.next)...)
+	why = append(why, v.Settled.MissingRoutes(v.next)...)
 	return msgfmt.Reasons(why), len(why) > 0
 }
 
@@ -323,19 +323,19 @@ func notReady(v view) (string, bool) {
 func (v view) unready(name string) string {
 	server := v.servers.Get(name)
 	if _, answers := v.Settled.Servers[name]; answers && v.needsRestart(server) {
-		server = server.Itself()
+		server = server.WithoutSidecars()
 	}
 	if name == v.next {
 		return server.NotServing()
 	}
-	return cmp.Or(server.NotReady(), v.learns(name))
+	return cmp.Or(server.NotReady(), v.syncingAccounts(name))
 }
 
 // syncingAccounts returns a reason if the server started too recently to have fetched account JWTs from its peers.
 // Restarting the next server could then lose them. Other gates cover unresponsive servers.
-func (v view) learns(name string) string {
-	if process, answers := v.Settled.Servers[name]; answers && process.Up < v.Learns {
-		return fmt.Sprintf("%s has run for less than %s and may still be syncing accounts from its peers", name, v.Learns)
+func (v view) syncingAccounts(name string) string {
+	if process, answers := v.Settled.Servers[name]; answers && process.Uptime < v.AccountSyncTime {
+		return fmt.Sprintf("%s has run for less than %s and may still be syncing accounts from its peers", name, v.AccountSyncTime)
 	}
 	return ""
 }

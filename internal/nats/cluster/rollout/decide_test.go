@@ -55,7 +55,7 @@ func server(ordinal int, revision string, changes ...func(*observe.Server)) obse
 func down(s *observe.Server) { s.Pod.Status.Conditions = nil }
 
 // sidecarDown makes the Pod unready while the nats container stays ready.
-func lame(s *observe.Server) {
+func sidecarDown(s *observe.Server) {
 	s.Pod.Status.Conditions, s.Pod.Status.ContainerStatuses[0].Ready = nil, true
 }
 
@@ -87,8 +87,8 @@ func neverStarted(s *observe.Server) {
 const neverUp = "never up"
 
 // newInput returns three healthy servers that need revisionNew. demo-1 is the meta leader.
-func world(changes ...func(*World)) World {
-	w := World{
+func newInput(changes ...func(*Input)) Input {
+	in := Input{
 		Target: revisionNew, Planned: []string{"demo-0", "demo-1", "demo-2"},
 		Servers: fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld)}),
 		Settled: settled.Verdict{Known: true, Settled: true, MetaLeader: "demo-1", Servers: map[string]settled.ServerFacts{
@@ -96,43 +96,43 @@ func world(changes ...func(*World)) World {
 		}},
 	}
 	for _, change := range changes {
-		change(&w)
+		change(&in)
 	}
-	if w.Restarts == nil {
-		w.Restarts = map[string]string{}
+	if in.Restarts == nil {
+		in.Restarts = map[string]string{}
 	}
-	servers, _ := w.Servers.Get()
-	w.EverUp = map[string]bool{}
+	servers, _ := in.Servers.Get()
+	in.EverUp = map[string]bool{}
 	for _, s := range servers.Existing() {
-		w.EverUp[s.Name] = s.Pod == nil || s.Pod.Annotations[neverUp] == ""
-		if s.TemplateRevision() != w.Target && slices.Contains(w.Planned, s.Name) {
-			w.Restarts[s.Name] = "a reason"
+		in.EverUp[s.Name] = s.Pod == nil || s.Pod.Annotations[neverUp] == ""
+		if s.TemplateRevision() != in.Target && slices.Contains(in.Planned, s.Name) {
+			in.Restarts[s.Name] = "a reason"
 		}
 	}
-	return w
+	return in
 }
 
-func with(servers ...observe.Server) func(*World) {
-	return func(w *World) {
-		w.Servers = fact.Known(observe.Servers(servers))
-		w.Settled.Servers = map[string]settled.ServerFacts{}
+func with(servers ...observe.Server) func(*Input) {
+	return func(in *Input) {
+		in.Servers = fact.Known(observe.Servers(servers))
+		in.Settled.Servers = map[string]settled.ServerFacts{}
 		for _, s := range servers {
 			if !s.Stopped() {
-				w.Settled.Servers[s.Name] = settled.ServerFacts{ConfigRevision: s.TemplateRevision()}
+				in.Settled.Servers[s.Name] = settled.ServerFacts{ConfigRevision: s.TemplateRevision()}
 			}
 		}
-		for name, facts := range w.Settled.Servers {
-			facts.Remotes = len(w.Settled.Servers) - 1
-			w.Settled.Servers[name] = facts
+		for name, facts := range in.Settled.Servers {
+			facts.Remotes = len(in.Settled.Servers) - 1
+			in.Settled.Servers[name] = facts
 		}
 	}
 }
 
-func journalled(j v1beta1.RolloutStatus) func(*World) { return func(w *World) { w.Journal = &j } }
+func journalled(j v1beta1.RolloutStatus) func(*Input) { return func(in *Input) { in.Journal = &j } }
 
-func unsettled(message string, silent []string, groups ...settled.Unsettled) func(*World) {
-	return func(w *World) {
-		w.Settled.Settled, w.Settled.Message, w.Settled.Silent, w.Settled.Groups = false, message, silent, groups
+func unsettled(message string, silent []string, groups ...settled.Unsettled) func(*Input) {
+	return func(in *Input) {
+		in.Settled.Settled, in.Settled.Message, in.Settled.Silent, in.Settled.Groups = false, message, silent, groups
 	}
 }
 
@@ -144,34 +144,34 @@ func TestDecide(t *testing.T) {
 		paused, forced bool
 		fence          string
 	}
-	paused := func(w *World) { w.Paused = true }
-	force := func(name string) func(*World) { return func(w *World) { w.Force = name } }
+	paused := func(in *Input) { in.Paused = true }
+	force := func(name string) func(*Input) { return func(in *Input) { in.Force = name } }
 	restart := func(name string) *Step { return &Step{Restart, name} }
 	cases := map[string]struct {
-		world World
+		world Input
 		want  want
 	}{
 		"nothing to do": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
 		},
 		"nothing to do, and unsettled: no rollout begins": {
-			world: world(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)), unsettled("m", []string{"demo-0"})),
+			world: newInput(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)), unsettled("m", []string{"demo-0"})),
 		},
 		"the highest ordinal first, the meta leader last": {
-			world: world(),
+			world: newInput(),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"the meta leader alone is left": {
-			world: world(with(server(0, revisionNew), server(1, revisionOld), server(2, revisionNew)),
+			world: newInput(with(server(0, revisionNew), server(1, revisionOld), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"})),
 			want: want{step: restart("demo-1"), next: restart("demo-1"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
 			}},
 		},
 		"the current server is down": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("demo-2 does not answer", []string{"demo-2"})),
 			want: want{next: restart("demo-0"),
@@ -182,7 +182,7 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"gate age survives a change of reason": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: earlier}})),
 			want: want{next: restart("demo-0"),
 				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
@@ -192,7 +192,7 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a new target drops the age of a gate": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld, down), server(2, revisionOld)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld, down), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2", Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: earlier}})),
 			want: want{next: restart("demo-2"), fence: "demo-2", // a write for the old target may be in flight
 				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
@@ -202,7 +202,7 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"another step drops the age of a gate": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Gate: nil})),
 			want: want{next: restart("demo-0"),
 				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
@@ -212,8 +212,8 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"Ready and settled, and it reports the old revision": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew)), func(w *World) {
-				w.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew)), func(in *Input) {
+				in.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{next: restart("demo-0"),
 				gates: []gates.Gate{{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
@@ -223,23 +223,23 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"health unknown": {
-			world: world(func(w *World) { w.Settled = settled.Verdict{Message: "no server answers"} }),
+			world: newInput(func(in *Input) { in.Settled = settled.Verdict{Message: "no server answers"} }),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "no server answers"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-1", "demo-0"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
 		"objects unknown": {
-			world: world(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") },
+			world: newInput(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") },
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"})),
 			want: want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}, journal: &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"}},
 		},
 		"change reverted before the first step": {
-			world: world(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)),
+			world: newInput(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Pending: []string{"demo-2"}})),
 		},
 		"last server not yet confirmed": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 			want: want{gates: []gates.Gate{{Name: "Settled", Why: "behind"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
@@ -247,17 +247,17 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"last server confirmed": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 		},
 		"the journalled server goes first": {
-			world: world(journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-0"})),
+			world: newInput(journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
 		"a journalled server that is down gets a newer target while the others are healthy": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2"}})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
@@ -265,7 +265,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a journalled server that is down waits while another is behind": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2", "demo-0"}})),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
@@ -274,7 +274,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a journalled server that is down waits while a group has no leader": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-2"}})),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
@@ -283,7 +283,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a journalled server that is down waits while another is silent": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
@@ -292,7 +292,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"an unexpectedly down server blocks": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)), unsettled("m", []string{"demo-2"})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)), unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
 				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
@@ -301,13 +301,13 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"failing sidecars do not block their own fix": {
-			world: world(with(server(0, revisionOld, lame), server(1, revisionOld, lame), server(2, revisionOld, lame))),
+			world: newInput(with(server(0, revisionOld, sidecarDown), server(1, revisionOld, sidecarDown), server(2, revisionOld, sidecarDown))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"a failing sidecar on the new template blocks": {
-			world: world(with(server(0, revisionOld, lame), server(1, revisionOld, lame), server(2, revisionNew, lame)),
+			world: newInput(with(server(0, revisionOld, sidecarDown), server(1, revisionOld, sidecarDown), server(2, revisionNew, sidecarDown)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"}})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
@@ -315,15 +315,15 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"container status of an unresponsive server is not trusted": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld, lame), server(2, revisionOld)),
-				func(w *World) { delete(w.Settled.Servers, "demo-1") }),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld, sidecarDown), server(2, revisionOld)),
+				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
 		"a restarting server blocks": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)), unsettled("m", []string{"demo-2"})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)), unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
 				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
@@ -332,13 +332,13 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a stuck server goes first if no step is in progress": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
 		"a stuck, journalled server proceeds regardless of the others": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
 				unsettled("m", nil, settled.Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-0", "demo-1"}})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
@@ -346,7 +346,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a step that is under way waits for the others, and not for its own server": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, "bad", down)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "bad", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2", "demo-1"}})),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
@@ -355,7 +355,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a restarting server keeps its template while another step is in progress": {
-			world: world(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, revisionNew, crashes)),
+			world: newInput(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, revisionNew, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
 				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
@@ -365,7 +365,7 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a crashing server keeps its template while the current server crashes": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
 				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
@@ -375,9 +375,9 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a crashing server keeps its template while the current server runs briefly": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, down)),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"}),
-				func(w *World) { delete(w.Settled.Servers, "demo-2") }),
+				func(in *Input) { delete(in.Settled.Servers, "demo-2") }),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready"},
 				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
 				journal: &v1beta1.RolloutStatus{
@@ -386,7 +386,7 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a crashing server keeps its template even if journalled on stale data": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
 				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
@@ -396,42 +396,42 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a crashing server goes before the journalled one": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), unsettled("m", []string{"demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), fence: "demo-0", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"one that crashes, while another does not exist yet": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld)), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"}),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld)), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"}),
 				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-1", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-1"},
 			}},
 		},
 		"a removed server's PVC does not block": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), observe.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), observe.Server{Name: "demo-3", PVC: &corev1.PersistentVolumeClaim{}})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"all crash, and the target cures the first": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld, crashes), server(2, revisionNew, down)),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld, crashes), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-1"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
 		"the crashing current server is corrected regardless of the others": {
-			world: world(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, "bad", crashes)),
+			world: newInput(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, "bad", crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"a responding process overrides a crashed container status": {
-			world: world(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), func(w *World) {
-				w.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), func(in *Input) {
+				in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
 			}, unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless})),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
@@ -439,50 +439,50 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a single server that crashes": {
-			world: world(with(server(0, "bad", crashes)), func(w *World) {
-				w.Planned, w.Settled = []string{"demo-0"}, settled.Verdict{Message: "no server answers"}
+			world: newInput(with(server(0, "bad", crashes)), func(in *Input) {
+				in.Planned, in.Settled = []string{"demo-0"}, settled.Verdict{Message: "no server answers"}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}},
 		},
 		"StatefulSet scaled to zero": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) {
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) {
 				s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0))
-			})), unsettled("m", []string{"demo-2"}), func(w *World) { w.Restarts = map[string]string{"demo-2": "edited"} }),
+			})), unsettled("m", []string{"demo-2"}), func(in *Input) { in.Restarts = map[string]string{"demo-2": "edited"} }),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"the next server's outdated Pod does not block it": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) { s.Pod.Labels = nil })),
-				func(w *World) { w.Restarts = map[string]string{"demo-2": "edited"} }),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) { s.Pod.Labels = nil })),
+				func(in *Input) { in.Restarts = map[string]string{"demo-2": "edited"} }),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"a drifted server is restarted": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(w *World) {
-				w.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
-				w.Restarts = map[string]string{"demo-2": "edited"}
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(in *Input) {
+				in.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
+				in.Restarts = map[string]string{"demo-2": "edited"}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"a server that has lost its StatefulSet is a step like any other": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, orphaned))),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, orphaned))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"all have lost their StatefulSets": {
-			world: world(with(server(0, revisionNew, orphaned), server(1, revisionNew, orphaned), server(2, revisionNew, orphaned))),
+			world: newInput(with(server(0, revisionNew, orphaned), server(1, revisionNew, orphaned), server(2, revisionNew, orphaned))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"missing routes block": {
-			world: world(func(w *World) {
-				w.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld}
+			world: newInput(func(in *Input) {
+				in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld}
 			}),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-0 has routes to 0 of 1 other servers"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
@@ -490,13 +490,13 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"account sync blocks": {
-			world: world(func(w *World) {
-				w.Learns = time.Minute
+			world: newInput(func(in *Input) {
+				in.AccountSyncTime = time.Minute
 				for name, up := range map[string]time.Duration{"demo-0": time.Minute, "demo-1": time.Minute - 1, "demo-2": 0} {
-					w.Settled.Servers[name] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2, Up: up}
+					in.Settled.Servers[name] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2, Uptime: up}
 				}
-				w.Planned = append(w.Planned, "demo-3") // another gate reports this unresponsive server
-				w.Servers = fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew)})
+				in.Planned = append(in.Planned, "demo-3") // another gate reports this unresponsive server
+				in.Servers = fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew)})
 			}),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-1 has run for less than 1m0s and may still be syncing accounts from its peers"},
 				{Name: "TargetRevision", Why: "demo-3 does not report revision " + revisionNew}}, journal: &v1beta1.RolloutStatus{
@@ -505,10 +505,10 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a change that isolated the current server is reverted": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, "bad")), func(w *World) {
-				w.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
-				w.Settled.Servers["demo-1"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
-				w.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: "bad"}
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, "bad")), func(in *Input) {
+				in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
+				in.Settled.Servers["demo-1"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
+				in.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: "bad"}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-2"}})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
@@ -516,7 +516,7 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a removed server's Pod blocks": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld),
 				server(4, revisionOld, func(s *observe.Server) {
 					s.StatefulSet, s.ConfigMap = nil, nil
 					s.Pod.DeletionTimestamp = &metav1.Time{}
@@ -528,38 +528,38 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a reverted step is fenced": {
-			world: world(journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), func(w *World) { w.Target = revisionOld }),
+			world: newInput(journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), func(in *Input) { in.Target = revisionOld }),
 			want:  want{fence: "demo-0"},
 		},
 		"a reverted removal is fenced": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew)),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "third", Current: "demo-2"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-2", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
 		"a server that never started gets its template whatever the others do": {
-			world: world(with(server(0, revisionOld, neverStarted), server(1, revisionOld, neverStarted), server(2, revisionNew, neverStarted)),
+			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld, neverStarted), server(2, revisionNew, neverStarted)),
 				unsettled("m", []string{"demo-0", "demo-1", "demo-2"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
 		"a server that never started goes first": {
-			world: world(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
+			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
 		"a server that never started goes before the journalled one, which is fenced": {
-			world: world(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
+			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-2", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
 		"a server outside the meta group": {
-			world: world(func(w *World) { w.Settled.OutsideMeta = []string{"demo-0"} }),
+			world: newInput(func(in *Input) { in.Settled.OutsideMeta = []string{"demo-0"} }),
 			want: want{
 				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "demo-0: not in the meta leader's list of members"}},
 				journal: &v1beta1.RolloutStatus{
@@ -569,59 +569,59 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"an edited template is restored": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(w *World) { w.Restarts = map[string]string{"demo-0": "edited"} }),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(in *Input) { in.Restarts = map[string]string{"demo-0": "edited"} }),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-1", "demo-2"},
 			}},
 		},
 		"a new server must become ready first": {
-			world: world(with(server(0, revisionOld), server(1, revisionNew, down), server(2, revisionNew)), func(w *World) { w.Settled.MetaLeader = "demo-2" }),
+			world: newInput(with(server(0, revisionOld), server(1, revisionNew, down), server(2, revisionNew)), func(in *Input) { in.Settled.MetaLeader = "demo-2" }),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-1", "demo-2"}, Pending: []string{"demo-0"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
 		"a server that does not exist yet is not restarted, and blocks": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld))),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld))),
 			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "demo-2 does not exist yet"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-0", "demo-1"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
 		"surplus servers go first regardless of their health": {
-			world: world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, down)), unsettled("m", []string{"demo-3"})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, down)), unsettled("m", []string{"demo-3"})),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
 		"failed surplus servers do not block each other": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, down), server(4, revisionOld, down)),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, down), server(4, revisionOld, down)),
 				unsettled("m", []string{"demo-3", "demo-4"})),
 			want: want{step: &Step{Remove, "demo-4"}, next: &Step{Remove, "demo-4"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-4", Updated: []string{"demo-0", "demo-1", "demo-2"}, Pending: []string{"demo-3"},
 			}},
 		},
 		"a removal waits for the others": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew, down), server(2, revisionNew), server(3, revisionOld))),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew, down), server(2, revisionNew), server(3, revisionOld))),
 			want: want{next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-0", "demo-1", "demo-2"}, Pending: []string{"demo-3"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
 			}},
 		},
 		"a removed server's ConfigMap is deleted": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Updated: []string{"demo-0", "demo-1", "demo-2"},
 			}},
 		},
 		"paused before the first step": {
-			world: world(paused),
+			world: newInput(paused),
 			want: want{paused: true, next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
 		"paused, and the gate is closed too": {
-			world: world(paused, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
+			world: newInput(paused, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{paused: true, next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
@@ -629,75 +629,75 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"pause does not block completion": {
-			world: world(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
+			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 		},
 		"paused with nothing to do": {
-			world: world(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
+			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
 		},
 		"paused in the middle of a removal, which goes on": {
-			world: world(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
+			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Updated: []string{"demo-0", "demo-1", "demo-2"},
 			}},
 		},
 		"paused, and a server never started": {
-			world: world(paused, with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld))),
+			world: newInput(paused, with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld))),
 			want: want{paused: true, next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
 		"history is not trusted while a ready server is unreachable": {
-			world: world(with(server(0, revisionOld, neverStarted, evicted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-1"}),
-				func(w *World) { delete(w.Settled.Servers, "demo-1") }),
+			world: newInput(with(server(0, revisionOld, neverStarted, evicted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-1"}),
+				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
 			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"}, Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
 		"a forced step goes through a closed gate": {
-			world: world(force("demo-0"), unsettled("m", []string{"demo-1"})),
+			world: newInput(force("demo-0"), unsettled("m", []string{"demo-1"})),
 			want: want{forced: true, step: restart("demo-0"), next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
 		"a forced step of the server that is first in turn": {
-			world: world(force("demo-2"), unsettled("m", []string{"demo-1"})),
+			world: newInput(force("demo-2"), unsettled("m", []string{"demo-1"})),
 			want: want{forced: true, step: restart("demo-2"), next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 			}},
 		},
 		"a forced step overrides the pause, the order and the journal": {
-			world: world(paused, force("demo-1"), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
+			world: newInput(paused, force("demo-1"), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
 			want: want{forced: true, fence: "demo-2", step: restart("demo-1"), next: restart("demo-1"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-1", Pending: []string{"demo-2", "demo-0"},
 			}},
 		},
 		"force-step for an up-to-date server is ignored": {
-			world: world(paused, force("demo-2"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew))),
+			world: newInput(paused, force("demo-2"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew))),
 			want: want{paused: true, next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-2"}, Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"force-step for an unknown server is ignored": {
-			world: world(paused, force("demo")),
+			world: newInput(paused, force("demo")),
 			want: want{paused: true, next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
 		"force-step never removes a server": {
-			world: world(paused, force("demo-3"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld))),
+			world: newInput(paused, force("demo-3"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld))),
 			want: want{paused: true, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
 			}},
 		},
 		"force-step is ignored while the objects are unknown": {
-			world: world(force("demo-0"), func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }),
+			world: newInput(force("demo-0"), func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }),
 			want:  want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}},
 		},
 		"a PVC alone is not a server": {
-			world: world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), observe.Server{Name: "demo-3", Claim: &corev1.PersistentVolumeClaim{}})),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), observe.Server{Name: "demo-3", PVC: &corev1.PersistentVolumeClaim{}})),
 		},
 	}
 	for name, tc := range cases {
@@ -716,9 +716,9 @@ func TestManyReasonsAreCounted(t *testing.T) {
 		"abc":   "a does not exist yet; b does not exist yet; c does not exist yet",
 		"abcde": "a does not exist yet; b does not exist yet; c does not exist yet; and 2 more",
 	} {
-		w := world()
-		w.Planned = strings.Split(planned, "")
-		plan := Decide(w, now)
+		in := newInput()
+		in.Planned = strings.Split(planned, "")
+		plan := Decide(in, now)
 		if len(plan.Gates) != 1 || plan.Gates[0].Why != want {
 			t.Errorf("gates %v, want one that says %q", plan.Gates, want)
 		}
@@ -732,25 +732,25 @@ func TestMinors(t *testing.T) {
 			s.StatefulSet.Spec.Template.Spec.Containers = []corev1.Container{{Name: observe.Container, Image: "nats:" + version}}
 		}
 	}
-	to := func(version string, journalled ...string) func(*World) {
-		return func(w *World) {
-			w.Version = version
+	to := func(version string, journalled ...string) func(*Input) {
+		return func(in *Input) {
+			in.Version = version
 			if len(journalled) > 0 {
-				w.Journal = &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-2", Minors: journalled}
+				in.Journal = &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-2", Minors: journalled}
 			}
 		}
 	}
 	old := with(server(0, revisionOld, runs("2.16.0")), server(1, revisionOld, runs("2.16.0")), server(2, revisionOld, runs("2.16.0")))
 	for name, tc := range map[string]struct {
-		world World
+		world Input
 		want  []string
 	}{
-		"minor upgrade":            {world(old, to("2.17.1")), []string{"2.16", "2.17"}},
-		"patch upgrade":            {world(old, to("2.16.1")), []string{"2.16"}},
-		"rollback":                 {world(old, to("2.16.1", "2.16", "2.17")), []string{"2.16", "2.17"}},
-		"a removal":                {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, runs("2.16.0"))), to("2.17.1")), nil},
-		"a step that has to wait":  {world(old, to("2.17.1"), func(w *World) { w.Paused = true }), nil},
-		"waiting for the last one": {world(old, to("2.17.1", "2.16"), func(w *World) { w.Paused = true }), []string{"2.16"}},
+		"minor upgrade":            {newInput(old, to("2.17.1")), []string{"2.16", "2.17"}},
+		"patch upgrade":            {newInput(old, to("2.16.1")), []string{"2.16"}},
+		"rollback":                 {newInput(old, to("2.16.1", "2.16", "2.17")), []string{"2.16", "2.17"}},
+		"a removal":                {newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, runs("2.16.0"))), to("2.17.1")), nil},
+		"a step that has to wait":  {newInput(old, to("2.17.1"), func(in *Input) { in.Paused = true }), nil},
+		"waiting for the last one": {newInput(old, to("2.17.1", "2.16"), func(in *Input) { in.Paused = true }), []string{"2.16"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tc.want, Decide(tc.world, now).Journal.Minors); diff != "" {
@@ -758,22 +758,22 @@ func TestMinors(t *testing.T) {
 			}
 		})
 	}
-	if over := Decide(world(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), to("2.16.1", "2.16", "2.17")), now); over.Journal != nil {
+	if over := Decide(newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), to("2.16.1", "2.16", "2.17")), now); over.Journal != nil {
 		t.Errorf("journal after completion: %+v", over.Journal)
 	}
 }
 
 // A server stuck on a missing Secret gets a new template, unless that would lose ephemeral data.
-func TestAStoreWaitsForItsSecret(t *testing.T) {
+func TestMissingSecretKeepsEphemeralData(t *testing.T) {
 	lacking := func(s *observe.Server) {
 		evicted(s)
-		s.Lacks, s.Pod.Status.ContainerStatuses[0].RestartCount = "certificate", 1
+		s.MissingSecret, s.Pod.Status.ContainerStatuses[0].RestartCount = "certificate", 1
 	}
-	lost := []func(*World){with(server(0, revisionOld), server(1, revisionOld, lacking), server(2, revisionNew)), unsettled("m", []string{"demo-1"})}
-	if plan := Decide(world(lost...), now); plan.Step == nil || *plan.Step != (Step{Restart, "demo-1"}) {
+	lost := []func(*Input){with(server(0, revisionOld), server(1, revisionOld, lacking), server(2, revisionNew)), unsettled("m", []string{"demo-1"})}
+	if plan := Decide(newInput(lost...), now); plan.Step == nil || *plan.Step != (Step{Restart, "demo-1"}) {
 		t.Errorf("on a PVC: step %v, gates %v", plan.Step, plan.Gates)
 	}
-	plan := Decide(world(append(lost, func(w *World) { w.Ephemeral, w.Served = true, map[string]bool{"demo-1": true} })...), now)
+	plan := Decide(newInput(append(lost, func(in *Input) { in.Ephemeral, in.Served = true, map[string]bool{"demo-1": true} })...), now)
 	if plan.Step != nil || !slices.ContainsFunc(plan.Gates, func(gate gates.Gate) bool {
 		return strings.Contains(gate.Why, "Pod demo-1-0 is not Ready: Secret certificate does not exist")
 	}) {
@@ -783,47 +783,47 @@ func TestAStoreWaitsForItsSecret(t *testing.T) {
 
 // The Evacuated gate protects unreplicated streams on ephemeral storage.
 func TestEvacuated(t *testing.T) {
-	keeps := func(server string) func(*World) {
-		return func(w *World) {
-			one := w.Settled.Servers[server]
-			one.Sole = []string{"$G/KEEP"}
-			w.Settled.Servers[server] = one
+	keeps := func(server string) func(*Input) {
+		return func(in *Input) {
+			one := in.Settled.Servers[server]
+			one.Unreplicated = []string{"$G/KEEP"}
+			in.Settled.Servers[server] = one
 		}
 	}
-	ephemeral := func(w *World) { w.Ephemeral, w.Served = true, map[string]bool{"demo-2": true} }
-	unserved := func(w *World) { w.Ephemeral, w.Served = true, nil }
+	ephemeral := func(in *Input) { in.Ephemeral, in.Served = true, map[string]bool{"demo-2": true} }
+	unserved := func(in *Input) { in.Ephemeral, in.Served = true, nil }
 	underWay := journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})
-	silent := func(w *World) {
-		delete(w.Settled.Servers, "demo-2")
-		w.Settled.Settled, w.Settled.Silent = false, []string{"demo-2"}
+	silent := func(in *Input) {
+		delete(in.Settled.Servers, "demo-2")
+		in.Settled.Settled, in.Settled.Silent = false, []string{"demo-2"}
 	}
-	reads := func(w *World) { w.Settled.Settled, w.Settled.Down = false, []string{"demo-2"} }
+	reads := func(in *Input) { in.Settled.Settled, in.Settled.Down = false, []string{"demo-2"} }
 	crashed := with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes, func(s *observe.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
 	unknown := []gates.Gate{{Name: "Evacuated", Why: "demo-2 may have the only replica of a stream on ephemeral storage: the server is unresponsive or still recovering"}}
 	for name, tc := range map[string]struct {
-		world World
+		world Input
 		gates []gates.Gate
 		step  bool
 	}{
-		"unreplicated stream on the next server": {world(ephemeral, keeps("demo-2")),
+		"unreplicated stream on the next server": {newInput(ephemeral, keeps("demo-2")),
 			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a restart would lose data"}}, false},
-		"unreplicated stream on another server": {world(ephemeral, keeps("demo-0")), nil, true},
-		"unreplicated stream on a PVC":          {world(keeps("demo-2")), nil, true},
-		"step in progress, unresponsive":        {world(ephemeral, underWay, silent), unknown, false},
-		"step in progress, recovering":          {world(ephemeral, underWay, reads), unknown, false},
-		"unreplicated stream on a terminating PVC": {world(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
-			s.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
+		"unreplicated stream on another server": {newInput(ephemeral, keeps("demo-0")), nil, true},
+		"unreplicated stream on a PVC":          {newInput(keeps("demo-2")), nil, true},
+		"step in progress, unresponsive":        {newInput(ephemeral, underWay, silent), unknown, false},
+		"step in progress, recovering":          {newInput(ephemeral, underWay, reads), unknown, false},
+		"unreplicated stream on a terminating PVC": {newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
+			s.PVC = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
 		})), keeps("demo-2")), []gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on a PVC that is being deleted, so a restart would lose data"}}, false},
-		"unresponsive with a PVC":             {world(underWay, silent), nil, true},
-		"crashing with ephemeral data":        {world(ephemeral, crashed), append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
-		"crashing with a PVC":                 {world(crashed), nil, true},
-		"crashing since the template changed": {world(unserved, crashed), nil, true},
-		"crashing with unknown history": {world(unserved, crashed, func(w *World) { delete(w.Settled.Servers, "demo-1") }),
+		"unresponsive with a PVC":             {newInput(underWay, silent), nil, true},
+		"crashing with ephemeral data":        {newInput(ephemeral, crashed), append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
+		"crashing with a PVC":                 {newInput(crashed), nil, true},
+		"crashing since the template changed": {newInput(unserved, crashed), nil, true},
+		"crashing with unknown history": {newInput(unserved, crashed, func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
 			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
-		"restarting": {world(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
+		"restarting": {newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
 			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, unknown...), false},
-		"it never ran": {world(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, stopped("ImagePullBackOff")))), nil, true},
-		"forced": {world(ephemeral, keeps("demo-2"), func(w *World) { w.Force = "demo-2" }),
+		"it never ran": {newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, stopped("ImagePullBackOff")))), nil, true},
+		"forced": {newInput(ephemeral, keeps("demo-2"), func(in *Input) { in.Force = "demo-2" }),
 			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a restart would lose data"}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -38,8 +38,8 @@ func settledCondition(r Report) metav1.Condition {
 	switch {
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
-	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.Apart("")) > 0: // no Raft group reveals the partition
-		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, msgfmt.Reasons(r.Settled.Apart(""))+": messages do not reach clients on the disconnected servers")
+	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.MissingRoutes("")) > 0: // no Raft group reveals the partition
+		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, msgfmt.Reasons(r.Settled.MissingRoutes(""))+": messages do not reach clients on the disconnected servers")
 	case r.Settled.Settled:
 		value = metav1.ConditionTrue
 	}
@@ -54,10 +54,10 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 	switch {
 	case r.Failure.Text != "":
 		return is(metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, r.Failure.Text)
-	case r.Deletion.Reason != "" && r.Rendered == nil && r.Hold == nil:
+	case r.Deletion.Reason != "" && r.Rendered == nil && r.Blocker == nil:
 		return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "Reconciliation has stopped: Kubernetes is deleting or has orphaned the servers.")
-	case r.Hold != nil:
-		return is(metav1.ConditionFalse, r.Hold.Reason, r.Hold.Message)
+	case r.Blocker != nil:
+		return is(metav1.ConditionFalse, r.Blocker.Reason, r.Blocker.Message)
 	case r.Workload.Unknown != "":
 		return is(metav1.ConditionUnknown, v1beta1.ReasonObservationFailed, r.Workload.Unknown)
 	case len(r.Waiting) > 0:
@@ -117,7 +117,7 @@ const blockedAfter = 10 * time.Minute
 
 // rolling describes the rollout: the current server, the closed gates and the user's next action.
 func rolling(r Report, now time.Time) (reason, message string) {
-	reason, message = v1beta1.ReasonRollingRestart, doing(r)
+	reason, message = v1beta1.ReasonRollingRestart, describeStep(r)
 	if next := r.Rollout.Next; next != nil && next.Kind == rollout.Remove {
 		reason = v1beta1.ReasonScalingDown
 		message = "removing " + next.Server
@@ -125,25 +125,25 @@ func rolling(r Report, now time.Time) (reason, message string) {
 			message = "before " + message
 		}
 	}
-	if r.Rollout.Paused && !underWay(r) {
+	if r.Rollout.Paused && !stepInProgress(r) {
 		return v1beta1.ReasonRolloutPaused, "paused " + message + ". Set spec.rollout.paused to false to resume."
 	}
 	gate := r.Rollout.Journal.Gate
 	blocked := gate != nil && r.Rollout.Step == nil && now.Sub(gate.Since.Time) >= blockedAfter
-	message += waits(r, blocked)
+	message += describeGates(r, blocked)
 	if blocked {
-		return v1beta1.ReasonGateBlocked, message + ". " + wayOut(r)
+		return v1beta1.ReasonGateBlocked, message + ". " + blockedAdvice(r)
 	}
 	return reason, message + ". " + advice(r)
 }
 
 // describeGates lists the closed gates. If blocked is true, it adds the Raft groups that block the first one.
-func waits(r Report, blocked bool) string {
+func describeGates(r Report, blocked bool) string {
 	var all []string
 	for i, gate := range r.Rollout.Gates {
 		all = append(all, fmt.Sprintf("%s: %s", gate.Name, gate.Why))
 		if i == 0 && blocked {
-			all[0] += groups(r)
+			all[0] += describeGroups(r)
 		}
 	}
 	if len(all) == 0 {
@@ -153,10 +153,10 @@ func waits(r Report, blocked bool) string {
 }
 
 // maxGroupListBytes limits each list of group names, since a cluster can have thousands.
-const mostOfGroups = 1000
+const maxGroupListBytes = 1000
 
 // describeGroups lists the Raft groups that block the Settled gate, grouped by problem, worst first.
-func groups(r Report) string {
+func describeGroups(r Report) string {
 	if r.Rollout.Gates[0].Name != string(v1beta1.GateSettled) || len(r.Settled.Groups) == 0 {
 		return ""
 	}
@@ -175,45 +175,45 @@ func groups(r Report) string {
 		named[trouble] = append(named[trouble], group.Group)
 	}
 	for i, trouble := range troubles {
-		troubles[i] = msgfmt.Within(named[trouble], mostOfGroups) + trouble
+		troubles[i] = msgfmt.Within(named[trouble], maxGroupListBytes) + trouble
 	}
 	return ": " + msgfmt.Clauses(troubles)
 }
 
 // blockedAdvice returns the user's options for a gate that has been closed longer than blockedAfter.
-func wayOut(r Report) string {
-	if losing(r) {
-		return giveUp(r)
+func blockedAdvice(r Report) string {
+	if blockedByDataLoss(r) {
+		return dataLossAdvice(r)
 	}
-	if next := stuck(r); next != "" {
+	if next := stuckAdvice(r); next != "" {
 		return next
 	}
-	opens := "The rollout resumes when every group has a leader and every member is current."
+	resumes := "The rollout resumes when every group has a leader and every member is current."
 	if r.Rollout.Gates[0].Name != string(v1beta1.GateSettled) || len(r.Settled.Groups) == 0 {
-		opens = "The rollout resumes when this is resolved."
+		resumes = "The rollout resumes when this is resolved."
 	}
 	next := r.Rollout.Next
 	if next == nil || next.Kind != rollout.Restart {
-		return opens
+		return resumes
 	}
-	if server := ailing(r); server != "" {
-		return fmt.Sprintf("%s If the pending change fixes %s, restart it now without affecting other servers: %s", opens, server, forceStep(r, server))
+	if server := soleUnhealthyServer(r); server != "" {
+		return fmt.Sprintf("%s If the pending change fixes %s, restart it now without affecting other servers: %s", resumes, server, forceStep(r, server))
 	}
 	costs := "takes another server offline"
-	if mayLose(r, next.Server) {
+	if mayLoseData(r, next.Server) {
 		costs = "loses any data stored only on that server"
 	}
-	return fmt.Sprintf("%s To restart %s anyway, which %s, run: %s", opens, next.Server, costs, forceStep(r, next.Server))
+	return fmt.Sprintf("%s To restart %s anyway, which %s, run: %s", resumes, next.Server, costs, forceStep(r, next.Server))
 }
 
 // soleUnhealthyServer returns the only unhealthy server if it awaits a restart that loses no data, or "".
-func ailing(r Report) string {
+func soleUnhealthyServer(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, name := range r.Rollout.Journal.Pending {
 		others := func(server observe.Server) bool { return server.Name != name && server.NotServing() != "" }
 		itself := func(server string) bool { return server == name }
-		unwell := !r.Settled.Settled || servers.Get(name).NotServing() != ""
-		if unwell && !mayLose(r, name) && r.Settled.SettledApart(itself) && !slices.ContainsFunc(servers, others) {
+		unhealthy := !r.Settled.Settled || servers.Get(name).NotServing() != ""
+		if unhealthy && !mayLoseData(r, name) && r.Settled.SettledExcept(itself) && !slices.ContainsFunc(servers, others) {
 			return name
 		}
 	}
@@ -221,11 +221,11 @@ func ailing(r Report) string {
 }
 
 // mayLoseData reports whether the server may have the only replica of a stream on ephemeral storage.
-func mayLose(r Report, server string) bool {
+func mayLoseData(r Report, server string) bool {
 	process, answers := r.Settled.Servers[server]
 	servers, _ := r.Servers.Get()
-	goes := r.Cluster.Spec.JetStream != nil && r.Cluster.Spec.JetStream.VolumeClaimTemplate == nil || servers.Get(server).ClaimGoes()
-	return goes && (!answers || slices.Contains(r.Settled.Down, server) || len(process.Sole) > 0)
+	ephemeral := r.Cluster.Spec.JetStream != nil && r.Cluster.Spec.JetStream.VolumeClaimTemplate == nil || servers.Get(server).PVCTerminating()
+	return ephemeral && (!answers || slices.Contains(r.Settled.Down, server) || len(process.Unreplicated) > 0)
 }
 
 func forceStep(r Report, server string) string {
@@ -233,25 +233,25 @@ func forceStep(r Report, server string) string {
 }
 
 // blockedByDataLoss reports whether known data loss is all that blocks the next step. Waiting does not resolve that.
-func losing(r Report) bool {
+func blockedByDataLoss(r Report) bool {
 	if len(r.Rollout.Gates) == 0 || r.Rollout.Gates[0].Name != string(v1beta1.GateEvacuated) || r.Rollout.Next == nil {
 		return false
 	}
-	return len(r.Settled.Servers[r.Rollout.Next.Server].Sole) > 0 // otherwise the loss is only possible
+	return len(r.Settled.Servers[r.Rollout.Next.Server].Unreplicated) > 0 // otherwise the loss is only possible
 }
 
-func giveUp(r Report) string {
+func dataLossAdvice(r Report) string {
 	return "Add replicas to these streams, or back them up and delete them. To restart anyway and lose them, run: " + forceStep(r, r.Rollout.Next.Server)
 }
 
 // stepInProgress reports whether a step has begun and its server has not recovered yet.
-func underWay(r Report) bool {
+func stepInProgress(r Report) bool {
 	current, next := r.Rollout.Journal.Current, r.Rollout.Next
-	return current != "" && (next == nil || next.Server != current) && (next == nil || !isBack(r, current))
+	return current != "" && (next == nil || next.Server != current) && (next == nil || !hasRecovered(r, current))
 }
 
 // describeStep names the server being restarted or, once it has recovered, the next one.
-func doing(r Report) string {
+func describeStep(r Report) string {
 	journal, next := r.Rollout.Journal, r.Rollout.Next
 	number := len(journal.Updated) + 1
 	total := len(journal.Updated) + len(journal.Pending)
@@ -259,7 +259,7 @@ func doing(r Report) string {
 		total++
 	}
 	switch {
-	case r.Rollout.Step != nil || underWay(r):
+	case r.Rollout.Step != nil || stepInProgress(r):
 		return fmt.Sprintf("restarting %s (%d of %d)", journal.Current, number, total)
 	case journal.Current != "" && next.Server != journal.Current:
 		number++ // the current server has recovered
@@ -267,25 +267,25 @@ func doing(r Report) string {
 	return fmt.Sprintf("before restarting %s (%d of %d)", next.Server, number, total)
 }
 
-func isBack(r Report, server string) bool {
+func hasRecovered(r Report, server string) bool {
 	servers, _ := r.Servers.Get()
 	return servers.Get(server).NotReady() == "" && r.Settled.Servers[server].ConfigRevision == r.Rollout.Journal.TargetRevision
 }
 
 // stuckAdvice returns advice for a Pod that cannot start, or "". It includes the cause unless a gate already does.
-func stuck(r Report) string {
+func stuckAdvice(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, server := range servers {
 		why := server.NotServing()
-		if why == "" || server.Pod == nil || server.Pod.DeletionTimestamp != nil || server.Lacks == "" && !pods.Stuck(server.Pod) {
+		if why == "" || server.Pod == nil || server.Pod.DeletionTimestamp != nil || server.MissingSecret == "" && !pods.Stuck(server.Pod) {
 			continue
 		}
 		next := fmt.Sprintf("Run kubectl describe pod -n %s and fix the spec, the Secret or the node. The rollout then resumes.", r.Cluster.Namespace)
-		if founding(r, server) {
+		if blocksFirstElection(r, server) {
 			next = fmt.Sprintf("A new NATS cluster elects its first leader only after all its original servers have started. Run kubectl describe pod -n %s "+
 				"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it.", r.Cluster.Namespace)
 		}
-		if server.HasRun() && waitsForRestart(r, server) && mayLose(r, server.Name) {
+		if server.HasRun() && waitsForRestart(r, server) && mayLoseData(r, server.Name) {
 			next = fmt.Sprintf("Replacing the Pod may lose data stored only there; see kubectl describe pod -n %s. To replace it anyway, run: %s",
 				r.Cluster.Namespace, forceStep(r, server.Name))
 		}
@@ -298,13 +298,13 @@ func stuck(r Report) string {
 }
 
 // blocksFirstElection reports whether the server has never started and the meta group has no known leader so far.
-func founding(r Report, server observe.Server) bool {
+func blocksFirstElection(r Report, server observe.Server) bool {
 	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
 	servers, _ := r.Servers.Get()
-	kept := slices.ContainsFunc(servers, func(s observe.Server) bool {
-		return s.Claim != nil && s.Claim.CreationTimestamp.Time.Before(r.Cluster.CreationTimestamp.Time)
+	retained := slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return s.PVC != nil && s.PVC.CreationTimestamp.Time.Before(r.Cluster.CreationTimestamp.Time)
 	})
-	return r.Cluster.Spec.JetStream != nil && !known && !kept && r.Settled.MetaLeader == "" && !server.HasRun() &&
+	return r.Cluster.Spec.JetStream != nil && !known && !retained && r.Settled.MetaLeader == "" && !server.HasRun() &&
 		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server.Name && s.Version != "" })
 }
 
@@ -316,10 +316,10 @@ func waitsForRestart(r Report, server observe.Server) bool {
 
 // advice returns the user's next action during a normal rollout.
 func advice(r Report) string {
-	if losing(r) && r.Rollout.Step == nil {
-		return giveUp(r)
+	if blockedByDataLoss(r) && r.Rollout.Step == nil {
+		return dataLossAdvice(r)
 	}
-	if next := stuck(r); next != "" {
+	if next := stuckAdvice(r); next != "" {
 		return next
 	}
 	server := r.Rollout.Journal.Current

@@ -50,7 +50,7 @@ func server(ordinal int, changes ...func(*observe.Server)) observe.Server {
 }
 
 // setVersion sets the image tag of the StatefulSets.
-func at(version string, sets ...*appsv1.StatefulSet) {
+func setVersion(version string, sets ...*appsv1.StatefulSet) {
 	for _, set := range sets {
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: observe.Container, Image: "nats:" + version}}
 	}
@@ -60,41 +60,41 @@ func config(text string) func(*observe.Server) {
 	return func(s *observe.Server) { s.ConfigMap.Data[render.ConfigKey] = text }
 }
 
-func claim(annotations map[string]string, deleted bool) func(*observe.Server) {
+func withPVC(annotations map[string]string, deleted bool) func(*observe.Server) {
 	return func(s *observe.Server) {
-		s.Claim = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}
+		s.PVC = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: annotations}}
 		if deleted {
-			s.Claim.DeletionTimestamp = &metav1.Time{}
+			s.PVC.DeletionTimestamp = &metav1.Time{}
 		}
 	}
 }
 
 // withPVCName gives the PVC its standard name.
-func called(s observe.Server) observe.Server {
-	s.Claim.Name = "data-" + s.Name + "-0"
+func withPVCName(s observe.Server) observe.Server {
+	s.PVC.Name = "data-" + s.Name + "-0"
 	return s
 }
 
 // withSize sets the PVC's name and size.
-func of(size string) func(*observe.Server) {
+func withSize(size string) func(*observe.Server) {
 	return func(s *observe.Server) {
-		s.Claim.Name, s.Claim.Spec.Resources.Requests = "data-"+s.Name+"-0", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
+		s.PVC.Name, s.PVC.Spec.Resources.Requests = "data-"+s.Name+"-0", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 	}
 }
 
 // requesting100Gi sets the size in every PVC template.
-func asksFor100Gi(w World) World {
-	servers, _ := w.Servers.Get()
+func requesting100Gi(in Input) Input {
+	servers, _ := in.Servers.Get()
 	ask := func(set *appsv1.StatefulSet) {
 		if set != nil {
 			set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("100Gi")}
 		}
 	}
-	for _, wanted := range w.Rendered.Servers {
+	for _, wanted := range in.Rendered.Servers {
 		ask(wanted.StatefulSet)
 		ask(servers.Get(wanted.Name).StatefulSet)
 	}
-	return w
+	return in
 }
 
 func bare(s *observe.Server) { s.StatefulSet, s.ConfigMap = nil, nil }
@@ -105,140 +105,140 @@ func account(name string) map[string]string {
 }
 
 // withAccount sets the desired system account; "" means none.
-func under(name string, w World) World {
-	for _, server := range w.Rendered.Servers {
+func withAccount(name string, in Input) Input {
+	for _, server := range in.Rendered.Servers {
 		if name != "" {
 			server.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations = account(name)
 		}
 	}
-	servers, _ := w.Servers.Get()
+	servers, _ := in.Servers.Get()
 	for i := range servers {
 		if set := servers[i].StatefulSet; set != nil {
 			set.Spec.VolumeClaimTemplates[0].Annotations = account(name)
 		}
-		if servers[i].Claim != nil {
-			servers[i].Claim.Name, servers[i].Claim.Namespace = "data-"+servers[i].Name+"-0", "apps"
+		if servers[i].PVC != nil {
+			servers[i].PVC.Name, servers[i].PVC.Namespace = "data-"+servers[i].Name+"-0", "apps"
 		}
 	}
-	return w
+	return in
 }
 
 var standalone = map[string]string{v1beta1.AnnotationStandalone: "true"}
 
 func TestDecide(t *testing.T) {
-	world := func(n int, jetstream bool, servers ...observe.Server) World {
-		return World{Rendered: rendered(n), JetStream: jetstream, Servers: fact.Known(observe.Servers(servers))}
+	newInput := func(n int, jetstream bool, servers ...observe.Server) Input {
+		return Input{Rendered: rendered(n), JetStream: jetstream, Servers: fact.Known(observe.Servers(servers))}
 	}
-	hold := func(reason, message string) Plan { return Plan{Hold: &Hold{Reason: reason, Message: message}} }
+	blocker := func(reason, message string) Plan { return Plan{Blocker: &Blocker{Reason: reason, Message: message}} }
 	const (
 		wayOut = "To resize, create a second NatsCluster and migrate with a stream mirror or a backup and restore."
 		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on joining a cluster. Recreate this NatsCluster with spec.replicas 1. " + wayOut
 	)
 	cases := map[string]struct {
-		world World
+		world Input
 		want  Plan
 	}{
-		"all to be created":                {world(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
-		"nothing to do":                    {world(2, true, server(0), server(1)), Plan{}},
-		"one is missing, its PVC is there": {world(2, true, server(0), server(1, bare, claim(nil, false))), Plan{Create: []string{"demo-1"}}},
-		"interrupted creation": {World{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(observe.Servers{server(0), server(1)})},
+		"all to be created":                {newInput(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
+		"nothing to do":                    {newInput(2, true, server(0), server(1)), Plan{}},
+		"one is missing, its PVC is there": {newInput(2, true, server(0), server(1, bare, withPVC(nil, false))), Plan{Create: []string{"demo-1"}}},
+		"interrupted creation": {Input{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(observe.Servers{server(0), server(1)})},
 			Plan{Create: []string{"demo-1"}}},
-		"creation waits for a terminating PVC": {world(2, true, server(0), server(1, bare, claim(nil, true))),
+		"creation waits for a terminating PVC": {newInput(2, true, server(0), server(1, bare, withPVC(nil, true))),
 			Plan{Terminating: []string{"demo-1"}}},
-		"terminating PVC of an existing server": {world(1, false, server(0, config(`{}`), claim(nil, true))), Plan{}},
-		"a certificate is missing":              {World{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(observe.Servers{server(1, bare, claim(nil, true))})}, Plan{}},
-		"the servers are unknown":               {World{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")}, Plan{Unknown: "no list"}},
+		"terminating PVC of an existing server": {newInput(1, false, server(0, config(`{}`), withPVC(nil, true))), Plan{}},
+		"a certificate is missing":              {Input{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(observe.Servers{server(1, bare, withPVC(nil, true))})}, Plan{}},
+		"the servers are unknown":               {Input{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")}, Plan{Unknown: "no list"}},
 
-		"one server to three, by its configuration": {world(3, true, server(0, config(configStandalone))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
-		"one server to three, by its PVC alone":     {world(3, true, server(0, bare, claim(standalone, false))), hold(v1beta1.ReasonUnsupportedSpec, joins)},
-		"the PVC counts more than the configuration": {world(3, true, server(0, config(configStandalone), claim(nil, false))),
+		"one server to three, by its configuration": {newInput(3, true, server(0, config(configStandalone))), blocker(v1beta1.ReasonUnsupportedSpec, joins)},
+		"one server to three, by its PVC alone":     {newInput(3, true, server(0, bare, withPVC(standalone, false))), blocker(v1beta1.ReasonUnsupportedSpec, joins)},
+		"the PVC counts more than the configuration": {newInput(3, true, server(0, config(configStandalone), withPVC(nil, false))),
 			Plan{Create: []string{"demo-1", "demo-2"}}},
-		"three servers to one": {world(1, true, server(0), server(1), server(2)), hold(v1beta1.ReasonUnsupportedSpec,
+		"three servers to one": {newInput(1, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.replicas is 1, but demo-0 has data from a clustered server and cannot serve its streams alone. Recreate this NatsCluster with its previous size. "+wayOut)},
-		"one server stays one":           {world(1, true, server(0, config(configStandalone), claim(standalone, false))), Plan{}},
-		"one to three without JetStream": {world(3, false, server(0, config(`{}`))), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"JetStream on under a running server": {world(3, true, server(0, config(configNoStream))), hold(v1beta1.ReasonUnsupportedSpec,
+		"one server stays one":           {newInput(1, true, server(0, config(configStandalone), withPVC(standalone, false))), Plan{}},
+		"one to three without JetStream": {newInput(3, false, server(0, config(`{}`))), Plan{Create: []string{"demo-1", "demo-2"}}},
+		"JetStream on under a running server": {newInput(3, true, server(0, config(configNoStream))), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. Revert the change, or create a second NatsCluster and migrate the clients.")},
-		"JetStream off under a running server": {world(3, false, server(0)), hold(v1beta1.ReasonUnsupportedSpec,
+		"JetStream off under a running server": {newInput(3, false, server(0)), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. Revert the change, or create a second NatsCluster and migrate the clients.")},
-		"JetStream on over a configuration that no server runs": {world(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })), Plan{Create: []string{"demo-0"}}},
-		"a configuration that does not parse":                   {world(3, true, server(0, config(`{"jetstream":`))), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"standalone PVC of an unplanned server":                 {world(2, true, server(0), server(1), server(7, bare, claim(standalone, false))), Plan{}},
+		"JetStream on over a configuration that no server runs": {newInput(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })), Plan{Create: []string{"demo-0"}}},
+		"a configuration that does not parse":                   {newInput(3, true, server(0, config(`{"jetstream":`))), Plan{Create: []string{"demo-1", "demo-2"}}},
+		"standalone PVC of an unplanned server":                 {newInput(2, true, server(0), server(1), server(7, bare, withPVC(standalone, false))), Plan{}},
 
-		"fewer servers with JetStream": {world(2, true, server(0), server(1), server(2)), hold(v1beta1.ReasonScaleDownBlocked,
+		"fewer servers with JetStream": {newInput(2, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonScaleDownBlocked,
 			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
-		"surplus server that never started": {world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
-		"surplus server with a retained PVC": {world(2, true, server(0), server(1), server(2, claim(nil, false), func(s *observe.Server) {
+		"surplus server that never started": {newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
+		"surplus server with a retained PVC": {newInput(2, true, server(0), server(1), server(2, withPVC(nil, false), func(s *observe.Server) {
 			s.Pod, s.StatefulSet.CreationTimestamp = &corev1.Pod{}, metav1.Now()
-		})), hold(v1beta1.ReasonScaleDownBlocked,
+		})), blocker(v1beta1.ReasonScaleDownBlocked,
 			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
-		"surplus server that has run": {func() World {
-			w := world(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} }))
-			w.Ran = map[string]string{"demo-2": "2.15.3"}
-			return w
-		}(), hold(v1beta1.ReasonScaleDownBlocked,
+		"surplus server that has run": {func() Input {
+			in := newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} }))
+			in.LastVersion = map[string]string{"demo-2": "2.15.3"}
+			return in
+		}(), blocker(v1beta1.ReasonScaleDownBlocked,
 			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
-		"retained PVC of another StorageClass": {world(1, true, server(0, bare, claim(standalone, false), func(s *observe.Server) {
-			s.Claim.Name, s.Claim.Spec.StorageClassName = "data-demo-0-0", new("d2")
-		})), hold(v1beta1.ReasonReplacementBlocked, `Retained PVC data-demo-0-0 has StorageClass "d2", but spec.jetstream.volumeClaimTemplate requests "d1". `+
+		"retained PVC of another StorageClass": {newInput(1, true, server(0, bare, withPVC(standalone, false), func(s *observe.Server) {
+			s.PVC.Name, s.PVC.Spec.StorageClassName = "data-demo-0-0", new("d2")
+		})), blocker(v1beta1.ReasonReplacementBlocked, `Retained PVC data-demo-0-0 has StorageClass "d2", but spec.jetstream.volumeClaimTemplate requests "d1". `+
 			"Revert the template, or delete the PVC if its data is not needed.")},
-		"route Secret changed on a clustered server": {func() World {
-			w := world(3, false, server(0, config(`{"cluster":{}}`)))
-			w.Routes = "other"
-			return w
-		}(), hold(v1beta1.ReasonUnsupportedSpec, "spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
+		"route Secret changed on a clustered server": {func() Input {
+			in := newInput(3, false, server(0, config(`{"cluster":{}}`)))
+			in.Routes = "other"
+			return in
+		}(), blocker(v1beta1.ReasonUnsupportedSpec, "spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
 			"First set spec.replicas to 1 and wait until one server is left.")},
-		"route Secret changed on a standalone server": {func() World {
-			w := world(3, false, server(0, config(`{}`)))
-			w.Routes = "other"
-			return w
+		"route Secret changed on a standalone server": {func() Input {
+			in := newInput(3, false, server(0, config(`{}`)))
+			in.Routes = "other"
+			return in
 		}(), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"surplus PVCs": {world(2, true, server(0, bare, claim(nil, false)), server(1, bare, claim(nil, false)), called(server(2, bare, claim(nil, false))), called(server(4, bare, claim(nil, false)))),
-			hold(v1beta1.ReasonScaleDownBlocked, "spec.replicas is 2, but retained PVCs of additional servers (data-demo-2-0, data-demo-4-0) may have the only replica of a stream. "+
+		"surplus PVCs": {newInput(2, true, server(0, bare, withPVC(nil, false)), server(1, bare, withPVC(nil, false)), withPVCName(server(2, bare, withPVC(nil, false))), withPVCName(server(4, bare, withPVC(nil, false)))),
+			blocker(v1beta1.ReasonScaleDownBlocked, "spec.replicas is 2, but retained PVCs of additional servers (data-demo-2-0, data-demo-4-0) may have the only replica of a stream. "+
 				"Set spec.replicas to 5, or delete these PVCs if their data is not needed.")},
-		"surplus PVCs with ephemeral storage": {func() World {
-			w := world(2, true, called(server(2, bare, claim(nil, false))))
-			for _, wanted := range w.Rendered.Servers {
+		"surplus PVCs with ephemeral storage": {func() Input {
+			in := newInput(2, true, withPVCName(server(2, bare, withPVC(nil, false))))
+			for _, wanted := range in.Rendered.Servers {
 				wanted.StatefulSet.Spec.VolumeClaimTemplates = nil
 			}
-			return w
+			return in
 		}(), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"terminating surplus PVCs":              {world(2, true, server(2, bare, claim(nil, true))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"surplus PVCs next to existing servers": {world(2, true, server(0), server(1), server(2, bare, claim(nil, false))), Plan{}},
-		"the system account is that of the PVC": {under("A", world(2, true, server(0, bare, claim(account("A"), false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"no account, no mark":                   {under("", world(2, true, server(0, bare, claim(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"the PVC was written under another account": {under("A", world(2, true, server(0, bare, claim(account("B"), false)))), hold(v1beta1.ReasonUnsupportedSpec,
+		"terminating surplus PVCs":              {newInput(2, true, server(2, bare, withPVC(nil, true))), Plan{Create: []string{"demo-0", "demo-1"}}},
+		"surplus PVCs next to existing servers": {newInput(2, true, server(0), server(1), server(2, bare, withPVC(nil, false))), Plan{}},
+		"the system account is that of the PVC": {withAccount("A", newInput(2, true, server(0, bare, withPVC(account("A"), false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
+		"no account, no mark":                   {withAccount("", newInput(2, true, server(0, bare, withPVC(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
+		"the PVC was written under another account": {withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), false)))), blocker(v1beta1.ReasonUnsupportedSpec,
 			"Retained PVC data-demo-0-0 was written under system account B, and a different account would delete every stream. "+
 				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.")},
-		"the PVC was written under an account, and there is none": {under("", world(2, true, server(0, bare, claim(account("B"), false)))), hold(v1beta1.ReasonUnsupportedSpec,
+		"the PVC was written under an account, and there is none": {withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))), blocker(v1beta1.ReasonUnsupportedSpec,
 			"Retained PVC data-demo-0-0 was written under system account B, and a different account would delete every stream. "+
 				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.")},
-		"PVC without an account annotation": {under("A", world(2, true, server(0, bare, claim(nil, false)))), hold(v1beta1.ReasonUnsupportedSpec,
+		"PVC without an account annotation": {withAccount("A", newInput(2, true, server(0, bare, withPVC(nil, false)))), blocker(v1beta1.ReasonUnsupportedSpec,
 			"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account would delete every stream. "+
 				"If the account is correct, mark each PVC: kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A. "+
 				"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed.")},
-		"terminating PVC of another account":         {under("A", world(2, true, server(0, bare, claim(account("B"), true)))), Plan{Create: []string{"demo-1"}, Terminating: []string{"demo-0"}}},
-		"account is not checked while servers exist": {under("A", world(2, true, server(0), server(1, bare, claim(account("B"), false)))), Plan{Create: []string{"demo-1"}}},
-		"a server alone has no meta group":           {under("A", world(1, true, server(0, bare, claim(standalone, false)))), Plan{Create: []string{"demo-0"}}},
+		"terminating PVC of another account":         {withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), true)))), Plan{Create: []string{"demo-1"}, Terminating: []string{"demo-0"}}},
+		"account is not checked while servers exist": {withAccount("A", newInput(2, true, server(0), server(1, bare, withPVC(account("B"), false)))), Plan{Create: []string{"demo-1"}}},
+		"a server alone has no meta group":           {withAccount("A", newInput(1, true, server(0, bare, withPVC(standalone, false)))), Plan{Create: []string{"demo-0"}}},
 
-		"fewer servers without JetStream": {world(2, false, server(0, config(`{}`)), server(1, config(`{}`)), server(2, config(`{}`))), Plan{}},
+		"fewer servers without JetStream": {newInput(2, false, server(0, config(`{}`)), server(1, config(`{}`)), server(2, config(`{}`))), Plan{}},
 
-		"one retained PVC is too small": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("10Gi")))), hold(v1beta1.ReasonReplacementBlocked,
+		"one retained PVC is too small": {requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("10Gi")))), blocker(v1beta1.ReasonReplacementBlocked,
 			"Retained PVC data-demo-1-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
 				"(spec.resources.requests.storage) if its StorageClass allows it, or delete the PVC if other servers have replicas of all its data.")},
-		"all retained PVCs are too small": {asksFor100Gi(world(1, true, server(0, bare, claim(standalone, false), of("10Gi")))), hold(v1beta1.ReasonReplacementBlocked,
+		"all retained PVCs are too small": {requesting100Gi(newInput(1, true, server(0, bare, withPVC(standalone, false), withSize("10Gi")))), blocker(v1beta1.ReasonReplacementBlocked,
 			"Retained PVC data-demo-0-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
 				"(spec.resources.requests.storage) if its StorageClass allows it, or request its current size in the template.")},
-		"undersized PVC is terminating": {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, true), of("10Gi")))), Plan{Terminating: []string{"demo-1"}}},
-		"retained PVC is large enough":  {asksFor100Gi(world(2, true, server(0), server(1, bare, claim(nil, false), of("0.1Ti")))), Plan{Create: []string{"demo-1"}}},
-		"another PVC template": {world(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })), hold(v1beta1.ReasonReplacementBlocked,
+		"undersized PVC is terminating": {requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, true), withSize("10Gi")))), Plan{Terminating: []string{"demo-1"}}},
+		"retained PVC is large enough":  {requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("0.1Ti")))), Plan{Create: []string{"demo-1"}}},
+		"another PVC template": {newInput(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })), blocker(v1beta1.ReasonReplacementBlocked,
 			"spec.jetstream.volumeClaimTemplate differs from the template of demo-1. Replacing volumes requires moving stream replicas, which this version does not support. Revert the template.")},
-		"another PVC template before anything has run": {world(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
-			server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), hold(v1beta1.ReasonReplacementBlocked,
+		"another PVC template before anything has run": {newInput(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
+			server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), blocker(v1beta1.ReasonReplacementBlocked,
 			"spec.jetstream.volumeClaimTemplate differs from the template of demo-0, demo-1, where no server has run yet. Delete the NatsCluster and those PVCs, then recreate it.")},
-		"five servers are all named": {world(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)), hold(v1beta1.ReasonScaleDownBlocked,
+		"five servers are all named": {newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)), blocker(v1beta1.ReasonScaleDownBlocked,
 			"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 7.")},
-		"many servers are counted": {world(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)), hold(v1beta1.ReasonScaleDownBlocked,
+		"many servers are counted": {newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)), blocker(v1beta1.ReasonScaleDownBlocked,
 			"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 8.")},
 	}
 	for name, tc := range cases {
@@ -269,28 +269,28 @@ func TestVersions(t *testing.T) {
 		"unparsable tag to a version":        {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, blocked: "demo-1 runs edge"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1), server(2)})}
-			servers, _ := w.Servers.Get()
+			in := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1), server(2)})}
+			servers, _ := in.Servers.Get()
 			for i, version := range tc.runs {
-				at(version, servers[i].StatefulSet)
-				at(tc.wanted, w.Rendered.Servers[i].StatefulSet)
+				setVersion(version, servers[i].StatefulSet)
+				setVersion(tc.wanted, in.Rendered.Servers[i].StatefulSet)
 			}
-			at("2.9.0", servers[2].StatefulSet) // a surplus server is ignored
-			w.JetStream = false                 // so that the scale-down is allowed
+			setVersion("2.9.0", servers[2].StatefulSet) // a surplus server is ignored
+			in.JetStream = false                        // so that the scale-down is allowed
 			servers[0].ConfigMap, servers[1].ConfigMap, servers[2].ConfigMap = nil, nil, nil
-			hold := Decide(w).Hold
+			blocker := Decide(in).Blocker
 			switch {
-			case tc.blocked == "" && hold != nil:
-				t.Errorf("blocked: %+v", hold)
-			case tc.blocked != "" && (hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(hold.Message, tc.blocked)):
-				t.Errorf("%+v, want %s: %s", hold, v1beta1.ReasonUnsupportedSpec, tc.blocked)
+			case tc.blocked == "" && blocker != nil:
+				t.Errorf("blocked: %+v", blocker)
+			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(blocker.Message, tc.blocked)):
+				t.Errorf("%+v, want %s: %s", blocker, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
 	}
 }
 
 // A template that never started does not show which version wrote the data.
-func TestVersionsOfStores(t *testing.T) {
+func TestVersionSkewUsesLastRunVersion(t *testing.T) {
 	for name, tc := range map[string]struct {
 		template, ran string
 		given         []string
@@ -317,25 +317,25 @@ func TestVersionsOfStores(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			one := server(0, config(`{}`))
-			if at(tc.template, one.StatefulSet); tc.template == "" {
+			if setVersion(tc.template, one.StatefulSet); tc.template == "" {
 				one.StatefulSet = nil
 			}
-			w := World{Rendered: rendered(1), Servers: fact.Known(observe.Servers{one}), Given: tc.given,
-				Ran: map[string]string{"demo-0": tc.ran}, Proved: map[string]bool{"demo-0": tc.proved}}
-			at(tc.wanted, w.Rendered.Servers[0].StatefulSet)
-			hold := Decide(w).Hold
+			in := Input{Rendered: rendered(1), Servers: fact.Known(observe.Servers{one}), RolloutMinors: tc.given,
+				LastVersion: map[string]string{"demo-0": tc.ran}, VersionConfirmed: map[string]bool{"demo-0": tc.proved}}
+			setVersion(tc.wanted, in.Rendered.Servers[0].StatefulSet)
+			blocker := Decide(in).Blocker
 			switch {
-			case tc.blocked == "" && hold != nil:
-				t.Errorf("blocked: %+v", hold)
-			case tc.blocked != "" && (hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(hold.Message, tc.blocked)):
-				t.Errorf("%+v, want %s: %s", hold, v1beta1.ReasonUnsupportedSpec, tc.blocked)
+			case tc.blocked == "" && blocker != nil:
+				t.Errorf("blocked: %+v", blocker)
+			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(blocker.Message, tc.blocked)):
+				t.Errorf("%+v, want %s: %s", blocker, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
 	}
 }
 
 // PVC templates are compared semantically.
-func TestClaimTemplates(t *testing.T) {
+func TestPVCTemplates(t *testing.T) {
 	mode := corev1.PersistentVolumeBlock
 	for name, tc := range map[string]struct {
 		change func(*corev1.PersistentVolumeClaim)
@@ -358,38 +358,38 @@ func TestClaimTemplates(t *testing.T) {
 		"another annotation": {func(c *corev1.PersistentVolumeClaim) { c.Annotations = map[string]string{"a": "b"} }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1)})}
-			servers, _ := w.Servers.Get()
+			in := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1)})}
+			servers, _ := in.Servers.Get()
 			for _, set := range []*appsv1.StatefulSet{
-				servers[0].StatefulSet, servers[1].StatefulSet, w.Rendered.Servers[0].StatefulSet, w.Rendered.Servers[1].StatefulSet,
+				servers[0].StatefulSet, servers[1].StatefulSet, in.Rendered.Servers[0].StatefulSet, in.Rendered.Servers[1].StatefulSet,
 			} {
 				set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
 			}
 			tc.change(&servers[0].StatefulSet.Spec.VolumeClaimTemplates[0])
-			hold := Decide(w).Hold
-			if same := hold == nil; same != tc.same || hold != nil && hold.Reason != v1beta1.ReasonReplacementBlocked {
-				t.Errorf("hold %+v; want the same: %t", hold, tc.same)
+			blocker := Decide(in).Blocker
+			if same := blocker == nil; same != tc.same || blocker != nil && blocker.Reason != v1beta1.ReasonReplacementBlocked {
+				t.Errorf("hold %+v; want the same: %t", blocker, tc.same)
 			}
 		})
 	}
 }
 
 // An edited ConfigMap is not trusted, and an orphaned Pod gets no StatefulSet that would restart it.
-func TestWhatPeopleDoToServers(t *testing.T) {
-	edited := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))})}
-	if hold := Decide(edited).Hold; hold == nil || hold.Reason != v1beta1.ReasonUnsupportedSpec {
-		t.Errorf("a configuration of ours without JetStream: %+v", hold)
+func TestManualChangesToServers(t *testing.T) {
+	edited := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))})}
+	if blocker := Decide(edited).Blocker; blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec {
+		t.Errorf("a configuration of ours without JetStream: %+v", blocker)
 	}
 	edited.Edited = map[string]bool{"demo-1": true}
-	if hold := Decide(edited).Hold; hold != nil {
-		t.Errorf("an edited one without JetStream: %+v", hold)
+	if blocker := Decide(edited).Blocker; blocker != nil {
+		t.Errorf("an edited one without JetStream: %+v", blocker)
 	}
 
 	orphan := func(s *observe.Server) {
 		s.StatefulSet = nil
 		s.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationConfigRevision: "old"}}}
 	}
-	lost := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0, orphan), server(1, orphan)})}
+	lost := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0, orphan), server(1, orphan)})}
 	lost.Rendered.Revision = "new"
 	if plan := Decide(lost); len(plan.Create) != 0 {
 		t.Errorf("over Pods of another revision it creates %v", plan.Create)
@@ -399,14 +399,14 @@ func TestWhatPeopleDoToServers(t *testing.T) {
 		t.Errorf("over Pods of the revision it creates %v", plan.Create)
 	}
 
-	shrunk := World{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)})}
-	if hold := Decide(shrunk).Hold; hold == nil || !strings.Contains(hold.Message, "Set spec.replicas to 3") {
-		t.Errorf("two are wanted, and demo-0 and demo-2 exist: %+v", hold)
+	shrunk := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)})}
+	if blocker := Decide(shrunk).Blocker; blocker == nil || !strings.Contains(blocker.Message, "Set spec.replicas to 3") {
+		t.Errorf("two are wanted, and demo-0 and demo-2 exist: %+v", blocker)
 	}
 }
 
 // A StatefulSet that predates the system account annotation keeps its PVC template.
-func TestAsMade(t *testing.T) {
+func TestPreservePVCTemplates(t *testing.T) {
 	marked := func(name string) *appsv1.StatefulSet {
 		made := set("d1")
 		if name != "" {
@@ -418,7 +418,7 @@ func TestAsMade(t *testing.T) {
 	for i := range 4 {
 		out.Servers = append(out.Servers, render.Server{Name: render.ServerName("demo", i), StatefulSet: marked("A")})
 	}
-	AsMade(out, observe.Servers{{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")}, {Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}}})
+	PreservePVCTemplates(out, observe.Servers{{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")}, {Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}}})
 	for i, want := range []string{"", "A", "A", "A"} {
 		if got := out.Servers[i].StatefulSet.Spec.VolumeClaimTemplates[0].Annotations; got[v1beta1.AnnotationSystemAccount] != want || got["note"] != "kept" {
 			t.Errorf("demo-%d: %v, want %q", i, got, want)

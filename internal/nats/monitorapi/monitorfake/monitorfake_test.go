@@ -25,7 +25,7 @@ func cluster(size, replicas, accounts int) (c monitorfake.Cluster, targets []set
 	return c, targets
 }
 
-func TestClustersAreAtRest(t *testing.T) {
+func TestClustersAreSettled(t *testing.T) {
 	for name, tc := range map[string]struct{ size, replicas, accounts, groups, pages int }{
 		"standalone":              {size: 1, replicas: 1, accounts: 2, groups: 2 * 2, pages: 1},
 		"three, replicas on all":  {size: 3, replicas: 3, accounts: 2, groups: 1 + 2*2, pages: 1},

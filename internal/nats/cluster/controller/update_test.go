@@ -14,12 +14,12 @@ import (
 )
 
 // An observation is valid only while the observed Pods still exist.
-func TestPodsAreStillThere(t *testing.T) {
+func TestConfirmPodsDetectsReplacement(t *testing.T) {
 	pod := func(uid types.UID) *corev1.Pod {
 		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-0-0", UID: uid, Labels: map[string]string{v1beta1.LabelCluster: "demo"}}}
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo"}}
-	asked := observe.Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
+	observed := observe.Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
 	for name, c := range map[string]struct {
 		now   []client.Object
 		known bool
@@ -29,8 +29,8 @@ func TestPodsAreStillThere(t *testing.T) {
 		"deleted Pod":    {nil, false},
 		"additional Pod": {[]client.Object{pod("a"), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-1-0", Labels: pod("").Labels}}}, true},
 	} {
-		p := newPass(&Reconciler{Live: fake.NewClientBuilder().WithObjects(c.now...).Build()}, cluster)
-		if now, known := p.stillThere(t.Context(), asked).Get(); known != c.known || known && now.Get("demo-0").Pod == nil {
+		rc := newReconciliation(&Reconciler{Live: fake.NewClientBuilder().WithObjects(c.now...).Build()}, cluster)
+		if now, known := rc.confirmPods(t.Context(), observed).Get(); known != c.known || known && now.Get("demo-0").Pod == nil {
 			t.Errorf("%s: %v, known: %t", name, now, known)
 		}
 	}

@@ -1,3 +1,5 @@
+// Package status builds a NatsCluster's status from the results of a reconcile. It does no I/O. Messages contain no
+// elapsed times, so an unchanged state causes no status write.
 package status
 
 import (
@@ -8,12 +10,46 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
+
+// Report collects the results of one reconcile.
+type Report struct {
+	// Cluster is the NatsCluster with its previous status.
+	Cluster *v1beta1.NatsCluster
+	// Blocker explains why no objects may be written, or is nil.
+	Blocker *workload.Blocker
+	// Failure describes a failed write, if any.
+	Failure kitstatus.Failure
+	// Deletion explains why deletion is blocked, if it is.
+	Deletion deletion.Plan
+	// Waiting lists the certificates that are not ready.
+	Waiting []certificates.Wait
+	// Rendered holds the desired objects, or nil if they were not rendered.
+	Rendered *render.Output
+	// Servers holds the Kubernetes objects of each server.
+	Servers fact.Fact[observe.Servers]
+	// Workload lists the servers to create.
+	Workload workload.Plan
+	// Settled is the cluster's Raft health.
+	Settled settled.Verdict
+	// Reload lists the update that each server needs.
+	Reload reload.Plan
+	// Rollout is the rollout plan. It is nil if the reconcile stopped earlier, which preserves status.rollout.
+	Rollout *rollout.Plan
+	// RestartReason is the reason for the next restart, or "".
+	RestartReason string
+}
 
 // Build returns the new status. now is used for transition times and for how long a gate has been closed.
 func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
@@ -29,7 +65,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
 	}
-	if r.Rendered != nil && r.Hold == nil {
+	if r.Rendered != nil && r.Blocker == nil {
 		next.Endpoints = r.Rendered.Endpoints
 		if len(r.Waiting) == 0 { // the revision depends on the certificates
 			next.Config = configStatus(r)
@@ -118,7 +154,7 @@ func configStatus(r Report) v1beta1.ConfigStatus {
 func appliedBy(r Report) v1beta1.ApplyMethod {
 	servers, _ := r.Servers.Get()
 	for _, server := range servers.Existing() {
-		if reload.Given(server, r.Rendered.Revision) {
+		if reload.Requested(server, r.Rendered.Revision) {
 			return v1beta1.ApplyReload
 		}
 	}

@@ -33,20 +33,20 @@ func TestServersThatFail(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from := l.mark()
-	leader := l.failAtRest(from)
-	l.failInARollout(from, leader)
+	leader := l.failInSteadyState(from)
+	l.failDuringRollout(from, leader)
 }
 
 // failInSteadyState kills and then freezes demo-1, checks that no server is restarted, and returns the meta leader.
-func (l *lab) failAtRest(from mark) (leader string) {
+func (l *lab) failInSteadyState(from mark) (leader string) {
 	l.Helper()
 	before := l.processes()
 	l.kubelet.Kill("demo-1-0")
 	l.Eventually(func() int { return l.processes()["demo-1"] }).ShouldNot(gomega.Or(gomega.Equal(before["demo-1"]), gomega.BeZero()))
 	before = l.processes()
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 
 	thaw := l.kubelet.Freeze("demo-1-0")
 	l.until("demo", "one short", func(cluster *v1beta1.NatsCluster) bool {
@@ -56,7 +56,7 @@ func (l *lab) failAtRest(from mark) (leader string) {
 			condition(cluster, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonUpToDate
 	})
 	thaw()
-	leader = l.untilAtRest("demo").Status.JetStream.MetaLeader
+	leader = l.untilSteady("demo").Status.JetStream.MetaLeader
 	if stops := l.stops(from); len(stops) > 0 || !cmp.Equal(before, l.processes()) {
 		l.Errorf("%v were stopped, %v ran, now %v", stops, before, l.processes())
 	}
@@ -64,27 +64,27 @@ func (l *lab) failAtRest(from mark) (leader string) {
 }
 
 // failDuringRollout freezes one follower while the other restarts.
-func (l *lab) failInARollout(from mark, leader string) {
+func (l *lab) failDuringRollout(from mark, leader string) {
 	l.Helper()
 	followers := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(server string) bool { return server == leader })
 	l.change("demo", moreMemory)
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.Equal(followers[:1]))
 	thaw := l.kubelet.Freeze(followers[1] + "-0")
 	l.Eventually(func() bool { return l.readySince(from, followers[0]) }).Should(gomega.BeTrue(), "%s is back", followers[0])
-	held := l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
+	blocked := l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		return c.Reason == v1beta1.ReasonRollingRestart && strings.Contains(c.Message, "waiting for Settled: "+followers[1]+" does not answer") &&
 			*cluster.Status.ReadyReplicas == 2
 	})
-	if gate := held.Status.Rollout.Gate; gate == nil || gate.WaitingFor != v1beta1.GateSettled || gate.Since.IsZero() {
-		l.Errorf("%+v", held.Status.Rollout)
+	if gate := blocked.Status.Rollout.Gate; gate == nil || gate.WaitingFor != v1beta1.GateSettled || gate.Since.IsZero() {
+		l.Errorf("%+v", blocked.Status.Rollout)
 	}
 	if diff := cmp.Diff(followers[:1], l.stops(from)); diff != "" {
 		l.Errorf("stopped while %s is frozen: %s", followers[1], diff)
 	}
 	thaw()
-	cluster := l.untilAtRest("demo")
-	if diff := cmp.Diff(l.chosen(cluster.Generation), l.stops(from)); diff != "" || len(l.stops(from)) != 3 {
+	cluster := l.untilSteady("demo")
+	if diff := cmp.Diff(l.journalOrder(cluster.Generation), l.stops(from)); diff != "" || len(l.stops(from)) != 3 {
 		l.Errorf("%v were stopped: %s", l.stops(from), diff)
 	}
 }
@@ -104,19 +104,19 @@ func (l *lab) readySince(m mark, server string) bool {
 }
 
 // A server with an emptied volume recovers its data from its peers.
-func TestADiskIsLost(t *testing.T) {
+func TestLostDiskIsResynced(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.untilMeshed("demo-0", "demo-1", "demo-2")
 	fill(t, l.clientURL("demo-0", "demo-1", "demo-2"), 3)
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.kubelet.EmptyClaim("data-demo-1-0")
 	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "demo-1-0"}})).To(gomega.Succeed())
 	l.Eventually(func() metav1.ConditionStatus { return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status }).ShouldNot(gomega.Equal(metav1.ConditionTrue))
-	l.untilAtRest("demo")
-	kept(t, l.clientURL("demo-1"))
+	l.untilSteady("demo")
+	checkMessages(t, l.clientURL("demo-1"))
 }
 
 // Two controllers that both act as leader still restart one server at a time.
@@ -125,13 +125,13 @@ func TestTwoControllers(t *testing.T) {
 	l := start(t)
 	l.startController(controllerOptions{})
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	from, before := l.mark(), l.processes()
 	l.change("demo", moreMemory)
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.allNew(before)
-	if diff := cmp.Diff(l.chosen(cluster.Generation), l.stops(from)); diff != "" || len(l.stops(from)) != 3 {
+	l.checkAllRestarted(before)
+	if diff := cmp.Diff(l.journalOrder(cluster.Generation), l.stops(from)); diff != "" || len(l.stops(from)) != 3 {
 		t.Errorf("the journal and the servers differ:\n%s", diff)
 	}
 	for _, version := range l.versions.of("demo") {
@@ -146,16 +146,16 @@ func TestEdits(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	l.create(withJetStream("demo", 3))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	user := client.FieldOwner("kubectl-edit")
 
 	service := get(l, "demo", &corev1.Service{})
-	whole := *service.Spec.DeepCopy()
+	original := *service.Spec.DeepCopy()
 	service.Spec.Ports[0].TargetPort, service.Spec.Selector["app"] = intstr.FromInt32(80), "other"
 	if err := l.client.Update(t.Context(), service, user); err != nil {
 		t.Fatal(err)
 	}
-	l.Eventually(func() corev1.ServiceSpec { return get(l, "demo", &corev1.Service{}).Spec }).Should(gomega.Equal(whole))
+	l.Eventually(func() corev1.ServiceSpec { return get(l, "demo", &corev1.Service{}).Spec }).Should(gomega.Equal(original))
 
 	from := l.mark()
 	set := get(l, "demo-0", &appsv1.StatefulSet{})
@@ -165,7 +165,7 @@ func TestEdits(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Eventually(func() string { return get(l, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image }).Should(gomega.Equal("nats:" + version))
-	l.untilAtRest("demo")
+	l.untilSteady("demo")
 	l.oneAtATime(from)
 	for _, server := range l.stops(from) {
 		if server != "demo-0" {
@@ -181,9 +181,9 @@ func TestEdits(t *testing.T) {
 		cluster.Status = v1beta1.NatsClusterStatus{}
 		return l.client.Status().Update(t.Context(), cluster, user) // retried on conflict
 	}).Should(gomega.Succeed())
-	cluster := l.untilAtRest("demo")
+	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
-	l.allNew(running)
+	l.checkAllRestarted(running)
 	if stops := l.stops(from); len(stops) != 3 {
 		t.Errorf("%v were stopped", stops)
 	}

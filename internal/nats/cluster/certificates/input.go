@@ -15,7 +15,7 @@ import (
 )
 
 // Input is the observed state that Decide uses.
-type World struct {
+type Input struct {
 	// Cluster and UID identify the NatsCluster. UID is compared with the Secrets' owner references.
 	Cluster string
 	UID     types.UID
@@ -24,7 +24,7 @@ type World struct {
 	// Client and Routes are the Secrets that the spec references, or nil if unset.
 	Client, Routes *Reference
 	// SelfSigned is nil unless the controller manages the route certificate.
-	Own *Own
+	SelfSigned *SelfSigned
 	// RouteHosts are the host names that the Routes certificate must cover.
 	RouteHosts []string
 	// RouteDomain is the parent domain of the route host names.
@@ -38,7 +38,7 @@ type Reference struct {
 }
 
 // SelfSigned is the observed state of the controller-managed route certificate.
-type Own struct {
+type SelfSigned struct {
 	// CA is the Secret with the CA key, and TLS is the Secret that the servers mount.
 	CA, TLS Reference
 	// Edited is true if another field manager wrote the certificate in TLS.
@@ -50,35 +50,35 @@ type Own struct {
 func caSecretName(cluster string) string { return cluster + "-routes-ca" }
 
 // readInput reads the Secrets from the API server and the servers from the cache.
-func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) World {
+func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) Input {
 	read := func(name string) Reference {
 		return Reference{Name: name, Secret: fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})}
 	}
 	spec := cluster.Spec
-	w := World{
+	in := Input{
 		Cluster:     cluster.Name,
 		UID:         cluster.UID,
 		Replicas:    int(spec.Replicas),
 		RouteDomain: render.RouteDomain(cluster),
 	}
 	if spec.TLS != nil {
-		w.Client = new(read(spec.TLS.SecretRef.Name))
+		in.Client = new(read(spec.TLS.SecretRef.Name))
 	}
 	routes := spec.Routes.TLS
 	if spec.Replicas < 2 || !ptr.Deref(routes.Enabled, true) {
-		return w // one server has no routes
+		return in // one server has no routes
 	}
 	if name := routes.SecretRef.Name; name != "" {
-		w.Routes = new(read(name))
+		in.Routes = new(read(name))
 		for ordinal := range int(spec.Replicas) {
-			w.RouteHosts = append(w.RouteHosts, render.RouteHost(cluster, ordinal))
+			in.RouteHosts = append(in.RouteHosts, render.RouteHost(cluster, ordinal))
 		}
-		return w
+		return in
 	}
-	w.Own = &Own{
+	in.SelfSigned = &SelfSigned{
 		CA:      read(caSecretName(cluster.Name)),
 		TLS:     read(render.RoutesSecretName(cluster.Name)),
 		Servers: observe.Read(ctx, cached, cluster),
 	}
-	return w
+	return in
 }

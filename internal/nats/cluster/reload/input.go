@@ -8,7 +8,7 @@ import (
 )
 
 // Input is the observed state that Decide uses.
-type World struct {
+type Input struct {
 	// Rendered holds the desired objects.
 	Rendered render.Output
 	// Servers holds the Kubernetes objects of each server.
@@ -84,10 +84,10 @@ func (p Plan) Pending() []string {
 }
 
 // Requested reports whether the server's ConfigMap marks revision as applied by reload.
-func Given(server observe.Server, revision string) bool {
+func Requested(server observe.Server, revision string) bool {
 	if server.ConfigMap == nil {
 		return false
 	}
-	has := given(server)
+	has := applyStateOf(server)
 	return has.apply == v1beta1.ApplyReload && has.revision == revision
 }

@@ -17,14 +17,14 @@ import (
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // validInput returns a valid, permitted trust.
-func whole(operator *testjwt.Operator) World {
+func validInput(operator *testjwt.Operator) Input {
 	trust := &natsv1beta1.NatsOperatorTrust{Spec: natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT}}
-	w := World{
+	in := Input{
 		Name: "apps/main", Version: "2.15.3", Refusal: fact.Known(""), Trust: fact.Known(trust),
 		Running: map[string]string{"demo-0": operator.System.Key, "demo-1": operator.System.Key},
 	}
-	w.decode(trust)
-	return w
+	in.decode(trust)
+	return in
 }
 
 func TestDecide(t *testing.T) {
@@ -33,22 +33,22 @@ func TestDecide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	operatorClaims := func(change func(*jwt.OperatorClaims)) func(*World) {
-		return func(w *World) { change(w.Operator.Claims) }
+	operatorClaims := func(change func(*jwt.OperatorClaims)) func(*Input) {
+		return func(in *Input) { change(in.Operator.Claims) }
 	}
-	accountClaims := func(change func(*jwt.AccountClaims)) func(*World) {
-		return func(w *World) { change(w.SystemAccount.Claims) }
+	accountClaims := func(change func(*jwt.AccountClaims)) func(*Input) {
+		return func(in *Input) { change(in.SystemAccount.Claims) }
 	}
-	ofTrust := func(spec natsv1beta1.NatsOperatorTrustSpec, status natsv1beta1.NatsOperatorTrustStatus) func(*World) {
-		return func(w *World) {
+	ofTrust := func(spec natsv1beta1.NatsOperatorTrustSpec, status natsv1beta1.NatsOperatorTrustStatus) func(*Input) {
+		return func(in *Input) {
 			trust := &natsv1beta1.NatsOperatorTrust{Spec: spec, Status: status}
-			w.Trust, w.Operator, w.SystemAccount = fact.Known(trust), Claims[jwt.OperatorClaims]{}, Claims[jwt.AccountClaims]{}
-			w.decode(trust)
+			in.Trust, in.Operator, in.SystemAccount = fact.Known(trust), Claims[jwt.OperatorClaims]{}, Claims[jwt.AccountClaims]{}
+			in.decode(trust)
 		}
 	}
 	reference := natsv1beta1.NatsOperatorTrustSpec{OperatorRef: natsv1beta1.ObjectReference{Name: "main"}}
 	for name, tc := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		// reason and says are empty where the trust can be used.
 		reason, wantText string
 	}{
@@ -64,12 +64,12 @@ func TestDecide(t *testing.T) {
 			natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT},
 			natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: other.JWT, SystemAccountJWT: other.System.JWT})},
 
-		"not admitted": {change: func(w *World) { w.Refusal = fact.Known("no grant") }, reason: v1beta1.ReasonNoGrant, wantText: "no grant"},
-		"grants unreadable": {change: func(w *World) { w.Refusal = fact.Unknown[string]("no list") },
+		"not admitted": {change: func(in *Input) { in.Refusal = fact.Known("no grant") }, reason: v1beta1.ReasonNoGrant, wantText: "no grant"},
+		"grants unreadable": {change: func(in *Input) { in.Refusal = fact.Unknown[string]("no list") },
 			reason: v1beta1.ReasonTrustNotReady, wantText: "no list"},
-		"not found": {change: func(w *World) { w.Trust = fact.Known[*natsv1beta1.NatsOperatorTrust](nil) },
+		"not found": {change: func(in *Input) { in.Trust = fact.Known[*natsv1beta1.NatsOperatorTrust](nil) },
 			reason: v1beta1.ReasonTrustNotFound, wantText: "apps/main does not exist"},
-		"trust unreadable": {change: func(w *World) { w.Trust = fact.Unknown[*natsv1beta1.NatsOperatorTrust]("no answer") },
+		"trust unreadable": {change: func(in *Input) { in.Trust = fact.Unknown[*natsv1beta1.NatsOperatorTrust]("no answer") },
 			reason: v1beta1.ReasonTrustNotReady, wantText: "no answer"},
 
 		"no operator JWT": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: "x", SystemAccountJWT: operator.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
@@ -85,9 +85,9 @@ func TestDecide(t *testing.T) {
 		"an operator that names no system account": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.SystemAccount = "" })},
 		"an operator that another signed": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Issuer = other.Key }),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT is not signed by the operator"},
-		"an operator that a signing key signed": {change: func(w *World) {
+		"an operator that a signing key signed": {change: func(in *Input) {
 			key, _ := signer.PublicKey()
-			w.Operator.Claims.SigningKeys, w.Operator.Claims.Issuer, w.SystemAccount.Claims.Issuer = jwt.StringList{key}, key, key
+			in.Operator.Claims.SigningKeys, in.Operator.Claims.Issuer, in.SystemAccount.Claims.Issuer = jwt.StringList{key}, key, key
 		}},
 		"strict signing keys, account signed by the identity key": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.StrictSigningKeyUsage = true }),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "requires signing keys"},
@@ -105,16 +105,16 @@ func TestDecide(t *testing.T) {
 		"invalid minimum version": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "new" }),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "requires nats-server new or newer"},
 
-		"servers with another system account": {change: func(w *World) { w.Running = map[string]string{"demo-1": "AOTHER", "demo-0": operator.System.Key} },
+		"servers with another system account": {change: func(in *Input) { in.Running = map[string]string{"demo-1": "AOTHER", "demo-0": operator.System.Key} },
 			reason: v1beta1.ReasonUnsupportedSpec, wantText: "has a different system account than demo-1, "},
-		"no servers yet": {change: func(w *World) { w.Running = nil }},
+		"no servers yet": {change: func(in *Input) { in.Running = nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := whole(operator)
+			in := validInput(operator)
 			if tc.change != nil {
-				tc.change(&w)
+				tc.change(&in)
 			}
-			plan := Decide(w, now)
+			plan := Decide(in, now)
 			if plan.Reason != tc.reason || !strings.Contains(plan.Message, tc.wantText) {
 				t.Errorf("%s: %q; want %s: %q", plan.Reason, plan.Message, tc.reason, tc.wantText)
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-func TestSettledApart(t *testing.T) {
+func TestSettledExcept(t *testing.T) {
 	behind := func(servers ...string) []Unsettled {
 		return []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: servers}}
 	}
@@ -32,14 +32,14 @@ func TestSettledApart(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			if got := tc.verdict.SettledApart(func(server string) bool { return server == tc.apart }); got != tc.want {
+			if got := tc.verdict.SettledExcept(func(server string) bool { return server == tc.apart }); got != tc.want {
 				t.Errorf("got %v, want %v", got, tc.want)
 			}
 		})
 	}
 }
 
-func TestApart(t *testing.T) {
+func TestMissingRoutes(t *testing.T) {
 	for name, c := range map[string]struct {
 		routes [3]int // of a, b and c
 		except string
@@ -51,7 +51,7 @@ func TestApart(t *testing.T) {
 		"a route is missing despite the exclusion": {routes: [3]int{0, 0, 2}, except: "a", want: []string{"b has routes to 0 of 1 other servers"}},
 	} {
 		verdict := Verdict{Servers: map[string]ServerFacts{"a": {Remotes: c.routes[0]}, "b": {Remotes: c.routes[1]}, "c": {Remotes: c.routes[2]}}}
-		if diff := cmp.Diff(c.want, verdict.Apart(c.except)); diff != "" {
+		if diff := cmp.Diff(c.want, verdict.MissingRoutes(c.except)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -16,7 +16,7 @@ type Target struct {
 	At string
 	// ContainerStart is the start time of the server's container if it is ready, and zero otherwise.
 	// Observation.Streams uses it to confirm that a standalone server has recovered its data.
-	Began time.Time
+	ContainerStart time.Time
 }
 
 // Observation holds the replies of one cluster's servers.
@@ -32,9 +32,9 @@ type Server struct {
 	Name   string
 	Answer fact.Fact[Answer]
 	// ContainerStart is copied from the Target.
-	Began time.Time
+	ContainerStart time.Time
 	// Cause is a stable description of a failure that retrying will not fix, or "".
-	Lasting string
+	Cause string
 }
 
 // Answer is a server's report on its process and its Raft groups.
@@ -59,14 +59,14 @@ type ServerFacts struct {
 	// ConfigDigest identifies the configuration that the process has loaded.
 	ConfigDigest string
 	// Unreplicated lists the file streams whose only replica is on this server, as account/stream.
-	Sole []string
+	Unreplicated []string
 	// ClientCertNotAfter and RouteCertNotAfter are the expiry times of the listeners' certificates, or zero without
 	// TLS.
-	ClientCertificateEnds, RouteCertificateEnds time.Time
+	ClientCertNotAfter, RouteCertNotAfter time.Time
 	// Start is when the process started.
 	Start time.Time
 	// Uptime is measured by the server's own clock.
-	Up time.Duration
+	Uptime time.Duration
 }
 
 // Group identifies a Raft group. The zero value is the meta group, and an empty Consumer means the stream's group.
@@ -82,7 +82,7 @@ type Report struct {
 	// AccountName is the account's display name.
 	AccountName string
 	// Replicas is the configured replica count, or 0 if unknown.
-	Copies int
+	Replicas int
 	// Raft is true if the server runs a Raft node for the group. A single replica has none.
 	Raft bool
 	// Leader is the leader's name according to this server, or "" if it knows none.
@@ -90,7 +90,7 @@ type Report struct {
 	// Members lists the other members as this server sees them.
 	Members []Member
 	// LastSeq is the last message sequence of a stream replica, and 0 for other groups.
-	Last uint64
+	LastSeq uint64
 	// Empty is true if the stream replica currently has no messages.
 	Empty bool
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Input is the observed state that Decide uses.
-type World struct {
+type Input struct {
 	// Rendered holds the desired objects.
 	Rendered render.Output
 	// JetStream is true if the spec enables JetStream.
@@ -22,11 +22,11 @@ type World struct {
 	// Edited marks the servers whose ConfigMap was edited manually and may not match the running process.
 	Edited map[string]bool
 	// LastVersion is the version that each server last reported, or "" if it never did.
-	Ran map[string]string
+	LastVersion map[string]string
 	// RolloutMinors lists the minor versions used during the current rollout. VersionConfirmed marks the ready servers
 	// that report the version in their template.
-	Given  []string
-	Proved map[string]bool
+	RolloutMinors    []string
+	VersionConfirmed map[string]bool
 	// Routes is the desired route certificate Secret, or "" if route TLS is disabled.
 	Routes string
 	// Servers holds the Kubernetes objects of each server.
@@ -34,23 +34,23 @@ type World struct {
 }
 
 // storeMode is the mode of the server that wrote a JetStream directory.
-type store int
+type storeMode int
 
 const (
-	storeNone store = iota
+	storeNone storeMode = iota
 	storeStandalone
 	storeClustered
 )
 
 // storeOf returns the mode recorded on the PVC or, without a PVC, the mode in the server's configuration.
-func (w World) storeOf(server observe.Server) store {
-	if server.Claim != nil {
-		if server.Claim.Annotations[v1beta1.AnnotationStandalone] != "" {
+func (in Input) storeOf(server observe.Server) storeMode {
+	if server.PVC != nil {
+		if server.PVC.Annotations[v1beta1.AnnotationStandalone] != "" {
 			return storeStandalone
 		}
 		return storeClustered
 	}
-	config, ok := w.running(server)
+	config, ok := in.running(server)
 	switch {
 	case !ok || config.JetStream == nil:
 		return storeNone
@@ -61,15 +61,15 @@ func (w World) storeOf(server observe.Server) store {
 }
 
 // modeConfig holds the configuration blocks that determine the store mode.
-type shape struct {
+type modeConfig struct {
 	JetStream *json.RawMessage `json:"jetstream"`
 	Cluster   *json.RawMessage `json:"cluster"`
 }
 
 // running parses the server's ConfigMap. It returns false if that is missing, invalid or manually edited.
-func (w World) running(server observe.Server) (shape, bool) {
-	var config shape
-	if server.ConfigMap == nil || w.Edited[server.Name] {
+func (in Input) running(server observe.Server) (modeConfig, bool) {
+	var config modeConfig
+	if server.ConfigMap == nil || in.Edited[server.Name] {
 		return config, false
 	}
 	err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)

@@ -38,7 +38,7 @@ func (l *lab) oneAtATime(m mark) {
 }
 
 // downEvents are the events that mark a server as down.
-var endings = []kubelet.EventKind{kubelet.NotReady, kubelet.Halted, kubelet.Stopping, kubelet.Exited}
+var downEvents = []kubelet.EventKind{kubelet.NotReady, kubelet.Halted, kubelet.Stopping, kubelet.Exited}
 
 // oneAtATimeOf is like oneAtATime for the given servers, or for all if none is given.
 func (l *lab) oneAtATimeOf(m mark, servers ...string) {
@@ -59,7 +59,7 @@ func (l *lab) downTogether(m mark, servers ...string) []string {
 		if event.Kind == kubelet.Ready || event.Kind == kubelet.Resumed {
 			up[event.Server] = true
 		}
-		if _, known := up[event.Server]; known && slices.Contains(endings, event.Kind) {
+		if _, known := up[event.Server]; known && slices.Contains(downEvents, event.Kind) {
 			up[event.Server] = false
 		}
 		var down []string
@@ -91,7 +91,7 @@ func (l *lab) processes() map[string]int {
 }
 
 // checkAllRestarted checks that the same servers run as before, each with a new PID.
-func (l *lab) allNew(before map[string]int) {
+func (l *lab) checkAllRestarted(before map[string]int) {
 	l.Helper()
 	after := l.processes()
 	if !slices.Equal(slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after))) {
@@ -106,7 +106,7 @@ func (l *lab) allNew(before map[string]int) {
 
 // journalOrder returns the servers in the order they were journalled since generation. It checks each choice against
 // the same status: highest ordinal first, meta leader last.
-func (l *lab) chosen(generation int64) []string {
+func (l *lab) journalOrder(generation int64) []string {
 	l.Helper()
 	var order []string
 	for _, version := range l.versions.of("demo") {
@@ -121,7 +121,7 @@ func (l *lab) chosen(generation int64) []string {
 			leader = version.Status.JetStream.MetaLeader
 		}
 		candidates := append(slices.Clone(rollout.Pending), rollout.Current)
-		if best := slices.MaxFunc(candidates, later(leader)); best != rollout.Current {
+		if best := slices.MaxFunc(candidates, byPriority(leader)); best != rollout.Current {
 			l.Errorf("%s was chosen from %v while %q led the meta group", rollout.Current, candidates, leader)
 		}
 	}
@@ -129,7 +129,7 @@ func (l *lab) chosen(generation int64) []string {
 }
 
 // byPriority compares servers so that the maximum restarts first.
-func later(leader string) func(a, b string) int {
+func byPriority(leader string) func(a, b string) int {
 	turn := func(server string) int {
 		ordinal := 0
 		if _, err := fmt.Sscanf(server[len(server)-1:], "%d", &ordinal); err != nil || server == leader {
@@ -141,7 +141,7 @@ func later(leader string) func(a, b string) int {
 }
 
 // firstJournalled returns the first version of the NatsCluster whose journal names the server.
-func (l *lab) firstTouch(name, server string) *v1beta1.NatsCluster {
+func (l *lab) firstJournalled(name, server string) *v1beta1.NatsCluster {
 	for _, version := range l.versions.of(name) {
 		if version.Status.Rollout != nil && version.Status.Rollout.Current == server {
 			return version

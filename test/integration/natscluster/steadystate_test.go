@@ -23,7 +23,7 @@ const (
 )
 
 // Counts the API requests for fifty clusters in steady state. The servers are faked.
-func TestFiftyAtRest(t *testing.T) {
+func TestFiftyClustersInSteadyState(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
@@ -44,7 +44,7 @@ func TestFiftyAtRest(t *testing.T) {
 		}).Should(gomega.Succeed())
 	}
 	for i := range resting {
-		l.untilAtRest(name(i))
+		l.untilSteady(name(i))
 	}
 
 	writes := l.watchWrites(everything()...)

@@ -48,7 +48,7 @@ const (
 )
 
 // startupOnly lists the keys that a server reads only at startup and that need neither a reload nor a restart.
-var silent = []string{"resolver_preload"}
+var startupOnly = []string{"resolver_preload"}
 
 func minor(version string) string {
 	parts := strings.SplitN(version, ".", 3)
@@ -60,7 +60,7 @@ func minor(version string) string {
 
 // CanReload reports whether the given server version can reload a change to path, a key at most two levels deep. Values
 // are decoded JSON with numbers as json.Number; nil means unset.
-func Reloads(version, path string, old, next any) bool {
+func CanReload(version, path string, old, next any) bool {
 	may, listed := allowed[minor(version)][path]
 	return listed && may(old, next)
 }
@@ -80,7 +80,7 @@ func differences(running, rendered string) []difference {
 	}
 	var found []difference
 	for _, key := range keysOf(old, next) {
-		if slices.Contains(silent, key) {
+		if slices.Contains(startupOnly, key) {
 			continue
 		}
 		// The keys inside server_metadata are not settings, so compare it as one value.

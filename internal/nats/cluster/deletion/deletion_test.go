@@ -20,37 +20,37 @@ func server(name string) observe.Server {
 }
 
 // deleted returns the input for a terminating NatsCluster without streams.
-func deleted(changes ...func(*World)) World {
-	w := World{
-		Cluster: "demo", Namespace: "apps", JetStream: true, Held: true, Deleting: true,
+func deleted(changes ...func(*Input)) Input {
+	in := Input{
+		Cluster: "demo", Namespace: "apps", JetStream: true, HasFinalizer: true, Deleting: true,
 		Servers: fact.Known(observe.Servers{server("demo-0"), server("demo-1")}), EverUp: map[string]bool{"demo-0": true, "demo-1": true},
 		Streams: fact.Known([]string{}),
 	}
 	for _, change := range changes {
-		change(&w)
+		change(&in)
 	}
-	return w
+	return in
 }
 
 func TestDecide(t *testing.T) {
 	const order = "kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-delete="
-	streams := func(names ...string) func(*World) { return func(w *World) { w.Streams = fact.Known(names) } }
-	silent := func(w *World) { w.Streams = fact.Unknown[[]string]("demo-1 does not answer") }
-	servers := func(list ...observe.Server) func(*World) {
-		return func(w *World) { w.Servers = fact.Known(observe.Servers(list)) }
+	streams := func(names ...string) func(*Input) { return func(in *Input) { in.Streams = fact.Known(names) } }
+	silent := func(in *Input) { in.Streams = fact.Unknown[[]string]("demo-1 does not answer") }
+	servers := func(list ...observe.Server) func(*Input) {
+		return func(in *Input) { in.Servers = fact.Known(observe.Servers(list)) }
 	}
-	up := func(names ...string) func(*World) {
-		return func(w *World) {
-			w.EverUp = map[string]bool{"demo-9": false}
+	up := func(names ...string) func(*Input) {
+		return func(in *Input) {
+			in.EverUp = map[string]bool{"demo-9": false}
 			for _, name := range names {
-				w.EverUp[name] = true
+				in.EverUp[name] = true
 			}
 		}
 	}
-	claim := observe.Server{Name: "demo-1", Claim: &corev1.PersistentVolumeClaim{}}
-	forced := func(w *World) { w.Forced = true }
-	stays := func(w *World) { w.Deleting = false }
-	release, remains := Plan{Action: Release}, func(message string) Plan {
+	claim := observe.Server{Name: "demo-1", PVC: &corev1.PersistentVolumeClaim{}}
+	forced := func(in *Input) { in.Forced = true }
+	stays := func(in *Input) { in.Deleting = false }
+	release, remains := Plan{Action: RemoveFinalizer}, func(message string) Plan {
 		return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: message + ". Move or delete the streams. To delete the cluster anyway, run: " + order}
 	}
 	unknown := func(why string) Plan {
@@ -58,23 +58,23 @@ func TestDecide(t *testing.T) {
 			". To delete the cluster anyway, run: " + order}
 	}
 	for name, tc := range map[string]struct {
-		world World
+		world Input
 		want  Plan
 	}{
-		"new":                                 {deleted(stays, func(w *World) { w.Held = false }), Plan{Action: Hold}},
-		"new, without JetStream":              {deleted(stays, func(w *World) { w.Held, w.JetStream = false, false }), Plan{}},
+		"new":                                 {deleted(stays, func(in *Input) { in.HasFinalizer = false }), Plan{Action: AddFinalizer}},
+		"new, without JetStream":              {deleted(stays, func(in *Input) { in.HasFinalizer, in.JetStream = false, false }), Plan{}},
 		"not being deleted":                   {deleted(stays, streams("a/b")), Plan{}},
 		"forced but not being deleted":        {deleted(stays, forced), Plan{}},
-		"being deleted without the finalizer": {deleted(func(w *World) { w.Held = false }, streams("a/b")), Plan{}},
+		"being deleted without the finalizer": {deleted(func(in *Input) { in.HasFinalizer = false }, streams("a/b")), Plan{}},
 
 		"no stream":                             {deleted(), release},
 		"one stream":                            {deleted(streams("orders/ORDERS")), remains("1 stream is on NATS cluster demo: orders/ORDERS")},
 		"many streams":                          {deleted(streams("a", "b", "c", "d", "e", "f", "g")), remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more")},
 		"a silent server":                       {deleted(silent), unknown("demo-1 does not answer")},
-		"unknown servers":                       {deleted(func(w *World) { w.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list")},
+		"unknown servers":                       {deleted(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list")},
 		"unknown, forced":                       {deleted(silent, forced), release},
 		"streams, forced":                       {deleted(streams("a"), forced), release},
-		"no server left":                        {deleted(silent, servers(observe.Server{Name: "demo-0", Claim: &corev1.PersistentVolumeClaim{}})), release},
+		"no server left":                        {deleted(silent, servers(observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}})), release},
 		"a Pod is left":                         {deleted(silent, servers(observe.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")), unknown("demo-1 does not answer")},
 		"never up":                              {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release},
 		"one was up":                            {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")), unknown("demo-1 does not answer")},

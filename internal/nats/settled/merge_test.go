@@ -12,16 +12,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-func TestWithin(t *testing.T) {
+func TestMerge(t *testing.T) {
 	stream := Group{Account: "A", Stream: "S"}
 	// led returns servers a, b and c with one stream, whose leader lists members.
 	led := func(leader, idOfB string, members ...Member) Observation {
 		answer := func(name, id string, reports ...Report) Server {
 			return Server{Name: name, Answer: fact.Known(Answer{ServerFacts: ServerFacts{ID: id}, JetStreamUp: true, Reports: reports})}
 		}
-		follower := says(stream, leader, behind("b"), behind("c"))
+		follower := groupReport(stream, leader, behind("b"), behind("c"))
 		reports := map[string]Report{"a": follower, "b": follower, "c": follower}
-		reports[leader] = says(stream, leader, members...)
+		reports[leader] = groupReport(stream, leader, members...)
 		return Observation{JetStream: true, Servers: []Server{
 			answer("a", "1", reports["a"]), answer("b", idOfB, reports["b"]), answer("c", "3", reports["c"]),
 		}}
@@ -45,7 +45,7 @@ func TestWithin(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, tc.later.Within(tc.earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
+			if diff := cmp.Diff(tc.want, tc.later.Merge(tc.earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -56,7 +56,7 @@ func TestWithin(t *testing.T) {
 		at := func(id string, last uint64) Observation {
 			o := led("a", "2", good("b"), good("c"))
 			answer, _ := o.Servers[0].Answer.Get()
-			answer.ID, answer.Reports[0].Last = id, last
+			answer.ID, answer.Reports[0].LastSeq = id, last
 			o.Servers[0].Answer = fact.Known(answer)
 			return o
 		}
@@ -67,7 +67,7 @@ func TestWithin(t *testing.T) {
 			{at("1", 0), at("1", 9), at("1", 9)},
 			{led("b", "2", good("a"), good("c")), at("1", 9), at("1", 9)},
 		} {
-			if diff := cmp.Diff(tc.want, tc.later.Within(tc.earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
+			if diff := cmp.Diff(tc.want, tc.later.Merge(tc.earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		}
@@ -75,20 +75,20 @@ func TestWithin(t *testing.T) {
 	t.Run("nothing carries over from a silent leader", func(t *testing.T) {
 		earlier, later := led("a", "2", good("b"), good("c")), led("a", "2", behind("b"), good("c"))
 		earlier.Servers[0] = silent("a")
-		if diff := cmp.Diff(later, later.Within(earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
+		if diff := cmp.Diff(later, later.Merge(earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
 	t.Run("silent servers have no process", func(t *testing.T) {
 		earlier, later := led("a", "2", good("b"), good("c")), led("a", "2", behind("b"), good("c"))
 		earlier.Servers[1], later.Servers[1] = silent("b"), silent("b")
-		if diff := cmp.Diff(later, later.Within(earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
+		if diff := cmp.Diff(later, later.Merge(earlier), cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
 	t.Run("neither observation is changed", func(t *testing.T) {
 		earlier, later := led("a", "2", good("b"), behind("c")), led("a", "2", behind("b"), good("c"))
-		later.Within(earlier)
+		later.Merge(earlier)
 		want := led("a", "2", behind("b"), good("c"))
 		if diff := cmp.Diff(want, later, cmp.AllowUnexported(fact.Fact[Answer]{})); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
@@ -97,20 +97,20 @@ func TestWithin(t *testing.T) {
 }
 
 // polled is a three-server MonitorAPI whose leader, a, returns the next entry of metas on each poll.
-type looked struct {
+type polled struct {
 	metas [][]Member
 	count *int
 	dead  bool // c does not answer
 }
 
-func (l looked) Varz(_ context.Context, base string) (monitorapi.Varz, error) {
+func (l polled) Varz(_ context.Context, base string) (monitorapi.Varz, error) {
 	if l.dead && base == "c" {
 		return monitorapi.Varz{}, errScripted
 	}
 	return monitorapi.Varz{ID: base, Name: base}, nil
 }
 
-func (l looked) Jsz(_ context.Context, base string, _, _ int) (monitorapi.Jsz, error) {
+func (l polled) Jsz(_ context.Context, base string, _, _ int) (monitorapi.Jsz, error) {
 	meta := &monitorapi.Meta{Leader: "a"}
 	if base == "a" {
 		if meta.Replicas = l.metas[min(*l.count, len(l.metas)-1)]; meta.Replicas == nil {
@@ -121,7 +121,7 @@ func (l looked) Jsz(_ context.Context, base string, _, _ int) (monitorapi.Jsz, e
 	return monitorapi.Jsz{ServerID: base, Meta: meta}, nil
 }
 
-func TestLook(t *testing.T) {
+func TestCheck(t *testing.T) {
 	cases := map[string]struct {
 		metas   [][]Member
 		dead    bool
@@ -130,9 +130,9 @@ func TestLook(t *testing.T) {
 	}{
 		"settled at once":                   {[][]Member{{good("b"), good("c")}}, false, true, 1},
 		"each current once":                 {[][]Member{{good("b"), behind("c")}, {behind("b"), behind("c")}, {behind("b"), good("c")}}, false, true, 3},
-		"one is never current":              {[][]Member{{good("b"), behind("c")}}, false, false, looks},
+		"one is never current":              {[][]Member{{good("b"), behind("c")}}, false, false, maxPolls},
 		"a leader is elected":               {[][]Member{nil, nil, {good("b"), good("c")}}, false, true, 3},
-		"no leader is elected":              {[][]Member{nil}, false, false, looks},
+		"no leader is elected":              {[][]Member{nil}, false, false, maxPolls},
 		"one goes offline meanwhile":        {[][]Member{{good("b"), behind("c")}, {offline("b"), good("c")}}, false, false, 2},
 		"a silent server stops the polling": {[][]Member{{good("b"), behind("c")}}, true, false, 1},
 	}
@@ -142,11 +142,11 @@ func TestLook(t *testing.T) {
 				count := 0
 				start := time.Now()
 				targets := []Target{{Name: "a", At: "a"}, {Name: "b", At: "b"}, {Name: "c", At: "c"}}
-				verdict := Look(t.Context(), looked{tc.metas, &count, tc.dead}, targets, true)
+				verdict := Check(t.Context(), polled{tc.metas, &count, tc.dead}, targets, true)
 				if verdict.Settled != tc.settled || count != tc.looks {
 					t.Errorf("settled %v after %d polls (%s), want %v after %d", verdict.Settled, count, verdict.Message, tc.settled, tc.looks)
 				}
-				if took := time.Since(start); took != time.Duration(tc.looks-1)*between {
+				if took := time.Since(start); took != time.Duration(tc.looks-1)*pollInterval {
 					t.Errorf("it took %s", took)
 				}
 			})
@@ -155,15 +155,15 @@ func TestLook(t *testing.T) {
 }
 
 // clock is a MonitorAPI of one server whose clock was set back after its start.
-type clock struct{ looked }
+type clock struct{ polled }
 
 func (clock) Varz(_ context.Context, base string) (monitorapi.Varz, error) {
 	return monitorapi.Varz{ID: base, Name: base, Start: time.Unix(9, 0), Now: time.Unix(3, 0)}, nil
 }
 
-func TestAClockThatWasSetBack(t *testing.T) {
+func TestUptimeIsNeverNegative(t *testing.T) {
 	answer, known := Observe(t.Context(), clock{}, []Target{{Name: "b", At: "b"}}, false).Servers[0].Answer.Get()
-	if !known || answer.Up != 0 {
-		t.Errorf("it has been up for %s, known: %t", answer.Up, known)
+	if !known || answer.Uptime != 0 {
+		t.Errorf("it has been up for %s, known: %t", answer.Uptime, known)
 	}
 }

@@ -9,10 +9,10 @@ import (
 // Merge returns o with members marked current if they were current in earlier, and with each leader's last sequence
 // lowered to its earlier value. Under load, healthy members are rarely all current at one instant, while a member that
 // is catching up never is. Nothing carries over across a member restart or a leader change.
-func (o Observation) Within(earlier Observation) Observation {
+func (o Observation) Merge(earlier Observation) Observation {
 	before, now := processes(earlier), processes(o)
 	same := func(server string) bool { return now[server] != "" && now[server] == before[server] }
-	led := ledBy(earlier)
+	led := leaderReports(earlier)
 	both := Observation{JetStream: o.JetStream, Servers: slices.Clone(o.Servers)}
 	for i, server := range both.Servers {
 		answer, ok := server.Answer.Get()
@@ -21,8 +21,8 @@ func (o Observation) Within(earlier Observation) Observation {
 		}
 		answer.Reports = slices.Clone(answer.Reports)
 		for r, report := range answer.Reports {
-			if was, is := led[seat{report.Group, server.Name}]; is && report.claimedBy(server.Name) {
-				answer.Reports[r] = report.within(was, same)
+			if was, is := led[membership{report.Group, server.Name}]; is && report.claimedBy(server.Name) {
+				answer.Reports[r] = report.merge(was, same)
 			}
 		}
 		both.Servers[i].Answer = fact.Known(answer)
@@ -31,7 +31,7 @@ func (o Observation) Within(earlier Observation) Observation {
 }
 
 // membership identifies one server in one group.
-type seat struct {
+type membership struct {
 	group  Group
 	server string
 }
@@ -48,13 +48,13 @@ func processes(o Observation) map[string]string {
 }
 
 // leaderReports returns the report of each group's leader.
-func ledBy(o Observation) map[seat]Report {
-	found := map[seat]Report{}
+func leaderReports(o Observation) map[membership]Report {
+	found := map[membership]Report{}
 	for _, server := range o.Servers {
 		answer, _ := server.Answer.Get()
 		for _, report := range answer.Reports {
 			if report.claimedBy(server.Name) {
-				found[seat{report.Group, server.Name}] = report
+				found[membership{report.Group, server.Name}] = report
 			}
 		}
 	}
@@ -62,14 +62,14 @@ func ledBy(o Observation) map[seat]Report {
 }
 
 // merge combines a leader's report with its earlier one, for members that have not restarted.
-func (r Report) within(was Report, same func(server string) bool) Report {
+func (r Report) merge(was Report, same func(server string) bool) Report {
 	r.Members = slices.Clone(r.Members)
 	for i, member := range r.Members {
 		before := slices.ContainsFunc(was.Members, func(m Member) bool { return m.Current && m.Name == member.Name })
 		r.Members[i].Current = member.Current || before && same(member.Name)
 	}
-	if was.Last > 0 {
-		r.Last = min(r.Last, was.Last)
+	if was.LastSeq > 0 {
+		r.LastSeq = min(r.LastSeq, was.LastSeq)
 	}
 	return r
 }

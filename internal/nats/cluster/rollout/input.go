@@ -10,7 +10,7 @@ import (
 )
 
 // Input is the observed state that Decide uses.
-type World struct {
+type Input struct {
 	// Target is the rendered revision.
 	Target string
 	// Version is the target nats-server version.
@@ -30,7 +30,7 @@ type World struct {
 	// Ephemeral is true if JetStream has no PVCs, so data is lost with the Pod.
 	Ephemeral bool
 	// AccountSyncTime is the uptime that a server needs to fetch account JWTs from its peers, or 0.
-	Learns time.Duration
+	AccountSyncTime time.Duration
 	// Paused is spec.rollout.paused.
 	Paused bool
 	// Force is the value of the force-step annotation, or "".

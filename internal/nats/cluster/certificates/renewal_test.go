@@ -19,7 +19,7 @@ func TestDecadesOfRenewals(t *testing.T) {
 		}
 		restarted := false
 		for i := range l.servers {
-			if l.servers[i].digest != plan.Named.Routes.Digest && !restarted {
+			if l.servers[i].digest != plan.Result.Routes.Digest && !restarted {
 				l.start(i)
 				restarted = true
 			}
@@ -51,25 +51,25 @@ func TestServersAlwaysTrustEachOther(t *testing.T) {
 				l.step()
 			},
 			"restart": func(t *rapid.T) {
-				if l.tls == nil || !l.world().shownIn(l.tls, l.now).usable {
+				if l.tls == nil || !l.input().parseBundle(l.tls, l.now).usable {
 					t.Skip("a Pod would not start")
 				}
 				l.start(rapid.IntRange(0, 2).Draw(t, "server"))
 			},
 			"lose the CA": func(t *rapid.T) {
-				if !l.whole() {
+				if !l.converged() {
 					t.Skip("one loss at a time")
 				}
 				l.ca = nil
 			},
 			"lose the pair": func(t *rapid.T) {
-				if !l.whole() {
+				if !l.converged() {
 					t.Skip("one loss at a time")
 				}
 				l.tls = nil
 			},
 			"damage the pair": func(t *rapid.T) {
-				if !l.whole() {
+				if !l.converged() {
 					t.Skip("one loss at a time")
 				}
 				key := rapid.SampledFrom([]string{"tls.crt", "tls.key", "ca.crt"}).Draw(t, "key")
@@ -80,7 +80,7 @@ func TestServersAlwaysTrustEachOther(t *testing.T) {
 				// The controller and a rollout run at least once in this period.
 				l.now = l.now.Add(time.Duration(rapid.IntRange(1, 60).Draw(t, "days")) * 24 * time.Hour)
 				l.settle()
-				if l.tls != nil && l.world().shownIn(l.tls, l.now).usable {
+				if l.tls != nil && l.input().parseBundle(l.tls, l.now).usable {
 					for i := range l.servers {
 						l.start(i)
 						check()

@@ -1,0 +1,194 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// advanceRollout decides the next rollout step, journals it in status, and then performs it.
+func (rc *reconciliation) advanceRollout(ctx context.Context) outcome.Outcome {
+	in := rc.rolloutInput(rc.report.Servers, rc.report.Settled, rc.compared)
+	plan := rollout.Decide(in, metav1.NewTime(rc.Clock.Now()))
+	actor := rollout.Actor{Applier: rc.applier(), Reread: func(ctx context.Context) rollout.Input {
+		// Decide again with the original journal. The updated one marks this step as in progress, which would exempt
+		// its server from gates that must still apply.
+		again := rc.reread(ctx)
+		again.Journal = in.Journal
+		return again
+	}}
+	if plan.Fence != "" {
+		if err := actor.Fence(ctx, rc.cluster, plan.Fence); err != nil {
+			return outcome.Failed(err) // the journal stays as it is
+		}
+	}
+	rc.report.Rollout = &plan
+	if plan.Next != nil {
+		rc.report.RestartReason = in.Restarts[plan.Next.Server]
+	}
+	if plan.Step == nil {
+		return rc.consumeForceStep(ctx) // force-step named no server that needs a restart
+	}
+	if err := rc.report.Failure.Journal(ctx, rc.writeStatus); err != nil {
+		return outcome.Failed(err)
+	}
+	if out := rc.consumeForceStep(ctx); out.Stops() {
+		return out
+	}
+	out, err := actor.Act(ctx, rc.cluster, *rc.report.Rendered, *plan.Step)
+	switch {
+	case err != nil:
+		return rc.failed(err)
+	case out.Stops():
+		rc.report.Failure.Untried()
+		if plan.Forced {
+			rc.Events.Report(rc.cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "OrderFailed", Note: fmt.Sprintf(
+				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.", plan.Step.Server, v1beta1.AnnotationForceStep)}})
+		}
+		return out
+	}
+	rc.recordStep(plan)
+	return outcome.Retry(busyInterval, "step taken")
+}
+
+// reread rebuilds the rollout input from the API server and a new observation. It marks the servers unknown if the
+// NatsCluster changed or the new state blocks reconciliation.
+//
+// The StatefulSets are read before the NatsCluster. If the NatsCluster is unchanged, no other leader has begun a step,
+// and a step begun later invalidates the StatefulSet's resourceVersion.
+func (rc *reconciliation) reread(ctx context.Context) rollout.Input {
+	observed, verdict := rc.readAndObserve(ctx, rc.Live)
+	servers := rc.confirmPods(ctx, observed)
+	in := rc.rolloutInput(servers, verdict, rc.compareServers(servers, verdict))
+	var live v1beta1.NatsCluster
+	err := rc.Live.Get(ctx, client.ObjectKeyFromObject(rc.cluster), &live)
+	switch {
+	case err != nil:
+		in.Servers = fact.Unknown[observe.Servers](err.Error())
+	case live.UID != rc.cluster.UID || live.ResourceVersion != rc.cluster.ResourceVersion:
+		in.Servers = fact.Unknown[observe.Servers]("the NatsCluster changed during the reconcile")
+	default:
+		if blocker := rc.planOn(servers).Blocker; blocker != nil {
+			in.Servers = fact.Unknown[observe.Servers](blocker.Message)
+		}
+	}
+	return in
+}
+
+// confirmPods reads the servers' objects again, because a Pod can be evicted during a slow observation. The result is
+// unknown if an observed Pod was deleted or replaced.
+func (rc *reconciliation) confirmPods(ctx context.Context, observed fact.Fact[observe.Servers]) fact.Fact[observe.Servers] {
+	before, _ := observed.Get()
+	read := rc.read(ctx, rc.Live)
+	now, known := read.Get()
+	if !known {
+		return read
+	}
+	for _, server := range before {
+		if pod := now.Get(server.Name).Pod; server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID) {
+			return fact.Unknown[observe.Servers](server.Name + " lost its Pod during the observation")
+		}
+	}
+	return read
+}
+
+func (rc *reconciliation) recordStep(plan rollout.Plan) {
+	note := fmt.Sprintf("%s of %s", plan.Step.Kind, plan.Step.Server)
+	if plan.Forced {
+		note += ", requested by " + v1beta1.AnnotationForceStep
+	}
+	rc.Events.Action(rc.cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
+}
+
+// consumeForceStep removes the force-step annotation, whatever its value.
+func (rc *reconciliation) consumeForceStep(ctx context.Context) outcome.Outcome {
+	if _, requested := rc.cluster.Annotations[v1beta1.AnnotationForceStep]; !requested {
+		return outcome.Continue()
+	}
+	without, err := apply.Patch(ctx, rc.Client, rc.cluster, func(cluster *v1beta1.NatsCluster) { delete(cluster.Annotations, v1beta1.AnnotationForceStep) })
+	if err != nil {
+		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep, rc.cluster.Name, err))
+	}
+	rc.cluster.ResourceVersion = without.ResourceVersion
+	return outcome.Continue()
+}
+
+func (rc *reconciliation) rolloutInput(servers fact.Fact[observe.Servers], verdict settled.Verdict, changes reload.Input) rollout.Input {
+	in := rollout.Input{
+		Target: rc.report.Rendered.Revision, Version: rc.cluster.Spec.Version, Servers: servers, Settled: verdict, Journal: rc.cluster.Status.Rollout,
+		Restarts: reload.Decide(changes, rc.Clock.Now()).Restarts(),
+		EverUp:   rc.everUp(), Served: rc.served(servers), Ephemeral: rc.cluster.Spec.JetStream != nil && rc.cluster.Spec.JetStream.VolumeClaimTemplate == nil,
+		AccountSyncTime: render.AccountSyncTime(rc.cluster),
+		Paused:          ptr.Deref(rc.cluster.Spec.Rollout.Paused, false), Force: rc.cluster.Annotations[v1beta1.AnnotationForceStep],
+	}
+	for _, wanted := range rc.report.Rendered.Servers {
+		in.Planned = append(in.Planned, wanted.Name)
+	}
+	for name, completing := range rc.unfinished() { // finishing a creation needs no restart
+		if completing {
+			delete(in.Restarts, name)
+		}
+	}
+	return in
+}
+
+// discardForceStep removes the force-step annotation if the reconcile stopped before the rollout. Otherwise the stale
+// request could force a later restart.
+func (rc *reconciliation) discardForceStep(ctx context.Context, out outcome.Outcome) outcome.Outcome {
+	if rc.report.Rollout != nil || out.Kind() == outcome.KindFailed || rc.released {
+		return outcome.Continue()
+	}
+	return rc.consumeForceStep(ctx)
+}
+
+// reload applies the changes that need no restart.
+func (rc *reconciliation) reload(ctx context.Context) outcome.Outcome {
+	rc.compared = rc.compareServers(rc.report.Servers, rc.report.Settled)
+	plan := reload.Decide(rc.compared, rc.Clock.Now())
+	rc.report.Reload = plan
+	var reloader reload.Reloader
+	if rc.system != nil {
+		reloader = rc.system
+	}
+	if err := reload.Act(ctx, rc.applier(), reloader, rc.cluster, rc.compared, plan, rc.Clock.Now()); err != nil {
+		return rc.failed(err)
+	}
+	return outcome.Continue()
+}
+
+// compareServers compares each server with its rendered objects, without API requests. A failed comparison counts as a
+// difference; the following write reports the error.
+func (rc *reconciliation) compareServers(servers fact.Fact[observe.Servers], verdict settled.Verdict) reload.Input {
+	known, _ := servers.Get()
+	in := reload.Input{
+		Rendered: *rc.report.Rendered, Servers: known, Processes: verdict.Servers, Credentials: rc.hasSystemUser(),
+		Pods: map[string]bool{}, Configs: map[string]bool{},
+	}
+	for _, wanted := range rc.report.Rendered.Servers {
+		server := known.Get(wanted.Name)
+		if server.StatefulSet != nil {
+			same, err := rc.applier().Matches(rc.cluster, wanted.StatefulSetLike(server.StatefulSet), server.StatefulSet)
+			in.Pods[server.Name] = same && err == nil
+		}
+		if server.ConfigMap != nil {
+			same, err := rc.applier().Matches(rc.cluster, reload.WithApplyState(wanted.ConfigMap, server.ConfigMap), server.ConfigMap)
+			in.Configs[server.Name] = same && err == nil
+		}
+	}
+	return in
+}

@@ -1,0 +1,148 @@
+// Package deletion uses a finalizer to block deletion of a JetStream cluster that still has streams. PVCs are always
+// retained; the finalizer protects availability and in-memory streams.
+//
+// The finalizer is added before the first server is created. It is removed only when every server reports no streams,
+// no server remains, no server ever ran, or the user sets the force-delete annotation. An unresponsive server may have
+// the only replica of a stream, so it blocks deletion. So does a server with only its PVC left, while others run.
+//
+// # Safety
+//
+// Crash: each action is one write, derived from observed state. Stale cache: the servers' objects are read from the API
+// server, and the write has a resourceVersion precondition. Two leaders: that precondition fails one of them.
+//
+// Two cases are not covered: a stream created between the last observation and the write, and foreground deletion,
+// where Kubernetes deletes dependents regardless of the owner's finalizers.
+package deletion
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+)
+
+// Input is the observed state that Decide uses.
+type Input struct {
+	// Cluster and Namespace identify the NatsCluster.
+	Cluster, Namespace string
+	// JetStream is true if the spec enables JetStream.
+	JetStream bool
+	// HasFinalizer and Deleting are true if the NatsCluster has the finalizer and a deletion timestamp, respectively.
+	HasFinalizer, Deleting bool
+	// Forced is true if the force-delete annotation is set.
+	Forced bool
+	// Servers holds the Kubernetes objects of each server.
+	Servers fact.Fact[observe.Servers]
+	// EverUp marks the servers that status records as having run.
+	EverUp map[string]bool
+	// Streams lists all streams as account/stream, sorted. It is unknown if any server does not respond.
+	Streams fact.Fact[[]string]
+}
+
+// Action is a change to the finalizer.
+type Action string
+
+const (
+	// AddFinalizer protects the cluster from deletion.
+	AddFinalizer Action = "AddFinalizer"
+	// RemoveFinalizer allows the deletion to complete.
+	RemoveFinalizer Action = "RemoveFinalizer"
+)
+
+// Plan is the finalizer change to make, or the reason why deletion is blocked.
+type Plan struct {
+	// Action is empty if the finalizer needs no change.
+	Action Action
+	// Reason and Message fill the Deleting condition. They are empty unless deletion is blocked.
+	Reason, Message string
+}
+
+// Decide returns whether to add, keep or remove the finalizer.
+func Decide(in Input) Plan {
+	switch {
+	case !in.Deleting && in.JetStream && !in.HasFinalizer:
+		return Plan{Action: AddFinalizer}
+	case !in.Deleting || !in.HasFinalizer:
+		return Plan{}
+	case in.Forced:
+		return Plan{Action: RemoveFinalizer}
+	}
+	servers, known := in.Servers.Get()
+	switch {
+	case !known:
+		return in.notObserved(in.Servers.Why())
+	case len(servers.Running()) == 0 || in.neverUp(servers):
+		return Plan{Action: RemoveFinalizer}
+	}
+	if gone := in.missingServers(servers); len(gone) > 0 {
+		return in.notObserved(fmt.Sprintf("%s cannot answer without a Pod", msgfmt.Names(gone)))
+	}
+	return in.checkStreams()
+}
+
+// missingServers returns the servers that ran before but have no StatefulSet or Pod. Their PVCs may contain streams.
+func (in Input) missingServers(servers observe.Servers) []string {
+	var gone []string
+	for _, name := range slices.Sorted(maps.Keys(in.EverUp)) {
+		if server := servers.Get(name); in.EverUp[name] && server.StatefulSet == nil && server.Pod == nil {
+			gone = append(gone, name)
+		}
+	}
+	return gone
+}
+
+// checkStreams allows deletion only if the cluster is known to have no streams.
+func (in Input) checkStreams() Plan {
+	streams, known := in.Streams.Get()
+	switch {
+	case !known:
+		return in.notObserved(in.Streams.Why())
+	case len(streams) == 0:
+		return Plan{Action: RemoveFinalizer}
+	}
+	count := fmt.Sprintf("%d streams are", len(streams))
+	if len(streams) == 1 {
+		count = "1 stream is"
+	}
+	return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. To delete the cluster anyway, run: %s",
+		count, in.Cluster, msgfmt.Names(streams), in.forceCommand())}
+}
+
+func (in Input) notObserved(why string) Plan {
+	return Plan{Reason: v1beta1.ReasonObservationFailed, Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. To delete the cluster anyway, run: %s",
+		in.Cluster, why, in.forceCommand())}
+}
+
+func (in Input) forceCommand() string {
+	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=", in.Cluster, in.Namespace, v1beta1.AnnotationForceDelete)
+}
+
+// neverUp reports whether no server is running or has ever run.
+func (in Input) neverUp(servers observe.Servers) bool {
+	return !slices.ContainsFunc(servers, func(server observe.Server) bool { return in.EverUp[server.Name] || !server.Stopped() })
+}
+
+// Act adds or removes the finalizer with a resourceVersion precondition and updates cluster in place.
+func Act(ctx context.Context, writer client.Client, cluster *v1beta1.NatsCluster, action Action) error {
+	err := apply.Edit(ctx, writer, cluster, func(cluster *v1beta1.NatsCluster) {
+		switch action {
+		case AddFinalizer:
+			controllerutil.AddFinalizer(cluster, v1beta1.FinalizerJetStreamData)
+		case RemoveFinalizer:
+			controllerutil.RemoveFinalizer(cluster, v1beta1.FinalizerJetStreamData)
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("%s on %s: %w", action, cluster.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,230 @@
+// Package trust resolves spec.auth.trustRef to the NATS operator and system account that the servers trust.
+//
+// The reference must be permitted, and both JWTs must be present and acceptable to nats-server. Otherwise the cluster
+// keeps its last configuration, even if a NatsReferenceGrant was revoked. The JWTs are public, so removing them would
+// protect nothing and would stop servers from restarting.
+//
+// The system account of existing servers cannot change. It carries meta group and controller traffic, so the first
+// restarted server would be isolated and block the rollout.
+//
+// The package writes nothing. A stale cache can at worst produce a revision that goes through the rollout gates.
+package trust
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+)
+
+// Input is the observed state that Decide uses.
+type Input struct {
+	// Name is the NatsOperatorTrust's namespace/name.
+	Name string
+	// Refusal explains why the reference is not permitted. It is known and empty if it is permitted.
+	Refusal fact.Fact[string]
+	// Trust is the referenced object. It is known and nil if the object does not exist.
+	Trust fact.Fact[*natsv1beta1.NatsOperatorTrust]
+	// Operator and SystemAccount are the decoded JWTs from Trust.
+	Operator      Claims[jwt.OperatorClaims]
+	SystemAccount Claims[jwt.AccountClaims]
+	// Version is the nats-server version of the spec.
+	Version string
+	// Running maps each server to the system account in its ConfigMap.
+	Running map[string]string
+}
+
+// Claims is the result of decoding a JWT and verifying its signature.
+type Claims[T any] struct {
+	// Token is the JWT, empty when there is none.
+	Token string
+	// Claims is nil if decoding failed. Problem then holds the error.
+	Claims  *T
+	Problem string
+}
+
+// Read builds the Input for a NatsCluster. spec.auth must be set.
+func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[observe.Servers]) Input {
+	ref := cluster.Spec.Auth.TrustRef
+	key := client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}
+	in := Input{
+		Name: key.String(), Version: cluster.Spec.Version, Running: running(servers),
+	}
+	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: cluster.Namespace}
+	to := grants.Referent{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust, Namespace: key.Namespace, Name: key.Name}
+	admitted, err := grants.Admitted(ctx, reader, from, to)
+	switch {
+	case err != nil:
+		in.Refusal = fact.Unknown[string](err.Error())
+		return in // do not read the object without a grant
+	case !admitted:
+		in.Refusal = fact.Known(grants.Refusal(from, to))
+		return in
+	}
+	in.Refusal = fact.Known("")
+	in.Trust = fact.Object[natsv1beta1.NatsOperatorTrust](ctx, reader, key)
+	if trust, _ := in.Trust.Get(); trust != nil {
+		in.decode(trust)
+	}
+	return in
+}
+
+// decode reads the JWTs from the spec, or from the status if the trust references a NatsOperator.
+func (in *Input) decode(trust *natsv1beta1.NatsOperatorTrust) {
+	in.Operator.Token, in.SystemAccount.Token = trust.Spec.OperatorJWT, trust.Spec.SystemAccountJWT
+	if trust.Spec.OperatorRef.Name != "" {
+		in.Operator.Token, in.SystemAccount.Token = trust.Status.OperatorJWT, trust.Status.SystemAccountJWT
+	}
+	in.Operator.read(jwt.DecodeOperatorClaims)
+	in.SystemAccount.read(jwt.DecodeAccountClaims)
+}
+
+func (c *Claims[T]) read(decode func(string) (*T, error)) {
+	if c.Token == "" {
+		return
+	}
+	claims, err := decode(c.Token)
+	if err != nil {
+		c.Problem = err.Error()
+		return
+	}
+	c.Claims = claims
+}
+
+// running returns the system account in each server's ConfigMap.
+func running(servers fact.Fact[observe.Servers]) map[string]string {
+	found := map[string]string{}
+	known, _ := servers.Get()
+	for _, server := range known.Existing() {
+		if server.ConfigMap == nil {
+			continue
+		}
+		var config struct {
+			SystemAccount string `json:"system_account"`
+		}
+		if json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) == nil && config.SystemAccount != "" {
+			found[server.Name] = config.SystemAccount
+		}
+	}
+	return found
+}
+
+// Plan is the trust configuration to render, or the reason why reconciliation is blocked.
+type Plan struct {
+	// Trust is nil if Reason is set.
+	Trust *render.Trust
+	// Reason is a reason of the condition Progressing: TrustNotFound, TrustNotReady, TrustInvalid, NoGrant or
+	// UnsupportedSpec.
+	Reason string
+	// Message describes the problem and how to fix it.
+	Message string
+}
+
+func block(reason, format string, args ...any) Plan {
+	return Plan{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// Decide validates the referenced NatsOperatorTrust and returns the JWTs to render.
+func Decide(in Input, now time.Time) Plan {
+	name := "NatsOperatorTrust " + in.Name
+	refusal, known := in.Refusal.Get()
+	if !known {
+		return block(v1beta1.ReasonTrustNotReady, "Cannot check the reference grants for %s: %s. If the controller watches only some namespaces, add that namespace.", name, in.Refusal.Why())
+	}
+	if refusal != "" {
+		return Plan{Reason: v1beta1.ReasonNoGrant, Message: refusal}
+	}
+	trust, known := in.Trust.Get()
+	switch {
+	case !known:
+		return block(v1beta1.ReasonTrustNotReady, "%s: %s", name, in.Trust.Why())
+	case trust == nil:
+		return block(v1beta1.ReasonTrustNotFound, "%s does not exist: create it, or correct spec.auth.trustRef", name)
+	case in.Operator.Token == "" || in.SystemAccount.Token == "":
+		return block(v1beta1.ReasonTrustNotReady, "%s waits for NatsOperator %s to sign both JWTs into its status", name, trust.Spec.OperatorRef.Name)
+	}
+	if problem := in.validate(now); problem != "" {
+		return block(v1beta1.ReasonTrustInvalid, "%s: %s", name, problem)
+	}
+	if others := in.otherSystemAccount(); len(others) > 0 {
+		return block(v1beta1.ReasonUnsupportedSpec, "%s has a different system account than %s, so a rolling restart would partition the cluster. "+
+			"Reference a NatsOperatorTrust with system account %s, or create a second NatsCluster and migrate the clients.",
+			name, msgfmt.Names(others), in.Running[others[0]])
+	}
+	return Plan{Trust: &render.Trust{
+		OperatorJWT:      in.Operator.Token,
+		SystemAccount:    in.SystemAccount.Claims.Subject,
+		SystemAccountJWT: in.SystemAccount.Token,
+	}}
+}
+
+// validate returns why nats-server would reject the JWTs or run without a system account, or "".
+func (in Input) validate(now time.Time) string {
+	switch {
+	case in.Operator.Claims == nil:
+		return "its operatorJWT cannot be read: " + in.Operator.Problem
+	case in.SystemAccount.Claims == nil:
+		return "its systemAccountJWT cannot be read: " + in.SystemAccount.Problem
+	}
+	operator, account := in.Operator.Claims, in.SystemAccount.Claims
+	expired := func(claims jwt.ClaimsData) bool { return claims.Expires != 0 && claims.Expires <= now.Unix() }
+	switch {
+	case expired(operator.ClaimsData):
+		return "its operatorJWT has expired"
+	case expired(account.ClaimsData):
+		return "its systemAccountJWT has expired"
+	case olderThan(in.Version, operator.AssertServerVersion):
+		return fmt.Sprintf("its operatorJWT requires nats-server %s or newer, but spec.version is %s", operator.AssertServerVersion, in.Version)
+	}
+	return signatureProblem(operator, account)
+}
+
+// signatureProblem returns why the operator and account do not form a valid chain of trust, or "".
+func signatureProblem(operator *jwt.OperatorClaims, account *jwt.AccountClaims) string {
+	switch {
+	case operator.Issuer != operator.Subject && !slices.Contains(operator.SigningKeys, operator.Issuer):
+		return "its operatorJWT is not signed by the operator"
+	case account.Issuer != operator.Subject && !slices.Contains(operator.SigningKeys, account.Issuer):
+		return "its systemAccountJWT is not signed by the operator of its operatorJWT"
+	case operator.SystemAccount != "" && operator.SystemAccount != account.Subject:
+		return fmt.Sprintf("its operatorJWT names system account %s, but its systemAccountJWT is for %s", operator.SystemAccount, account.Subject)
+	case operator.StrictSigningKeyUsage && account.Issuer == operator.Subject:
+		return "its operatorJWT requires signing keys, but its systemAccountJWT is signed by the identity key"
+	}
+	return ""
+}
+
+// olderThan reports whether version is below the operator JWT's minimum, or either version is invalid.
+func olderThan(version, least string) bool {
+	if least == "" {
+		return false
+	}
+	major, minor, patch, err := jwt.ParseServerVersion(version)
+	leastMajor, leastMinor, leastPatch, leastErr := jwt.ParseServerVersion(least)
+	return err != nil || leastErr != nil ||
+		slices.Compare([]int{major, minor, patch}, []int{leastMajor, leastMinor, leastPatch}) < 0
+}
+
+// otherSystemAccount returns the servers that are configured with a different system account.
+func (in Input) otherSystemAccount() []string {
+	var others []string
+	for _, server := range slices.Sorted(maps.Keys(in.Running)) {
+		if in.Running[server] != in.SystemAccount.Claims.Subject {
+			others = append(others, server)
+		}
+	}
+	return others
+}
