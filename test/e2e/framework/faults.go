@@ -104,7 +104,7 @@ func (f *Test) UntilBlockedBy(before *v1beta1.NatsCluster, away string) {
 		}
 		c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing)
 		// The next server can change, because the meta leader restarts last.
-		sentence := fmt.Sprintf("before restarting %s (%d of %d); waiting for Settled: %s does not answer; no other server is touched meanwhile",
+		sentence := fmt.Sprintf("before restarting %s (%d of %d); waiting for Settled: %s does not answer. No action is needed",
 			cluster.Status.Rollout.Pending[0], len(was.Updated)+2, len(before.Status.Servers), away)
 		return c.Reason == v1beta1.ReasonRollingRestart && strings.HasPrefix(c.Message, sentence), Summary(cluster)
 	})
