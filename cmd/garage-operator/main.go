@@ -1,8 +1,8 @@
-// Command garage-operator runs Garage clusters on Kubernetes: it reconciles GarageClusters and their GarageNodes.
+// Command garage-operator runs Garage clusters on Kubernetes by reconciling GarageClusters and GarageNodes.
 //
-//	garage-operator [flags]     run the controller
-//	garage-operator check URL   ask a URL once: exit code 0 if it answers 200
-//	garage-operator blocks DIR… count the blocks in data directories: for the Pod that looks at a node's disks in a drain
+//	garage-operator [flags]        run the operator
+//	garage-operator check URL      exit with code 0 if the URL returns HTTP 200
+//	garage-operator blocks DIR...  count the blocks in data directories (used by a drain's disk-scan Pod)
 package main
 
 import (

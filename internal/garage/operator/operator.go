@@ -1,4 +1,4 @@
-// Package operator is the program garage-operator.
+// Package operator parses the flags of garage-operator and starts its controller.
 package operator
 
 import (
@@ -23,13 +23,12 @@ import (
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
 )
 
-// defaultImage is Garage's image where neither the GarageCluster nor the installation names one.
 const defaultImage = "dxflrs/garage:v2.4.1"
 
-// Run is what the program does with its arguments. clock is the time that the controller goes by.
+// Run runs garage-operator with the given command-line arguments until ctx ends.
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	if len(args) > 1 && args[0] == "blocks" {
-		return look(ctx, args[1:], terminationLog)
+		return scanDisks(ctx, args[1:], terminationLog)
 	}
 	options, images, err := parse(args)
 	if err != nil {
@@ -51,9 +50,8 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	})
 }
 
-// images are those that the controller has Pods run.
 type images struct {
-	// garage is Garage's, where neither the GarageCluster nor the installation names one; own is the controller's.
+	// garage is the default Garage image, and own is the operator's image.
 	garage, own string
 }
 
@@ -61,10 +59,10 @@ func parse(args []string) (options manager.Options, images images, err error) {
 	options = manager.Options{Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached()}
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
-	flags.StringVar(&images.garage, "default-garage-image", defaultImage, "Garage's image where a GarageCluster names none")
-	flags.StringVar(&images.own, "operator-image", "", "the image of this program: a Pod of it looks at the disks of a node that is taken away, without which no drain ends")
-	alone := flags.Bool("unsafe-allow-no-leader-election", false,
-		"admit --leader-elect=false: only where no second replica can ever run, since two would both write layouts")
+	flags.StringVar(&images.garage, "default-garage-image", defaultImage, "Garage image for GarageClusters that do not specify one.")
+	flags.StringVar(&images.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
+	allowUnelected := flags.Bool("unsafe-allow-no-leader-election", false,
+		"Allow --leader-elect=false. Safe only if two replicas can never run at once, because both would write layouts.")
 	if err := flags.Parse(args); err != nil {
 		return options, images, err
 	}
@@ -72,19 +70,18 @@ func parse(args []string) (options manager.Options, images images, err error) {
 	case flags.NArg() > 0:
 		return options, images, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	case images.garage == "":
-		return options, images, errors.New("--default-garage-image is empty: name an image, or leave the flag out")
-	case !options.LeaderElection && !*alone:
+		return options, images, errors.New("--default-garage-image is empty: specify an image or omit the flag")
+	case !options.LeaderElection && !*allowUnelected:
 		return options, images, errors.New("--leader-elect=false lets two replicas write one layout: " +
-			"run one replica and say --unsafe-allow-no-leader-election, or leave leader election on")
+			"run one replica with --unsafe-allow-no-leader-election, or leave leader election on")
 	}
 	return options, images, errors.Join(clientgoscheme.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme), v1beta2.AddToScheme(options.Scheme))
 }
 
-// terminationLog is where a container says how it has ended.
 const terminationLog = "/dev/termination-log"
 
-// look counts the blocks in directories, and says it in the file.
-func look(ctx context.Context, directories []string, file string) error {
+// scanDisks counts the blocks in the directories and writes the result to file.
+func scanDisks(ctx context.Context, directories []string, file string) error {
 	found, err := drain.Look(ctx, directories)
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func TestDisksGrow(t *testing.T) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(grown), grown)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(grown.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready.Status).To(gomega.Equal(metav1.ConditionTrue))
-		g.Expect(ready.Message).To(gomega.ContainSubstring("garage-storage-0: its claim data-garage-storage-0-0 does not grow from 1Gi to 3006477108: StorageClass " + l.namespace + " does not let it"))
+		g.Expect(ready.Message).To(gomega.ContainSubstring("garage-storage-0: PVC data-garage-storage-0-0 cannot expand from 1Gi to 3006477108: StorageClass " + l.namespace + " does not allow expansion"))
 	}).Should(gomega.Succeed())
 	l.Consistently(func() string { return l.sizes("metadata") + l.sizes("data") + l.capacities() }, 5*time.Second, time.Second).
 		Should(gomega.Equal("1Gi/1Gi 1Gi/1Gi 1Gi/1Gi 1Gi/1Gi 1Gi/1Gi 1Gi/1Gi version 1: 1Gi 1Gi 1Gi"))

@@ -125,7 +125,7 @@ func TestDeletedMember(t *testing.T) {
 	l.removeRole(adminapi.NodeID(node.Status.NodeID))
 	l.Eventually(func(g gomega.Gomega) {
 		held := meta.FindStatusCondition(l.nodes()["garage-storage-1"].Status.Conditions, v1beta1.ConditionDrainPrepared)
-		g.Expect(held.Message).To(gomega.HavePrefix("it has had a role in the layout, and nothing shows"))
+		g.Expect(held.Message).To(gomega.HavePrefix("the node had a layout role, and its data is not verified"))
 	}).Should(gomega.Succeed())
 	l.Eventually(func() error {
 		node := l.nodes()["garage-storage-1"]
@@ -195,7 +195,7 @@ func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(other.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
-		g.Expect(ready.Message).To(gomega.ContainSubstring("there may be data on data-garage-storage-0-0, data-garage-storage-1-0, data-garage-storage-2-0"))
+		g.Expect(ready.Message).To(gomega.ContainSubstring("Retained PVCs data-garage-storage-0-0, data-garage-storage-1-0, data-garage-storage-2-0"))
 	}).Should(gomega.Succeed())
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
 	l.Expect(l.client.Delete(t.Context(), other)).To(gomega.Succeed())

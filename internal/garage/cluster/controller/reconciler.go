@@ -1,95 +1,147 @@
+// Package controller reconciles a GarageCluster together with its GarageNodes. It takes a snapshot, runs the steps
+// in order and writes the status. Each step's decisions and crash-safety argument are in the step's own package.
+//
+// One reconciler handles both kinds, so each layout has one writer: a GarageCluster is never reconciled
+// concurrently, and only the elected leader reconciles.
 package controller
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/catchup"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// Owner is the controller's field owner and user agent.
+// Owner is the operator's field manager and user agent.
 const Owner = "garage-operator"
 
-// How soon a GarageCluster is looked at again when nothing wakes it: what the processes say raises no event in Kubernetes, and a
-// named Secret is not watched.
-const (
-	whenSettled   = time.Minute
-	whenUnsettled = 10 * time.Second
-	whenBusy      = 2 * time.Second
-	// whenActed is after something was done that the next look has to show.
-	whenActed = 300 * time.Millisecond
-)
+// statusReserve is the part of the reconcile deadline that steps cannot use, so that the status is always written.
+const statusReserve = 5 * time.Second
 
 // A Reconciler reconciles GarageClusters.
 type Reconciler struct {
-	// Client reads from the cache and writes.
+	// Client reads from the cache and writes to the API server.
 	Client client.Client
-	// Live reads from the API server: Secrets, which are not cached, and whatever a step is decided on.
+	// Live reads from the API server. It is used for Secrets and for the re-read before an action.
 	Live client.Reader
-	// Transport carries the requests to the Admin APIs; nil for the package's own.
+	// Transport carries Admin API requests. If nil, the adminapi default is used.
 	Transport http.RoundTripper
-	// Events and Metrics tell of transitions and conditions.
+	// Events emits and logs actions and condition changes.
 	Events  events.Recorder
 	Metrics *metrics.Recorder
-	// Clock is the time.
-	Clock clock.PassiveClock
+	Clock   clock.PassiveClock
+	// ScanImage is the operator's own image, which runs the disk-scan Pod. Drains are blocked without it.
+	LookerImage string
+	// DefaultImage is the Garage image for a GarageCluster that does not specify one.
+	DefaultImage string
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration
-	// Whole remembers since when stores are whole.
-	Whole health.Memory
-	// Caught remembers what members were told to send.
-	Caught catchup.Memory
-	// Moved remembers whose blocks have moved since the layout was changed.
-	Moved resync.Memory
-	// LookerImage is the controller's own image, in which the Pod runs that looks at disks in a drain; without it none can end.
-	LookerImage string
-	// DefaultImage is Garage's image where a GarageCluster names none.
-	DefaultImage string
+
+	memories memories
 }
 
-// Reconcile brings one GarageCluster a step nearer to its spec.
+// Reconcile moves one GarageCluster towards its spec.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	if !cluster.DeletionTimestamp.IsZero() {
 		return r.tearDown(ctx, cluster)
 	}
-	p := newPass(r, cluster)
-	out := outcome.InTurn(ctx,
-		p.readObjects,     // what the API server says
-		p.suspend,         // nothing is changed on a person's order, but who serves
-		p.keepCredentials, // the RPC secret, and the tokens
-		p.render,          // the objects that the spec asks for
-		p.ask,             // what the processes say
-		p.identify,        // who each node is
-		p.growClaims,      // disks to the size that they are to have
-		p.compareLayout,   // what the layout lacks
-		p.drain,           // a node that is taken away
-		p.letGo,           // nodes that are to go, or are held
-		p.bringIntoBeing,  // shared objects, missing nodes, and what runs them
-		p.connect,         // members that do not see each other
-		p.followOrders,    // what people ask for by annotation
-		p.changeLayout,    // at most one version of the layout
-		p.chooseWhoServes, // which Pods get requests
-		p.setWorkers,      // how the nodes' background workers work
-		p.roll,            // at most one Pod is replaced
-		p.catchUp,         // the one that is back gets what it missed
-		p.dropRevisions,   // configurations that nothing runs
-	)
-	out = p.goOnServing(ctx, out)
-	return outcome.Told(out, p.report.Failure.Text, func() error { return p.writeStatus(ctx) }, p.wake)
+	env, memory := r.env(), r.memories.get(cluster)
+	out := newReporter(env, r.Metrics, cluster, &memory.blockers)
+	out.resyncPeriod = r.ResyncPeriod
+	steps := pipeline{
+		env: env, out: out, memory: &memory.topology, defaultImage: r.DefaultImage, scanImage: r.LookerImage,
+		snap: observe.Snapshot{Cluster: cluster},
+	}
+	stepCtx, cancel := step.Reserve(ctx, statusReserve)
+	defer cancel()
+	steps.run(stepCtx)
+	if errors.Is(stepCtx.Err(), context.DeadlineExceeded) {
+		out.timedOut()
+	}
+	return out.finish(ctx)
 }
 
-func (r *Reconciler) applier() *apply.Applier {
-	return &apply.Applier{Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest}
+func (r *Reconciler) env() step.Env {
+	return step.Env{
+		Client: r.Client, Live: r.Live, Events: r.Events, Clock: r.Clock,
+		Backing: statefulset.Backing{},
+		Admin:   observe.Admin{Live: r.Live, Transport: r.Transport},
+		Applier: &apply.Applier{
+			Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
+		},
+	}
+}
+
+// tearDown finalizes a GarageCluster that is being deleted and reports what the deletion is waiting for.
+func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
+	key := client.ObjectKeyFromObject(cluster)
+	waitingFor, out := removal.TearDown(ctx, r.env(), key)
+	if waitingFor == "" {
+		return outcome.Result(out)
+	}
+	next := status.Deleting(cluster, waitingFor, r.Clock.Now())
+	if err := clusterKind.Write(ctx, r.Client, r.Events, cluster, &cluster.Status, next); err != nil {
+		return outcome.Result(outcome.Failed(err))
+	}
+	r.Metrics.Forget(v1beta2.KindGarageCluster, key) // the gate metrics no longer apply
+	r.Metrics.Conditions(v1beta2.KindGarageCluster, key, cluster.Status.Conditions)
+	return outcome.Result(out)
+}
+
+// forget drops the in-memory state of a GarageCluster that no longer exists and finalizes its remaining nodes.
+func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	r.memories.forget(request.NamespacedName)
+	r.Metrics.Forget(v1beta2.KindGarageCluster, request.NamespacedName)
+	_, out := removal.TearDown(ctx, r.env(), request.NamespacedName)
+	return outcome.Result(out)
+}
+
+// clusterMemory is all in-memory state of one GarageCluster. Only that cluster's reconcile accesses it.
+type clusterMemory struct {
+	uid      types.UID
+	topology topology.Memory
+	blockers blockerLog
+}
+
+// memories is keyed by name, because the UID of a deleted GarageCluster is no longer available.
+type memories struct {
+	mu     sync.Mutex
+	byName map[client.ObjectKey]*clusterMemory
+}
+
+func (m *memories) get(cluster *v1beta2.GarageCluster) *clusterMemory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.byName == nil {
+		m.byName = map[client.ObjectKey]*clusterMemory{}
+	}
+	key := client.ObjectKeyFromObject(cluster)
+	if memory := m.byName[key]; memory == nil || memory.uid != cluster.UID {
+		m.byName[key] = &clusterMemory{uid: cluster.UID}
+	}
+	return m.byName[key]
+}
+
+func (m *memories) forget(key client.ObjectKey) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.byName, key)
 }

@@ -3,117 +3,207 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 )
 
-// clusterKind and nodeKind are what all GarageClusters, and all GarageNodes, have in common.
+// clusterKind and nodeKind select the condition changes that are emitted as events.
 var (
-	clusterKind = kitstatus.Kind[v1beta2.GarageClusterStatus]{Conditions: func(s v1beta2.GarageClusterStatus) []metav1.Condition { return s.Conditions }, Told: events.Rules{
-		Types:    []string{v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady, v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended},
-		Warnings: []string{v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor},
-	}}
-	nodeKind = kitstatus.Kind[v1beta1.GarageNodeStatus]{Conditions: func(s v1beta1.GarageNodeStatus) []metav1.Condition { return s.Conditions }, Told: events.Rules{
-		Types:    []string{v1beta1.ConditionReady, v1beta1.ConditionDrainPrepared, v1beta1.ConditionSuspended},
-		Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonPreparationBlocked},
-	}}
+	clusterKind = kitstatus.Kind[v1beta2.GarageClusterStatus]{
+		Conditions: func(s v1beta2.GarageClusterStatus) []metav1.Condition { return s.Conditions },
+		Told: events.Rules{
+			Types: []string{
+				v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
+				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
+				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
+			},
+			Warnings: []string{
+				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum,
+				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
+			},
+		},
+	}
+	nodeKind = kitstatus.Kind[v1beta1.GarageNodeStatus]{
+		Conditions: func(s v1beta1.GarageNodeStatus) []metav1.Condition { return s.Conditions },
+		Told: events.Rules{
+			Types:    []string{v1beta1.ConditionReady, v1beta1.ConditionDrainPrepared, v1beta1.ConditionSuspended},
+			Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonPreparationBlocked},
+		},
+	}
 )
 
-// hold reports what a person has to see to.
-func (p *pass) hold(why string) outcome.Outcome {
-	p.report.Failure.Text = why
-	return outcome.Retry(whenUnsettled, why)
+// A reporter turns the results of the steps into statuses, metrics, events and the requeue interval.
+type reporter struct {
+	env          step.Env
+	recorder     *metrics.Recorder
+	blockers     *blockerLog
+	resyncPeriod time.Duration
+
+	report status.Report
+	// total combines the results of the steps that have run.
+	total step.Result
+	// removing names a node whose status must not be written, because it may no longer exist.
+	removing string
+	// queryTime is how long the members took to respond.
+	queryTime time.Duration
 }
 
-// failed reports what stands in the way.
-func (p *pass) failed(err error) outcome.Outcome {
-	why, out := apply.Stopped(err, *metav1.NewControllerRef(p.cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)), whenUnsettled)
-	if answer, is := errors.AsType[*adminapi.Error](err); is {
-		why = answer.Error() // also of a member that takes too long: nothing says that it will not go on doing so
+func newReporter(
+	env step.Env, recorder *metrics.Recorder, cluster *v1beta2.GarageCluster, blockers *blockerLog,
+) *reporter {
+	previous := kitstatus.Standing(
+		cluster.Status.Conditions, cluster.Generation, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed)
+	return &reporter{env: env, recorder: recorder, blockers: blockers, report: status.Report{
+		Cluster: cluster, ScaleSelector: render.ScaleSelector(cluster), Failure: kitstatus.Failure{Before: previous},
+	}}
+}
+
+// proceed records a step's result and reports whether the next step may run. The first step that stops the
+// reconcile determines its outcome, unless a later one returns the first error.
+func (r *reporter) proceed(result step.Result) bool {
+	if !r.total.Stops() || result.Kind() == outcome.KindFailed && r.total.Kind() != outcome.KindFailed {
+		r.total.Outcome = result.Outcome
 	}
-	p.report.Failure.Text = cmp.Or(why, p.report.Failure.Text)
-	return out
-}
-
-// wake is when to look again if nothing happens.
-func (p *pass) wake() time.Duration {
-	drain := p.report.Drain
-	switch {
-	case drain == nil || drain.Wake == 0:
-		return p.wakeWithout()
-	case drain.Journal != nil && !p.busy: // for which everything else waits
-		return drain.Wake
+	r.total.Acted = r.total.Acted || result.Acted
+	r.total.Incomplete = r.total.Incomplete || result.Incomplete
+	for _, warning := range result.Warnings {
+		if !slices.Contains(r.total.Warnings, warning) {
+			r.total.Warnings = append(r.total.Warnings, warning)
+		}
 	}
-	return min(drain.Wake, p.wakeWithout())
-}
-
-// wakeWithout is when to look again without a drain.
-func (p *pass) wakeWithout() time.Duration {
-	rolling := p.report.Rollout
-	switch {
-	case p.busy:
-		return whenActed
-	case p.moves():
-		return p.restful()
-	case rolling != nil && rolling.Wake > 0:
-		return rolling.Wake
-	case rolling != nil && rolling.Journal != nil:
-		return p.restful()
-	case p.cluster.Status.Phase == v1beta2.PhaseRunning:
-		return cmp.Or(p.ResyncPeriod, whenSettled)
+	r.report.Warning = msgfmt.Clauses(r.total.Warnings)
+	r.report.Failure.Text = cmp.Or(result.Failure, r.report.Failure.Text)
+	if result.Skipped {
+		r.report.Failure.Untried()
 	}
-	return whenUnsettled
+	return !result.Stops()
 }
 
-// restful is when to look again at what goes on by itself. Each question costs a member a password hash, and one that is short of processors
-// has better things to do: who answers slowly is asked less often.
-func (p *pass) restful() time.Duration { return max(whenBusy, min(whenUnsettled, 4*p.asking)) }
+// failed reports whether a step failed in a way that may need the user's attention.
+func (r *reporter) failed() bool { return r.report.Failure.Text != "" }
 
-// moves says that the layout is not what it is to be, that nodes are still to be made, or that something did not work.
-func (p *pass) moves() bool {
-	layout := p.report.Layout
-	return p.undone || layout == nil || layout.Wanted || !layout.Settled || len(p.report.Workload.Later) > 0
+// timedOut reports that the steps ran out of time. The status would otherwise not be written, or show no cause.
+func (r *reporter) timedOut() {
+	if r.report.Processes != nil && r.total.Stops() && !r.failed() {
+		r.report.Failure.Text = "The reconcile timed out because Garage or the Kubernetes API server responds slowly. " +
+			"Check the load on the Garage Pods."
+	}
 }
 
-// writeStatus writes the statuses that changed, those of the nodes first: the store's counts them. It says the same as figures.
-func (p *pass) writeStatus(ctx context.Context) error {
-	now := p.Clock.Now()
+func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
+func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
+func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }
+
+func (r *reporter) setDrain(report drain.StepReport) {
+	r.report.Drain = &status.Drain{Plan: report.Plan, Source: report.Source}
+}
+
+// journal lets a step persist its own plan without access to the rest of the report.
+func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
+	return step.Journal[Plan]{
+		Intend: func(ctx context.Context, plan Plan) error {
+			set(plan)
+			return r.report.Failure.Journal(ctx, r.writeStatus)
+		},
+		Record: func(ctx context.Context, plan Plan) error {
+			set(plan)
+			return r.writeStatus(ctx)
+		},
+	}
+}
+
+// finish writes the final status and returns the result of the reconcile.
+func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
+	return outcome.Told(r.total.Outcome, r.report.Failure.Text, func() error {
+		if err := r.writeStatus(ctx); err != nil {
+			return err
+		}
+		r.blockers.emitChanges(r.env.Events, r.report, !r.total.Stops())
+		return nil
+	}, r.requeueAfter)
+}
+
+// writeStatus writes the statuses that changed. Nodes come first, because the cluster's status summarizes them.
+func (r *reporter) writeStatus(ctx context.Context) error {
+	now, cluster := r.env.Clock.Now(), r.report.Cluster
 	nodes := map[string]v1beta1.GarageNodeStatus{}
-	for _, node := range p.nodes {
-		next := p.report.Node(node, now)
+	for _, node := range ptr.Deref(r.report.Nodes, nil) {
+		if node.Name() == r.removing {
+			continue
+		}
+		object, next := node.GarageNode, r.report.Node(node, now)
 		nodes[node.Name()] = next
-		if err := nodeKind.Write(ctx, p.Client, p.Events, node.GarageNode, &node.GarageNode.Status, next); err != nil {
+		if err := nodeKind.Write(ctx, r.env.Client, r.env.Events, object, &object.Status, next); err != nil {
 			return err
 		}
 	}
-	defer p.tellFigures()
-	return clusterKind.Write(ctx, p.Client, p.Events, p.cluster, &p.cluster.Status, p.report.Build(nodes, now))
+	defer r.recordMetrics()
+	return clusterKind.Write(ctx, r.env.Client, r.env.Events, cluster, &cluster.Status, r.report.Build(nodes, now))
 }
 
-// tellFigures says as metrics what the status says, and every gate that holds. What the pass did not come to stays as it was.
-func (p *pass) tellFigures() {
-	key := client.ObjectKeyFromObject(p.cluster)
-	p.Metrics.Conditions(v1beta2.KindGarageCluster, key, p.cluster.Status.Conditions)
-	if plan := p.report.Layout; plan != nil {
-		p.Metrics.Gates(v1beta2.KindGarageCluster, key, metrics.Layout, gates.Names(plan.Gates)...)
+// recordMetrics exports the conditions and blocking gates. The metrics of a step that did not run are unchanged.
+func (r *reporter) recordMetrics() {
+	const kind = v1beta2.KindGarageCluster
+	key := client.ObjectKeyFromObject(r.report.Cluster)
+	r.recorder.Conditions(kind, key, r.report.Cluster.Status.Conditions)
+	if plan := r.report.Layout; plan != nil {
+		r.recorder.Gates(kind, key, metrics.Layout, gates.Names(plan.Gates)...)
 	}
-	if plan := p.report.Drain; plan != nil {
-		p.Metrics.Gates(v1beta2.KindGarageCluster, key, metrics.Drain, gates.Names(plan.Gates)...)
+	if plan := r.report.Drain; plan != nil {
+		r.recorder.Gates(kind, key, metrics.Drain, gates.Names(plan.Gates)...)
 	}
-	if plan := p.report.Rollout; plan != nil {
-		p.Metrics.Rollout(v1beta2.KindGarageCluster, key, len(plan.Behind), gates.Names(plan.Gates)...)
+	if plan := r.report.Rollout; plan != nil {
+		r.recorder.Rollout(kind, key, len(plan.Behind), gates.Names(plan.Gates)...)
 	}
+}
+
+// requeueAfter returns the delay before the next reconcile when every step has run.
+func (r *reporter) requeueAfter() time.Duration {
+	plan := r.report.Drain
+	switch {
+	case plan == nil || plan.Wake == 0:
+		return r.requeueWithoutDrain()
+	case plan.Journal != nil && !r.total.Acted: // all other operations wait for the drain
+		return plan.Wake
+	}
+	return min(plan.Wake, r.requeueWithoutDrain())
+}
+
+func (r *reporter) requeueWithoutDrain() time.Duration {
+	// Every Admin API call costs a password hash, so members that respond slowly are polled less often.
+	poll := max(step.WhenBusy, min(step.WhenUnsettled, 4*r.queryTime))
+	layoutPlan, rolloutPlan := ptr.Deref(r.report.Layout, layout.Plan{}), ptr.Deref(r.report.Rollout, rollout.Plan{})
+	switch {
+	case r.total.Acted:
+		return step.WhenActed
+	case r.total.Incomplete || layoutPlan.Wanted || !layoutPlan.Settled:
+		return poll
+	case rolloutPlan.Wake > 0:
+		return rolloutPlan.Wake
+	case rolloutPlan.Journal != nil:
+		return poll
+	case r.report.Cluster.Status.Phase == v1beta2.PhaseRunning:
+		return cmp.Or(r.resyncPeriod, step.WhenSettled)
+	}
+	return step.WhenUnsettled
 }

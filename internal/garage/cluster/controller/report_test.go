@@ -22,24 +22,25 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// Every gate that holds is a metric, until a pass has seen that it does not.
 func TestEveryGateIsAMetric(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	r := &Reconciler{Metrics: metrics.New(registry, "g")}
 	shows := func(names ...string) {
 		t.Helper()
 		var want strings.Builder
-		for _, step := range []struct{ name, what string }{{"drain", "a drain"}, {"layout", "a change of the layout"}, {"rollout", "a rollout"}} {
-			head := "# HELP g_" + step.name + "_gate 1 for the gate that the next step of " + step.what + " waits for, absent when none holds.\n# TYPE g_" + step.name + "_gate gauge\n"
+		for _, op := range []struct{ name, what string }{{"drain", "a drain"}, {"layout", "a layout change"}, {"rollout", "a rollout"}} {
+			head := "# HELP g_" + op.name + "_gate 1 for each gate that blocks " + op.what + ".\n# TYPE g_" + op.name + "_gate gauge\n"
 			for _, name := range names {
-				if of, gate, _ := strings.Cut(name, " "); of == step.name {
+				if of, gate, _ := strings.Cut(name, " "); of == op.name {
 					want.WriteString(head + `g_` + of + `_gate{kind="GarageCluster",name="c",namespace="ns",waiting_for="` + gate + "\"} 1\n")
 					head = ""
 				}
@@ -49,27 +50,27 @@ func TestEveryGateIsAMetric(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	tell := func(change func(*status.Report)) {
-		p := newPass(r, &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}})
+	record := func(change func(*status.Report)) {
+		p := testReporter(r, &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}})
 		change(&p.report)
-		p.tellFigures()
+		p.recordMetrics()
 	}
-	hold := func(names ...string) (closed []gates.Gate) {
+	blocking := func(names ...string) (closed []gates.Gate) {
 		for _, name := range names {
 			closed = append(closed, gates.Gate{Name: name})
 		}
 		return closed
 	}
-	tell(func(r *status.Report) {
-		r.Layout = &layout.Plan{Gates: hold(layout.GateVersions)}
-		r.Drain = &status.Drain{Plan: drain.Plan{Gates: hold(drain.GateBusy, drain.GateWhole)}}
-		r.Rollout = &rollout.Plan{Gates: hold(rollout.GatePods, rollout.GateWhole)}
+	record(func(r *status.Report) {
+		r.Layout = &layout.Plan{Gates: blocking(layout.GateVersions)}
+		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, drain.GateWhole)}}
+		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, rollout.GateWhole)}
 	})
 	all := []string{"drain " + drain.GateBusy, "drain " + drain.GateWhole, "layout " + layout.GateVersions, "rollout " + rollout.GatePods, "rollout " + rollout.GateWhole}
 	shows(all...)
-	tell(func(*status.Report) {}) // a pass that came to none of them
+	record(func(*status.Report) {}) // a reconcile that stopped before these steps
 	shows(all...)
-	tell(func(r *status.Report) {
+	record(func(r *status.Report) {
 		r.Layout, r.Drain, r.Rollout = &layout.Plan{}, &status.Drain{}, &rollout.Plan{}
 	})
 	shows()
@@ -80,29 +81,27 @@ type late struct{}
 // RoundTrip implements http.RoundTripper.
 func (late) RoundTrip(*http.Request) (*http.Response, error) { return nil, context.DeadlineExceeded }
 
-// What a member has not answered in time is told, and what an API server has not is not.
-func TestFailed(t *testing.T) {
+func TestOnlyGarageTimeoutsAreReported(t *testing.T) {
 	api, err := adminapi.New("http://member:3903", "t", late{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, answer := api.ApplyClusterLayout(t.Context(), 2)
 	for name, c := range map[string]struct {
-		err  error
-		told bool
+		err      error
+		reported bool
 	}{
 		"a member":      {fmt.Errorf("a step: %w", answer), true},
 		"an API server": {fmt.Errorf("a step: %w", context.DeadlineExceeded), false},
 	} {
-		p := newPass(&Reconciler{}, &v1beta2.GarageCluster{})
-		if out := p.failed(c.err); !out.Stops() || (p.report.Failure.Text != "") != c.told {
-			t.Errorf("%s: %v, told %q", name, out, p.report.Failure.Text)
+		p := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
+		if out := step.Fail(p.report.Cluster, c.err); p.proceed(out) || (p.report.Failure.Text != "") != c.reported {
+			t.Errorf("%s: %v, reported %q", name, out, p.report.Failure.Text)
 		}
 	}
 }
 
-// What was said of a failure stands while the same is tried again, and no longer.
-func TestAFailureStands(t *testing.T) {
+func TestFailureRemainsDuringRetry(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := v1beta2.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -112,9 +111,9 @@ func TestAFailureStands(t *testing.T) {
 		observed int64
 		stands   bool
 	}{
-		"it is tried again":   {v1beta2.ReasonReconcileFailed, 2, true},
-		"the spec is another": {v1beta2.ReasonReconcileFailed, 1, false},
-		"it was no failure":   {v1beta2.ReasonLayoutNotReady, 2, false},
+		"retried":             {v1beta2.ReasonReconcileFailed, 2, true},
+		"spec changed":        {v1beta2.ReasonReconcileFailed, 1, false},
+		"no previous failure": {v1beta2.ReasonLayoutNotReady, 2, false},
 	} {
 		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "g", Generation: 2}}
 		cluster.Status.Conditions = []metav1.Condition{{Type: v1beta2.ConditionReady, Status: metav1.ConditionFalse, Reason: c.reason, Message: "broken", ObservedGeneration: c.observed}}
@@ -122,32 +121,83 @@ func TestAFailureStands(t *testing.T) {
 		if err := api.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster); err != nil {
 			t.Fatal(err)
 		}
-		p := newPass(&Reconciler{
+		p := testReporter(&Reconciler{
 			Client: api, Clock: clocktesting.NewFakePassiveClock(time.Unix(1, 0)), Events: events.Recorder{Events: &recorders.FakeRecorder{}},
 			Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"),
 		}, cluster)
-		if err := p.report.Failure.Journal(t.Context(), p.writeStatus); err != nil {
+		if err := journal(p, p.setOperation).Intend(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
-		said := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
-		if (said.Message == "broken") != c.stands || p.report.Failure.Text != "" {
-			t.Errorf("%s: it says %q, and %q is left", name, said.Message, p.report.Failure.Text)
+		ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
+		if (ready.Message == "broken") != c.stands || p.report.Failure.Text != "" {
+			t.Errorf("%s: Ready message %q, pending failure %q", name, ready.Message, p.report.Failure.Text)
 		}
-		if p.report.Failure.Untried(); (p.report.Failure.Text == "broken") != c.stands {
-			t.Errorf("%s: after a step that was not tried it is %q", name, p.report.Failure.Text)
+		if p.proceed(step.Skip(outcome.Moved("changed"))); (p.report.Failure.Text == "broken") != c.stands {
+			t.Errorf("%s: failure after a skipped action is %q", name, p.report.Failure.Text)
 		}
 	}
 }
 
-// What goes on by itself is looked at again soon, but members that answer slowly have something to do.
-func TestWhoAnswersSlowlyIsAskedLessOften(t *testing.T) {
-	for asking, want := range map[time.Duration]time.Duration{
+func TestSlowMembersArePolledLessOften(t *testing.T) {
+	for queryTime, want := range map[time.Duration]time.Duration{
 		0: 2 * time.Second, 500 * time.Millisecond: 2 * time.Second, time.Second: 4 * time.Second, time.Minute: 10 * time.Second,
 	} {
-		p := newPass(&Reconciler{}, &v1beta2.GarageCluster{})
-		p.asking = asking
-		if got := p.wake(); got != want {
-			t.Errorf("answers took %s: the next look is after %s, want %s", asking, got, want)
+		p := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
+		p.queryTime = queryTime
+		if got := p.requeueAfter(); got != want {
+			t.Errorf("query took %s: requeued after %s, want %s", queryTime, got, want)
+		}
+	}
+}
+
+func testReporter(r *Reconciler, cluster *v1beta2.GarageCluster) *reporter {
+	return newReporter(r.env(), r.Metrics, cluster, &blockerLog{})
+}
+
+func TestWarningsAccumulate(t *testing.T) {
+	r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
+	for _, warnings := range [][]string{{"secret changed"}, nil, {"peer down", "secret changed"}} {
+		r.proceed(step.Result{Warnings: warnings})
+	}
+	if want := "secret changed; peer down"; r.report.Warning != want {
+		t.Errorf("got %q, want %q", r.report.Warning, want)
+	}
+}
+
+func TestActionOverridesDrainInterval(t *testing.T) {
+	for acted, want := range map[bool]time.Duration{true: step.WhenActed, false: step.WhenSettled} {
+		r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
+		r.setDrain(drain.StepReport{Plan: drain.Plan{Wake: step.WhenSettled, Journal: &drain.Journal{}}})
+		r.proceed(step.Result{Acted: acted})
+		if got := r.requeueAfter(); got != want {
+			t.Errorf("acted %t: requeued after %s, want %s", acted, got, want)
+		}
+	}
+}
+
+func TestBlockerIsEmittedOncePerChange(t *testing.T) {
+	blocked := func(gate, why string) *rollout.Plan {
+		return &rollout.Plan{Next: "a", Gates: []gates.Gate{{Name: gate, Why: why}}}
+	}
+	var history blockerLog
+	for _, c := range []struct {
+		name string
+		plan *rollout.Plan
+		want int
+	}{
+		{"first gate", blocked("A", "3 left"), 1},
+		{"same gate, new detail", blocked("A", "2 left"), 0},
+		{"step did not run", nil, 0},
+		{"still the same gate", blocked("A", "1 left"), 0},
+		{"another gate", blocked("B", ""), 1},
+		{"unblocked", &rollout.Plan{}, 0},
+		{"blocked again", blocked("B", ""), 1},
+	} {
+		sink := recorders.NewFakeRecorder(9)
+		report := status.Report{Cluster: &v1beta2.GarageCluster{}, Rollout: c.plan}
+		history.emitChanges(events.Recorder{Events: sink}, report, true)
+		if got := len(sink.Events); got != c.want {
+			t.Errorf("%s: got %d events, want %d", c.name, got, c.want)
 		}
 	}
 }

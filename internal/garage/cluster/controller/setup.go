@@ -20,12 +20,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
-// Cached are the kinds to cache.
+// Cached returns the manager's cache configuration for the kinds that the reconciler reads.
 func Cached() map[client.Object]cache.ByObject {
 	return manager.Cached(v1beta2.LabelCluster, []client.Object{&v1beta2.GarageCluster{}, &v1beta1.GarageNode{}}, labelled())
 }
 
-// labelled are the kinds that carry the cluster label, whoever controls them.
+// labelled returns the kinds that are cached and watched by the cluster label.
 func labelled() []client.Object {
 	return []client.Object{
 		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{},
@@ -33,18 +33,18 @@ func labelled() []client.Object {
 	}
 }
 
-// Setup adds the reconciler to the manager.
+// Setup registers the reconciler and its watches with the manager.
 func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	build := builder.ControllerManagedBy(mgr).
 		Named("garagecluster").
 		WithOptions(options).
-		// The status is our own. An annotation may be an order.
+		// Ignore the operator's own status updates. Annotation changes can request operations.
 		For(&v1beta2.GarageCluster{}, builder.WithPredicates(manager.News)).
 		Watches(&v1beta1.GarageNode{}, handler.EnqueueRequestsFromMapFunc(byReference), builder.WithPredicates(manager.News))
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
 		switch object.(type) {
-		case *appsv1.StatefulSet, *policyv1.PodDisruptionBudget: // how a Pod is, its own status says
+		case *appsv1.StatefulSet, *policyv1.PodDisruptionBudget: // their status only mirrors the Pods
 			options = append(options, builder.WithPredicates(manager.News))
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta2.LabelCluster), options...)
@@ -52,10 +52,10 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	return build.Complete(r.ByName())
 }
 
-// ByName is the reconciler of GarageClusters by their names, and of what those leave behind that are gone.
+// ByName returns a reconciler that fetches the requested GarageCluster, or cleans up if it no longer exists.
 func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Client, r, r.forget) }
 
-// byReference finds the GarageCluster of a GarageNode.
+// byReference maps a GarageNode to its GarageCluster.
 func byReference(_ context.Context, object client.Object) []reconcile.Request {
 	node, is := object.(*v1beta1.GarageNode)
 	if !is {

@@ -33,6 +33,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -264,18 +265,20 @@ const maxSteps = 4
 
 // Ensure creates the missing Secrets of a GarageCluster and returns the final plan, which may have Wait set. It returns
 // an *apply.ForeignError if a required Secret exists but is not controlled by the GarageCluster.
-func Keep(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
+func Keep(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
 	for range maxSteps {
-		plan := Decide(observe(ctx, applier.Reader, cluster, nodesMayRun))
+		plan := Decide(observe(ctx, env.Live, cluster, nodesMayRun))
 		if len(plan.Foreign) > 0 {
 			return plan, apply.Taken("Secret", cluster.Namespace, plan.Foreign)
 		}
 		if plan.Action == nil {
 			return plan, nil
 		}
-		if err := create(ctx, applier, cluster, *plan.Action); err != nil {
+		if err := create(ctx, env.Applier, cluster, *plan.Action); err != nil {
 			return plan, err
 		}
+		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: plan.Action.Name}}
+		env.Events.Action(cluster, secret, "SecretCreated", "Create", "Created Secret "+secret.Name)
 	}
 	return Plan{}, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; check whether another controller deletes them", cluster.Name, maxSteps)
 }

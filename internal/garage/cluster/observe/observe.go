@@ -1,5 +1,5 @@
-// Package observe reads what the API server says of a GarageCluster's nodes, and what each node's process says of itself.
-// Every concern of the controller decides on these facts, so there is one reading of them.
+// Package observe reads a GarageCluster's nodes from the Kubernetes API and queries each node's Admin API. The result
+// is the Snapshot on which every step of a reconcile decides.
 package observe
 
 import (
@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -19,29 +18,29 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/backing"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
-// A Node is a GarageNode with its objects; nil is an object that does not exist.
+// A Node is a GarageNode and its Kubernetes objects. A nil field means that the object does not exist.
 type Node struct {
-	// GarageNode is always there.
-	GarageNode  *v1beta1.GarageNode
-	StatefulSet *appsv1.StatefulSet
-	Pod         *corev1.Pod
-	// Listings are the Pods that look at its disks during a drain.
+	// GarageNode is never nil.
+	GarageNode *v1beta1.GarageNode
+	Workload   backing.Workload
+	Pod        *corev1.Pod
+	// ScanPods are the disk-scan Pods that a drain created for this node.
 	Listings []corev1.Pod
-	// Claims are those of the GarageNode's name, by their names.
+	// PVCs are the PVCs that carry this node's label, sorted by name.
 	Claims []corev1.PersistentVolumeClaim
 }
 
-// Name is the GarageNode's.
+// Name returns the name of the GarageNode.
 func (n Node) Name() string { return n.GarageNode.Name }
 
-// External says that the process is run by somebody else.
+// External reports whether the Garage process runs outside the operator's control.
 func (n Node) External() bool { return n.GarageNode.Spec.External != nil }
 
-// Suspended says why the node is to stay as it is on a person's order; empty when it is not.
+// Suspended returns an explanation if the user has suspended the node, and "" otherwise.
 func (n Node) Suspended() string {
 	if !ptr.Deref(n.GarageNode.Spec.Maintenance.Suspended, false) {
 		return ""
@@ -49,22 +48,22 @@ func (n Node) Suspended() string {
 	return "spec.maintenance.suspended of GarageNode " + n.Name() + " is true"
 }
 
-// Marked says that a person wants the node to be taken away.
+// DrainRequested reports whether the GarageNode has the drain annotation.
 func (n Node) Marked() bool {
 	return strings.EqualFold(n.GarageNode.Annotations[v1beta2.AnnotationDrain], "true")
 }
 
-// Ready says whether the Pod is, and is to stay.
+// Ready reports whether the Pod is ready and not terminating.
 func (n Node) Ready() bool {
 	return n.Pod != nil && n.Pod.DeletionTimestamp == nil && pods.Ready(n.Pod)
 }
 
-// Unplaced says that the node was never anybody, and that no machine has taken its Pod: the store is as if it were not there.
+// Unscheduled reports whether the node has no recorded ID and no scheduled Pod.
 func (n Node) Unplaced() bool {
 	return Recorded(n.GarageNode) == "" && (n.Pod == nil || n.Pod.Spec.NodeName == "")
 }
 
-// Address is where the Pod is reached, empty while it is not.
+// Address returns the Pod's IP address, or "" if it has none.
 func (n Node) Address() string {
 	if n.Pod == nil {
 		return ""
@@ -72,7 +71,7 @@ func (n Node) Address() string {
 	return n.Pod.Status.PodIP
 }
 
-// Restarts is how often the Pod's Garage was started again; with the Pod's UID it names one life of the process.
+// Restarts returns the restart count of the Garage container.
 func (n Node) Restarts() int32 {
 	if garage := pods.Container(n.Pod, render.ContainerGarage); garage != nil {
 		return garage.RestartCount
@@ -80,7 +79,6 @@ func (n Node) Restarts() int32 {
 	return 0
 }
 
-// started is when the Pod's Garage was started last; zero where it does not run.
 func (n Node) started() time.Time {
 	if garage := pods.Container(n.Pod, render.ContainerGarage); garage != nil && garage.State.Running != nil {
 		return garage.State.Running.StartedAt.Time
@@ -88,7 +86,7 @@ func (n Node) started() time.Time {
 	return time.Time{}
 }
 
-// Claim is its claim of that name; nil if there is none.
+// PVC returns the node's PVC with the given name, or nil.
 func (n Node) Claim(name string) *corev1.PersistentVolumeClaim {
 	at := slices.IndexFunc(n.Claims, func(claim corev1.PersistentVolumeClaim) bool { return claim.Name == name })
 	if at < 0 {
@@ -97,16 +95,16 @@ func (n Node) Claim(name string) *corev1.PersistentVolumeClaim {
 	return &n.Claims[at]
 }
 
-// OwnClaims are those of its claims that are no user's.
+// ManagedPVCs returns the node's PVCs, except for those that the user supplied with existingClaim.
 func (n Node) OwnClaims() []corev1.PersistentVolumeClaim {
 	names := render.OwnClaims(n.GarageNode)
 	return slices.DeleteFunc(slices.Clone(n.Claims), func(claim corev1.PersistentVolumeClaim) bool { return !slices.Contains(names, claim.Name) })
 }
 
-// Nodes are a GarageCluster's nodes by name.
+// Nodes is a list of nodes, sorted by name.
 type Nodes []Node
 
-// Get is the node of that name, and false if there is none.
+// Get returns the node with the given name and whether it exists.
 func (n Nodes) Get(name string) (Node, bool) {
 	for _, node := range n {
 		if node.Name() == name {
@@ -116,70 +114,79 @@ func (n Nodes) Get(name string) (Node, bool) {
 	return Node{}, false
 }
 
-// Read lists the nodes and their objects with four requests, or none at all where reader is a cache. A GarageNode that
-// refers to another GarageCluster is none of them; a StatefulSet that its GarageNode does not control, and a Pod that no
-// such StatefulSet controls, are left out.
-func Read(ctx context.Context, reader client.Reader, cluster *v1beta2.GarageCluster) fact.Fact[Nodes] {
+// WithID returns the first node with the given recorded ID and whether one exists.
+func (n Nodes) WithID(id adminapi.NodeID) (Node, bool) {
+	for _, node := range n {
+		if Recorded(node.GarageNode) == id {
+			return node, true
+		}
+	}
+	return Node{}, false
+}
+
+// Read returns the GarageNodes that reference the cluster, with their workloads, Pods and PVCs. It lists each kind
+// once, however many nodes there are.
+func Read(
+	ctx context.Context, reader client.Reader, workloads backing.Backing, cluster *v1beta2.GarageCluster,
+) (Nodes, error) {
 	var (
 		garageNodes v1beta1.GarageNodeList
-		sets        appsv1.StatefulSetList
-		pods        corev1.PodList
-		claims      corev1.PersistentVolumeClaimList
-		inNamespace = client.InNamespace(cluster.Namespace)
-		inCluster   = client.MatchingLabels{v1beta2.LabelCluster: cluster.Name}
+		podList     corev1.PodList
+		pvcs        corev1.PersistentVolumeClaimList
 	)
-	for list, options := range map[client.ObjectList][]client.ListOption{
-		&garageNodes: {inNamespace}, // a user's own need not have labels
-		&sets:        {inNamespace, inCluster},
-		&pods:        {inNamespace, inCluster},
-		&claims:      {inNamespace, inCluster},
-	} {
-		if err := reader.List(ctx, list, options...); err != nil {
-			return fact.Unknown[Nodes](fmt.Sprintf("the API server did not list the nodes' objects: %v", err))
-		}
+	// User-created GarageNodes need not have the cluster label.
+	if err := reader.List(ctx, &garageNodes, client.InNamespace(cluster.Namespace)); err != nil {
+		return nil, fmt.Errorf("listing GarageNodes: %w", err)
+	}
+	inventory, err := workloads.List(ctx, reader, cluster)
+	if err != nil {
+		return nil, fmt.Errorf("listing workloads: %w", err)
+	}
+	if err := ListLabelled(ctx, reader, cluster, &podList); err != nil {
+		return nil, fmt.Errorf("listing Pods: %w", err)
+	}
+	if err := ListLabelled(ctx, reader, cluster, &pvcs); err != nil {
+		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
 	nodes := Nodes{}
 	for i := range garageNodes.Items {
 		if node := &garageNodes.Items[i]; node.Spec.ClusterRef.Name == cluster.Name {
-			nodes = append(nodes, assemble(node, sets.Items, pods.Items, claims.Items))
+			nodes = append(nodes, assemble(node, inventory, podList.Items, pvcs.Items))
 		}
 	}
 	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Name(), b.Name()) })
-	return fact.Known(nodes)
+	return nodes, nil
 }
 
-func assemble(node *v1beta1.GarageNode, sets []appsv1.StatefulSet, pods []corev1.Pod, claims []corev1.PersistentVolumeClaim) Node {
-	found := Node{GarageNode: node}
-	for i := range sets {
-		if sets[i].Name == node.Name && metav1.IsControlledBy(&sets[i], node) {
-			found.StatefulSet = &sets[i]
-		}
-	}
-	for i := range pods {
-		if pods[i].Name == render.PodName(node.Name) && pods[i].Labels[v1beta2.LabelNode] == node.Name && isOf(&pods[i], found.StatefulSet) {
-			found.Pod = &pods[i]
-		}
-		if metav1.IsControlledBy(&pods[i], node) {
-			found.Listings = append(found.Listings, pods[i])
-		}
-	}
-	for i := range claims {
-		if claims[i].Labels[v1beta2.LabelNode] == node.Name {
-			found.Claims = append(found.Claims, claims[i])
-		}
-	}
-	slices.SortFunc(found.Claims, func(a, b corev1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
-	return found
+// ListLabelled lists the objects in the cluster's namespace that carry its label.
+func ListLabelled(
+	ctx context.Context, reader client.Reader, cluster *v1beta2.GarageCluster, list client.ObjectList,
+) error {
+	labels := client.MatchingLabels{v1beta2.LabelCluster: cluster.Name}
+	return reader.List(ctx, list, client.InNamespace(cluster.Namespace), labels)
 }
 
-// isOf says that the Pod is the StatefulSet's, or that of one that is gone: its process may still run.
-func isOf(pod *corev1.Pod, set *appsv1.StatefulSet) bool {
-	owner := metav1.GetControllerOf(pod)
-	return owner != nil && owner.Kind == "StatefulSet" && (set == nil || owner.UID == set.UID)
+func assemble(
+	object *v1beta1.GarageNode, inventory backing.Inventory, allPods []corev1.Pod, pvcs []corev1.PersistentVolumeClaim,
+) Node {
+	node := Node{GarageNode: object}
+	node.Workload, node.Pod = inventory.Locate(object, allPods)
+	for i := range allPods {
+		if metav1.IsControlledBy(&allPods[i], object) {
+			node.Listings = append(node.Listings, allPods[i])
+		}
+	}
+	for i := range pvcs {
+		if pvcs[i].Labels[v1beta2.LabelNode] == object.Name {
+			node.Claims = append(node.Claims, pvcs[i])
+		}
+	}
+	slices.SortFunc(node.Claims, func(a, b corev1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
+	return node
 }
 
-// Recorded is the identity that is on record for a GarageNode: that of its status, or of an external one that of its spec.
-// It is empty while there is none.
+// Recorded returns the node's Garage ID: spec.nodeId for an external node, and status.nodeId otherwise. It is empty
+// until the ID has been recorded.
 func Recorded(node *v1beta1.GarageNode) adminapi.NodeID {
 	if node.Spec.External != nil {
 		return adminapi.NodeID(strings.ToLower(node.Spec.NodeID))

@@ -4,27 +4,25 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
-	"sync"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
-// A Process is what one node's Garage says, asked at the Pod's own address.
+// A Process contains the Admin API responses of one Garage process, queried at its Pod's IP address.
 type Process struct {
-	// ID is who it says it is.
+	// ID is the node ID that the process reported.
 	ID adminapi.NodeID
-	// PodUID and Restarts are the life of the process that was asked, as the Pod showed it before.
+	// PodUID and Restarts identify the process. They were read from the Pod before the query.
 	PodUID   types.UID
 	Restarts int32
-	// Started is when that life began; zero where the Pod does not say.
+	// Started is the start time of the container, or zero if unknown.
 	Started time.Time
 	Info    adminapi.NodeInfo
 	Status  adminapi.ClusterStatus
@@ -33,44 +31,48 @@ type Process struct {
 	History adminapi.LayoutHistory
 }
 
-// Processes are what the nodes say, by the GarageNode's name. One that is not there was not asked.
+// Processes contains the responses of the queried nodes, by GarageNode name.
 type Processes map[string]fact.Fact[Process]
 
-// Of is what that node says.
+// Of returns the response from the named node's Pod, whichever node ID it reported.
 func (p Processes) Of(name string) fact.Fact[Process] {
 	said, asked := p[name]
 	if !asked {
-		return fact.Unknown[Process]("not asked")
+		return fact.Unknown[Process]("the node was not queried")
 	}
 	return said
 }
 
-// Own is what the node's process says if it is who is recorded: of another one nothing counts for the node.
+const idMismatch = "the reported node ID does not match status.nodeId"
+
+// Verified returns the node's response, or unknown if the reported node ID differs from the recorded one.
 func (p Processes) Own(node Node) fact.Fact[Process] {
 	said := p.Of(node.Name())
 	if process, known := said.Get(); known && process.ID != Recorded(node.GarageNode) {
-		return fact.Unknown[Process]("its process is not who is recorded")
+		return fact.Unknown[Process](idMismatch)
 	}
 	return said
 }
 
-// Still are what those say of which the nodes, read again, show the same life as when they were asked: an answer may take long.
+// StillRunning returns a copy in which a response is unknown if nodes shows that its process has since been restarted
+// or replaced.
 func (p Processes) Still(nodes Nodes) Processes {
 	found := Processes{}
 	for name, said := range p {
 		node, _ := nodes.Get(name)
 		if process, known := said.Get(); known && (node.Pod == nil || node.Pod.UID != process.PodUID || node.Restarts() != process.Restarts) {
-			said = fact.Unknown[Process]("what was asked does not run any more")
+			said = fact.Unknown[Process]("the Garage process restarted during the query")
 		}
 		found[name] = said
 	}
 	return found
 }
 
-// AwayTooLong is from when on a node that is away is told of, in seconds (garage-operator API, 10 Conditions and reasons).
+// UnreachableSeconds is how long a node must be down before it is reported as unreachable.
 const AwayTooLong = 600
 
-// Away says that some member has not heard of the node for as long as that, and that none has since.
+// Unreachable reports whether at least one member has not seen the node for UnreachableSeconds, and no member has seen
+// it more recently.
 func (p Processes) Away(id adminapi.NodeID, now time.Time) bool {
 	away := false
 	for _, said := range p {
@@ -88,8 +90,8 @@ func (p Processes) Away(id adminapi.NodeID, now time.Time) bool {
 	return away
 }
 
-// Misses says whether the member has not heard of the node for as long as that. It forgets with its process when it did: one that has never heard of
-// the node says so only when it has run that long itself.
+// LostContact reports whether this member has not seen the node for UnreachableSeconds. Garage forgets last-seen times
+// on restart, so the result for a node it has never seen is unknown until the process has run that long.
 func (p Process) Misses(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
 	for _, seen := range p.Status.Nodes {
 		ago, known := seen.LastSeenSecondsAgo.Get()
@@ -101,15 +103,15 @@ func (p Process) Misses(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
 		case known:
 			return fact.Known(ago >= AwayTooLong)
 		case p.Started.IsZero() || runs < AwayTooLong*time.Second:
-			return fact.Unknown[bool]("it has not heard of the node since it started")
+			return fact.Unknown[bool]("the member has not seen the node since its own restart")
 		default:
 			return fact.Known(true)
 		}
 	}
-	return fact.Unknown[bool]("it does not know the node")
+	return fact.Unknown[bool]("the member does not know the node")
 }
 
-// API is what a member is asked over. *adminapi.Client is one.
+// API is the part of the Admin API that Observe uses. *adminapi.Client implements it.
 type API interface {
 	GetNodeInfo(ctx context.Context) (adminapi.Answer[adminapi.NodeInfo], error)
 	GetClusterStatus(ctx context.Context) (adminapi.ClusterStatus, error)
@@ -118,10 +120,10 @@ type API interface {
 	GetClusterLayoutHistory(ctx context.Context) (adminapi.LayoutHistory, error)
 }
 
-// Ask makes the API of the process in the node's Pod, which has an address.
+// ConnectFunc returns the Admin API of a node whose Pod has an IP address.
 type Ask func(ctx context.Context, node Node) (API, error)
 
-// AdminURL is the address of the node's own Admin API, empty while its Pod has none.
+// AdminURL returns the base URL of the node's Admin API, or "" if its Pod has no IP address.
 func (n Node) AdminURL(port int32) string {
 	if n.Address() == "" {
 		return ""
@@ -129,64 +131,32 @@ func (n Node) AdminURL(port int32) string {
 	return "http://" + net.JoinHostPort(n.Address(), strconv.Itoa(int(port)))
 }
 
-// patience is how long a node may take to say who it is. A step looks three times, and has a minute for all of it: a process that takes
-// connections and does not answer must not use that up, since a new Pod may be what it waits for.
-const patience = 15 * time.Second
+// Incarnation identifies one run of the process. It changes when the container restarts or the Pod is replaced.
+func (p Process) Incarnation() string { return fmt.Sprintf("%s/%d", p.PodUID, p.Restarts) }
 
-// Observe asks every node that has a Pod, all at the same time. External nodes have no Admin API that could be asked. One that has not
-// said who it is after 15 seconds is silent.
-func Observe(ctx context.Context, ask Ask, nodes Nodes) Processes {
-	var (
-		wait  sync.WaitGroup
-		mu    sync.Mutex
-		found = Processes{}
-	)
-	for _, node := range nodes {
-		if node.External() {
-			continue
+// Incarnations identifies the set of responding processes. It changes when one restarts or stops responding.
+func (p Processes) Incarnations() string {
+	var all []string
+	for name, response := range p {
+		if process, known := response.Get(); known {
+			all = append(all, name+" "+process.Incarnation())
 		}
-		wait.Go(func() {
-			said := observe(ctx, ask, node)
-			mu.Lock()
-			defer mu.Unlock()
-			found[node.Name()] = said
-		})
 	}
-	wait.Wait()
-	return found
+	slices.Sort(all)
+	return strings.Join(all, ",")
 }
 
-func observe(ctx context.Context, ask Ask, node Node) fact.Fact[Process] {
-	switch {
-	case node.Pod == nil:
-		return fact.Unknown[Process](fmt.Sprintf("Pod %s does not exist", render.PodName(node.Name())))
-	case node.Address() == "":
-		return fact.Unknown[Process](msgfmt.Because(fmt.Sprintf("Pod %s has no address", node.Pod.Name), pods.Trouble(node.Pod)))
+// SeesUp reports whether this member considers the given node to be up.
+func (p Process) SeesUp(id adminapi.NodeID) bool {
+	return slices.ContainsFunc(p.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
+}
+
+// SeenByPeer reports whether any other responding member considers the node to be up.
+func (p Processes) SeenByPeer(node Node) bool {
+	for name, response := range p {
+		if process, known := response.Get(); known && name != node.Name() && process.SeesUp(Recorded(node.GarageNode)) {
+			return true
+		}
 	}
-	api, err := ask(ctx, node)
-	if err != nil {
-		return fact.Unknown[Process](err.Error())
-	}
-	said := Process{PodUID: node.Pod.UID, Restarts: node.Restarts(), Started: node.started()}
-	// Who it is comes first: another process may be behind the address by now, and then nothing else it says matters.
-	within, stop := context.WithTimeout(ctx, patience)
-	defer stop()
-	info, err := api.GetNodeInfo(within)
-	if err == nil {
-		said.ID, said.Info = info.Node, info.Value
-		said.Status, err = api.GetClusterStatus(ctx)
-	}
-	if err == nil {
-		said.Health, err = api.GetClusterHealth(ctx)
-	}
-	if err == nil {
-		said.Layout, err = api.GetClusterLayout(ctx)
-	}
-	if err == nil {
-		said.History, err = api.GetClusterLayoutHistory(ctx)
-	}
-	if err != nil {
-		return fact.Unknown[Process](err.Error())
-	}
-	return fact.Known(said)
+	return false
 }

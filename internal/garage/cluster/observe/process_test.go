@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// runs is a node whose Pod has started its Garage again that often.
 func runs(name string, pod types.UID, restarts int32) Node {
 	return Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{UID: pod},
@@ -24,8 +23,7 @@ func runs(name string, pod types.UID, restarts int32) Node {
 	}}
 }
 
-// What a process said counts for as long as it is the same process.
-func TestStill(t *testing.T) {
+func TestResponseIsDiscardedAfterRestart(t *testing.T) {
 	said := Processes{}
 	for _, name := range []string{"same", "gone", "unrun", "replaced", "restarted"} {
 		said[name] = fact.Known(Process{PodUID: "pod", Restarts: 1})
@@ -41,18 +39,17 @@ func TestStill(t *testing.T) {
 	}
 	for _, name := range []string{"gone", "unrun", "replaced", "restarted"} {
 		if _, known := still.Of(name).Get(); known {
-			t.Errorf("%s: what it said still counts", name)
+			t.Errorf("%s: the stale response was kept", name)
 		}
 	}
 }
 
-// What a process says counts for a node only if it is who is recorded.
-func TestOwn(t *testing.T) {
+func TestResponseRequiresRecordedID(t *testing.T) {
 	node := Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: v1beta1.GarageNodeStatus{NodeID: "1"}}}
 	for why, said := range map[string]fact.Fact[Process]{
-		"":                                   fact.Known(Process{ID: "1"}),
-		"no answer":                          fact.Unknown[Process]("no answer"),
-		"its process is not who is recorded": fact.Known(Process{ID: "2"}),
+		"":          fact.Known(Process{ID: "1"}),
+		"no answer": fact.Unknown[Process]("no answer"),
+		"the reported node ID does not match status.nodeId": fact.Known(Process{ID: "2"}),
 	} {
 		own := Processes{"a": said}.Own(node)
 		if _, known := own.Get(); known != (why == "") || own.Why() != why {
@@ -61,29 +58,19 @@ func TestOwn(t *testing.T) {
 	}
 }
 
-// hung takes the question, and never answers.
-type hung struct{ API }
-
-func (hung) GetNodeInfo(ctx context.Context) (adminapi.Answer[adminapi.NodeInfo], error) {
-	<-ctx.Done()
-	return adminapi.Answer[adminapi.NodeInfo]{}, ctx.Err()
-}
-
-// A process that takes connections and answers nothing costs a look 15 seconds: a step has three, in a minute.
-func TestHungProcess(t *testing.T) {
+func TestHungProcessTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := runs("a", "pod", 0)
 		node.Pod.Name, node.Pod.Status.PodIP = "a-0", "10.0.0.1"
 		begun := time.Now()
-		said := Observe(t.Context(), func(context.Context, Node) (API, error) { return hung{}, nil }, Nodes{node})
+		said := Observe(t.Context(), func(context.Context, Node) (API, error) { return &slowAPI{delay: time.Hour}, nil }, Nodes{node})
 		if took := time.Since(begun); took != 15*time.Second || said.Of("a").Why() != context.DeadlineExceeded.Error() {
 			t.Errorf("after %s: %s", took, said.Of("a").Why())
 		}
 	})
 }
 
-// A node is away for long when every member that can tell says so. One that was started since has forgotten when it last heard of it.
-func TestAway(t *testing.T) {
+func TestUnreachable(t *testing.T) {
 	now := time.Unix(10000, 0)
 	sees := func(up bool, ago fact.Fact[uint64], runs time.Duration) fact.Fact[Process] {
 		return fact.Known(Process{Started: now.Add(-runs), Status: adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: "x"}, {ID: "a", Up: up, LastSeenSecondsAgo: ago}}}})
@@ -93,14 +80,14 @@ func TestAway(t *testing.T) {
 		said Processes
 		want bool
 	}{
-		"for long":                        {Processes{"b": sees(false, fact.Known[uint64](600), time.Hour), "c": silent}, true},
-		"not for long":                    {Processes{"b": sees(false, fact.Known[uint64](599), time.Hour)}, false},
-		"it is up":                        {Processes{"b": sees(true, never, time.Hour), "c": sees(false, fact.Known[uint64](900), time.Hour)}, false},
-		"another has heard of it since":   {Processes{"b": sees(false, fact.Known[uint64](900), time.Hour), "c": sees(false, fact.Known[uint64](9), time.Hour)}, false},
-		"all were started after it went":  {Processes{"b": sees(false, never, 600*time.Second), "c": sees(false, never, time.Minute)}, true},
-		"none of them has waited so long": {Processes{"b": sees(false, never, 599*time.Second)}, false},
-		"nobody knows it":                 {Processes{"b": fact.Known(Process{Started: now.Add(-time.Hour)})}, false},
-		"nobody says anything":            {Processes{"b": silent}, false},
+		"at the threshold":                    {Processes{"b": sees(false, fact.Known[uint64](600), time.Hour), "c": silent}, true},
+		"below the threshold":                 {Processes{"b": sees(false, fact.Known[uint64](599), time.Hour)}, false},
+		"up for one member":                   {Processes{"b": sees(true, never, time.Hour), "c": sees(false, fact.Known[uint64](900), time.Hour)}, false},
+		"seen recently by one member":         {Processes{"b": sees(false, fact.Known[uint64](900), time.Hour), "c": sees(false, fact.Known[uint64](9), time.Hour)}, false},
+		"never seen, uptime at the threshold": {Processes{"b": sees(false, never, 600*time.Second), "c": sees(false, never, time.Minute)}, true},
+		"never seen, short uptime":            {Processes{"b": sees(false, never, 599*time.Second)}, false},
+		"unknown node":                        {Processes{"b": fact.Known(Process{Started: now.Add(-time.Hour)})}, false},
+		"no responses":                        {Processes{"b": silent}, false},
 	} {
 		if got := c.said.Away("a", now); got != c.want {
 			t.Errorf("%s: %t", name, got)

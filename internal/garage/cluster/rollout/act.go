@@ -46,7 +46,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendere
 	out := outcome.Continue()
 	switch plan.Action.Kind {
 	case Correct:
-		err = a.correct(ctx, node, rendered)
+		err = node.Workload.Update(ctx, a.Applier, rendered)
 	case Replace:
 		out, err = a.replace(ctx, cluster, node, rendered, plan)
 	case TakeBack:
@@ -73,11 +73,6 @@ func (a *Actor) again(ctx context.Context, action Action) (observe.Node, bool) {
 	return node, plan.Action != nil && *plan.Action == action && (exists || action.Kind == Release)
 }
 
-// correct updates the workload. PVC templates are immutable and are kept; expansion resizes the PVCs directly.
-func (a *Actor) correct(ctx context.Context, node observe.Node, rendered render.Node) error {
-	return a.Applier.ApplyAt(ctx, node.GarageNode, render.WithClaimsOf(rendered.StatefulSet, node.StatefulSet), apply.At(node.StatefulSet))
-}
-
 // replace writes the new configuration and template, then deletes the old Pod.
 func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, plan Plan) (outcome.Outcome, error) {
 	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil || node.Pod == nil {
@@ -102,7 +97,7 @@ func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 // prepare writes the configuration, protects the PVCs, and writes the template last.
 func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, journal *v1beta2.StorageRollout) error {
 	// Dry-run first, so that a rejected template changes nothing.
-	if err := a.Applier.Try(ctx, node.GarageNode, render.WithClaimsOf(rendered.StatefulSet, node.StatefulSet)); err != nil {
+	if err := node.Workload.DryRun(ctx, a.Applier, rendered); err != nil {
 		return err
 	}
 	owner := client.Object(node.GarageNode)
@@ -117,7 +112,7 @@ func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 			return err
 		}
 	}
-	return a.correct(ctx, node, rendered)
+	return node.Workload.Update(ctx, a.Applier, rendered)
 }
 
 // fence changes the Pod's resourceVersion, so that a delete still in flight from a previous leader fails.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -125,8 +126,8 @@ func TestDecide(t *testing.T) {
 		"workload missing":   {func(w *World) { w.outdate("b"); w.node("b").Workload = nil }, "its workload does not exist yet", ""},
 		"no workload or Pod": {func(w *World) { w.node("b").Workload, w.node("b").Pod = nil, nil }, "", ""},
 
-		"pending layout change":        {func(w *World) { w.outdate("b"); w.Layout = "first" }, GateLayout, ""},
-		"foreign staged changes":       {func(w *World) { w.outdate("b"); w.Foreign = "staged" }, GateLayout, ""},
+		"pending layout change":        {func(w *World) { w.outdate("b"); w.arbitrate(layoutPending) }, GateLayout, ""},
+		"foreign staged changes":       {func(w *World) { w.outdate("b"); w.arbitrate(foreignStaging) }, GateLayout, ""},
 		"own PVC at risk":              {func(w *World) { w.outdate("b"); w.node("b").Claims = "gone" }, GateClaims, ""},
 		"peer PVC at risk":             {func(w *World) { w.outdate("b"); w.node("a").Claims = "gone" }, "Replace b", "pod-b"},
 		"peer identity conflict":       {func(w *World) { w.outdate("b"); w.node("c").Held = "another" }, GateIdentified, ""},
@@ -140,11 +141,11 @@ func TestDecide(t *testing.T) {
 		}, "Replace b", "pod-b"},
 		"ignored new node with Pod":  {func(w *World) { w.outdate("b"); w.add(Node{Aside: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b"},
 		"scheduled new node blocks":  {func(w *World) { w.outdate("b"); w.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, ""},
-		"no layout, known node down": {func(w *World) { w.outdate("b"); w.unlay("a", "b", "c"); w.Layout = "first"; w.fail("a") }, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateWhole, ""},
+		"no layout, known node down": {func(w *World) { w.outdate("b"); w.unlay("a", "b", "c"); w.arbitrate(layoutPending); w.fail("a") }, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateWhole, ""},
 		"no layout, new node down": {func(w *World) {
 			w.outdate("b")
 			w.unlay("a", "b", "c")
-			w.Layout = "first"
+			w.arbitrate(layoutPending)
 			w.fail("a")
 			w.node("a").ID, w.Members[0].ID = "", ""
 		}, "Replace b", "pod-b"},
@@ -159,13 +160,13 @@ func TestDecide(t *testing.T) {
 		"up-to-date peer down":        {func(w *World) { w.outdate("b"); w.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
 
 		"down node first":                  {func(w *World) { w.outdate("a", "b", "c"); w.fail("c") }, "Replace c", "pod-c"},
-		"several nodes down":               {func(w *World) { w.outdate("a", "b", "c"); w.fail("b"); w.fail("c"); w.Layout = "first" }, "Replace b", "pod-b"},
+		"several nodes down":               {func(w *World) { w.outdate("a", "b", "c"); w.fail("b"); w.fail("c"); w.arbitrate(layoutPending) }, "Replace b", "pod-b"},
 		"down node with PVC at risk":       {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Claims = "gone" }, GateClaims, ""},
-		"node seen by peer is not down":    {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Seen, w.Layout = true, "first" }, GateLayout, ""},
-		"reachable node is not down":       {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Answers, w.Layout = true, "first" }, GateLayout, ""},
+		"node seen by peer is not down":    {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Seen = true; w.arbitrate(layoutPending) }, GateLayout, ""},
+		"reachable node is not down":       {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Answers = true; w.arbitrate(layoutPending) }, GateLayout, ""},
 		"ready node is not down":           {func(w *World) { w.outdate("a", "c"); w.fail("c"); w.node("c").Pod.Ready = true }, GateIdentified + " " + GateWhole, ""},
-		"down node replaced during drain":  {func(w *World) { w.outdate("a", "b", "c"); w.fail("c"); w.Drained = "draining" }, "Replace c", "pod-c"},
-		"drain blocks serving node":        {func(w *World) { w.outdate("b"); w.Drained = "draining" }, GateLayout, ""},
+		"down node replaced during drain":  {func(w *World) { w.outdate("a", "b", "c"); w.fail("c"); w.arbitrate(drainRunning) }, "Replace c", "pod-c"},
+		"drain blocks serving node":        {func(w *World) { w.outdate("b"); w.arbitrate(drainRunning) }, GateLayout, ""},
 		"node without Pod is down":         {func(w *World) { w.outdate("c"); w.fail("c"); w.node("c").Pod = nil }, "Replace c", NoPod},
 		"unready node first":               {func(w *World) { w.outdate("a", "b"); w.node("b").Pod.Ready = false }, "Replace b", "pod-b"},
 		"unready node skips stable period": {func(w *World) { w.outdate("a"); w.node("a").Pod.Ready = false; w.WholeSince = time.Time{} }, "Replace a", "pod-a"},
@@ -197,8 +198,8 @@ func TestDecide(t *testing.T) {
 
 		"journalled step resumes":             {func(w *World) { w.outdate("a", "b"); w.begun("b") }, "Replace b", "pod-b"},
 		"resumed step checks gates":           {func(w *World) { w.outdate("b"); w.begun("b"); w.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
-		"layout change waits for step":        {func(w *World) { w.outdate("b"); w.begun("b"); w.Layout = "first" }, "Replace b", "pod-b"},
-		"foreign staging blocks step":         {func(w *World) { w.outdate("b"); w.begun("b"); w.Foreign = "staged" }, GateLayout, "pod-b"},
+		"layout change waits for step":        {func(w *World) { w.outdate("b"); w.begun("b"); w.arbitrate(layoutPending) }, "Replace b", "pod-b"},
+		"foreign staging blocks step":         {func(w *World) { w.outdate("b"); w.begun("b"); w.arbitrate(foreignStaging) }, GateLayout, "pod-b"},
 		"old Pod terminating":                 {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod.Leaving = true }, "its Pod is stopping", "pod-b"},
 		"old Pod deleted":                     {func(w *World) { w.begun("b"); w.fail("b"); w.node("b").Pod = nil }, "its new Pod has not been created yet", "pod-b"},
 		"Pod deleted before template write":   {func(w *World) { w.outdate("b"); w.begun("b"); w.node("b").Pod = nil }, "Replace b", "pod-b"},
@@ -206,7 +207,7 @@ func TestDecide(t *testing.T) {
 		"GarageNode deleted during step":      {func(w *World) { w.begun("b"); w.node("b").UID = "other" }, "Release b over", "pod-b"},
 		"spec reverted":                       {func(w *World) { w.begun("b") }, "Cancel b over", "pod-b"},
 		"spec reverted after template write":  {func(w *World) { w.begun("b"); w.node("b").Workload.Rendered = false }, "Correct b", "pod-b"},
-		"drain waits for step":                {func(w *World) { w.begun("b"); w.fail("b"); w.Drained = "drain requested" }, "Replace b", "pod-b"},
+		"drain waits for step":                {func(w *World) { w.begun("b"); w.fail("b"); w.arbitrate(drainRunning) }, "Replace b", "pod-b"},
 		"spec reverted, node down":            {func(w *World) { w.begun("b"); w.fail("b") }, "Replace b", "pod-b"},
 		"new Pod healthy":                     {func(w *World) { w.replaced("b") }, "Release b over", "pod-b"},
 		"new Pod unready":                     {func(w *World) { w.replaced("b"); w.node("b").Pod.Ready, w.node("b").Pod.Why = false, "no image" }, "its new Pod is not ready: no image", "pod-b"},
@@ -227,7 +228,7 @@ func TestDecide(t *testing.T) {
 		"corrected spec, node down":           {func(w *World) { w.replaced("b"); w.outdate("b"); w.fail("b") }, "Replace b", "new"},
 		"corrected spec, node up":             {func(w *World) { w.replaced("b"); w.outdate("b") }, "Replace b", "new"},
 		"corrected spec, peer down":           {func(w *World) { w.replaced("b"); w.outdate("b"); w.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
-		"corrected spec, layout pending":      {func(w *World) { w.replaced("b"); w.outdate("b"); w.Layout = "first" }, "Replace b", "new"},
+		"corrected spec, layout pending":      {func(w *World) { w.replaced("b"); w.outdate("b"); w.arbitrate(layoutPending) }, "Replace b", "new"},
 		"corrected spec, node unresponsive":   {func(w *World) { w.replaced("b"); w.outdate("b"); w.choke("b") }, "Replace b", "new"},
 		"resumed step, node unresponsive":     {func(w *World) { w.begun("b"); w.outdate("b"); w.choke("b") }, "Replace b", "pod-b"},
 		"node and peer unresponsive":          {func(w *World) { w.replaced("b"); w.outdate("b"); w.choke("b"); w.choke("c") }, GateIdentified + " " + GateWhole, "pod-b"},
@@ -367,7 +368,7 @@ func TestWake(t *testing.T) {
 		"up to date":           {func(*World) {}, 0},
 		"not yet observed":     {func(w *World) { w.outdate("a"); w.WholeSince = time.Time{} }, health.Apart},
 		"healthy for a second": {func(w *World) { w.outdate("a"); w.WholeSince = now.Add(-time.Second) }, health.Apart - time.Second},
-		"already stable":       {func(w *World) { w.outdate("a"); w.Layout = "first"; w.WholeSince = now.Add(-time.Hour) }, 0},
+		"already stable":       {func(w *World) { w.outdate("a"); w.arbitrate(layoutPending); w.WholeSince = now.Add(-time.Hour) }, 0},
 		"unhealthy":            {func(w *World) { w.outdate("a"); w.fail("b"); w.WholeSince = time.Time{} }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -417,4 +418,18 @@ func TestAhead(t *testing.T) {
 			t.Errorf("%s: yield target = %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+var (
+	layoutPending  = arbiter.State{Layout: arbiter.LayoutDemand{Pending: true}}
+	foreignStaging = arbiter.State{Layout: arbiter.LayoutDemand{Foreign: true}}
+	drainRunning   = arbiter.State{Draining: "d"}
+)
+
+// arbitrate applies the arbiter's verdict for the given state and the current journal.
+func (w *World) arbitrate(state arbiter.State) {
+	if w.Journal != nil {
+		state.Replacing = w.Journal.GarageNodeName
+	}
+	w.Blocked = arbiter.Decide(state).Rollout
 }

@@ -52,10 +52,10 @@ func (v view) checks() []gates.Check[view] {
 	}
 	return []gates.Check[view]{
 		{Name: GateSuspended, Holds: suspended},
-		{Name: GateLayout, Holds: layoutFirst},
+		{Name: GateLayout, Holds: otherOperation},
 		{Name: GateClaims, Holds: claims},
 		{Name: GateIdentified, Holds: identified},
-		{Name: GatePods, Holds: pods},
+		{Name: GatePods, Holds: podsReady},
 		{Name: GateWhole, Holds: wholeTwice},
 	}
 }
@@ -74,17 +74,8 @@ func (v view) unlaid() bool {
 // suspended blocks while the user has suspended the node.
 func suspended(v view) (string, bool) { return v.node.Suspended, v.node.Suspended != "" }
 
-// layoutFirst blocks during a drain, a pending layout change, or staged changes that the operator did not make. Only
-// the last blocks a step in progress, because the other two wait for the step.
-func layoutFirst(v view) (string, bool) {
-	if v.Foreign != "" || v.Journal != nil {
-		return v.Foreign, v.Foreign != ""
-	}
-	if v.Drained != "" {
-		return v.Drained, true
-	}
-	return v.Layout, v.Layout != ""
-}
+// otherOperation blocks while the arbiter gives priority to a drain or a layout change.
+func otherOperation(v view) (string, bool) { return v.Blocked, v.Blocked != "" }
 
 // pvcsRetained blocks if the node's PVCs would not outlive its Pod.
 func claims(v view) (string, bool) { return v.node.Claims, v.node.Claims != "" }
@@ -105,7 +96,7 @@ func identified(v view) (string, bool) {
 }
 
 // podsReady blocks while any Pod is missing, terminating or unready.
-func pods(v view) (string, bool) {
+func podsReady(v view) (string, bool) {
 	var why []string
 	for _, node := range v.Nodes {
 		switch {

@@ -20,13 +20,8 @@ type World struct {
 	// HealthySince is when the current run of healthy observations of the same processes began. It is zero while the
 	// cluster is unhealthy or has not been observed yet.
 	WholeSince time.Time
-	// Layout describes a pending layout change, if any. The change takes priority over a new rollout step but waits for
-	// a step in progress.
-	Layout string
-	// Drained describes the drain in progress, if any. No serving Pod is replaced during a drain.
-	Drained string
-	// Foreign describes staged layout changes that the operator did not make, if any.
-	Foreign string
+	// Blocked is the arbiter's explanation of why another topology operation goes first, if one does.
+	Blocked string
 	// Missed explains why the restarted node has not caught up on missed writes. It is empty once it has.
 	Missed string
 	// Recover is the value of the recover-storage-rollout annotation, if set.

@@ -191,7 +191,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 	case r.Drain == nil:
 		return nil
 	case r.Drain.Source != node.Name():
-		if node.Marked() && NeverInLayout(next) {
+		if node.Marked() && observe.NeverInLayout(next) {
 			return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "The node has never had a layout role and can be deleted.")
 		}
 		return nil
@@ -203,11 +203,6 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 		return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion, "All of the node's data is on other nodes. It can be deleted.")
 	}
 	return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparing, msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
-}
-
-// NeverInLayout reports whether the node has never been assigned a layout role.
-func NeverInLayout(reported v1beta1.GarageNodeStatus) bool {
-	return reported.EverInLayout == nil && !ptr.Deref(reported.InLayout, false)
 }
 
 func (r Report) proof(node observe.Node, id adminapi.NodeID) v1beta1.DrainProof {

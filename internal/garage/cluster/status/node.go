@@ -63,7 +63,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 
 // fillRemovalState sets the fields that later decide whether the node may be deleted.
 func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
-	since := RoleVersion(r.Cluster, node)
+	since := observe.RoleVersion(r.Cluster, node)
 	if r.assignsRole(id) || ptr.Deref(next.InLayout, false) || since > 0 {
 		next.EverInLayout = new(true)
 	}
@@ -73,26 +73,11 @@ func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.No
 	next.RoleVersion = r.roleVersion(since, ptr.Deref(next.InLayout, false), id)
 	owner := metav1.GetControllerOf(node.GarageNode)
 	left := owner != nil && owner.Kind == v1beta2.KindGarageCluster && owner.UID != r.Cluster.UID
-	if !left && (node.StatefulSet != nil || node.External()) {
+	if !left && (node.Workload != nil || node.External()) {
 		next.TeardownSince = nil // a new GarageCluster with the same name has adopted the node
 	}
 	next.ManagedPVCs = managedPVCs(node)
 	next.DrainProof = r.proof(node, id)
-}
-
-// RoleVersion returns the layout version since which the node has had a role, or 0 if it never had one.
-//
-// If the GarageCluster or the GarageNode was recreated without a drain, only the cluster UID annotation on the PVCs
-// shows that the node had a role; a drain removes that annotation. The version is then unknown and 1 is returned, which
-// is enough to detect a missing role.
-func RoleVersion(cluster *v1beta2.GarageCluster, node observe.Node) int64 {
-	for _, claim := range node.OwnClaims() {
-		clusterUID, older := claim.Annotations[v1beta2.AnnotationClusterUID], claim.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
-		if clusterUID != "" && (clusterUID != string(cluster.UID) || older) {
-			return cmp.Or(node.GarageNode.Status.RoleVersion, 1)
-		}
-	}
-	return node.GarageNode.Status.RoleVersion
 }
 
 func (r Report) noRoleMessage(node observe.Node, next v1beta1.GarageNodeStatus) string {
@@ -174,7 +159,7 @@ func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) st
 		return ""
 	case annotation != "" && !node.Marked() && !strings.EqualFold(annotation, "false"):
 		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.", v1beta2.AnnotationDrain, annotation)
-	case node.Marked() && next.NodeID == "" && !node.External() && !NeverInLayout(next):
+	case node.Marked() && next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
 		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
 			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace, v1beta2.AnnotationAllowMissingData)
 	}

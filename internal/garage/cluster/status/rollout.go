@@ -49,7 +49,7 @@ func (r Report) hasUnreadyMember(next v1beta2.GarageClusterStatus, nodes map[str
 	missing := slices.ContainsFunc(r.Wanted, func(name string) bool { _, exists := nodes[name]; return !exists })
 	return missing || slices.ContainsFunc(r.nodes(), func(node observe.Node) bool {
 		reported := nodes[node.Name()]
-		return reported.Phase != v1beta2.PhaseReady && !NeverInLayout(reported) && (reported.NodeID != "" || node.External())
+		return reported.Phase != v1beta2.PhaseReady && !observe.NeverInLayout(reported) && (reported.NodeID != "" || node.External())
 	})
 }
 
@@ -92,16 +92,16 @@ func (r Report) recoveryHint(name string) string {
 // canRecreate reports whether deleting the node is harmless: it never had a role, and the operator would recreate it.
 func canRecreate(node observe.Node) bool {
 	_, ours := render.Ordinal(node.GarageNode)
-	return ours && NeverInLayout(node.GarageNode.Status)
+	return ours && observe.NeverInLayout(node.GarageNode.Status)
 }
 
 // images describes the rollout's image change, or returns "" if no outdated Pod runs a different image.
 func (r Report) images(name string) string {
 	node, _ := r.nodes().Get(name)
-	if node.StatefulSet == nil {
+	if node.Workload == nil {
 		return ""
 	}
-	to := render.Image(node.StatefulSet.Spec.Template.Spec)
+	to := render.Image(node.Workload.Template().Spec)
 	for _, other := range r.nodes() {
 		if other.Pod != nil && slices.Contains(r.Rollout.Behind, other.Name()) && render.Image(other.Pod.Spec) != to {
 			return fmt.Sprintf(", from %s to %s", render.Image(other.Pod.Spec), to)

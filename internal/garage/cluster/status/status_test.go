@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 )
@@ -97,7 +98,7 @@ func setImages(r *Report, i int, has, asks string) {
 		return corev1.PodSpec{Containers: []corev1.Container{{Name: "first", Image: "proxy:1"}, {Name: render.ContainerGarage, Image: image}}}
 	}
 	(*r.Nodes)[i].Pod = &corev1.Pod{Spec: spec(has)}
-	(*r.Nodes)[i].StatefulSet = &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec(asks)}}}
+	(*r.Nodes)[i].Workload = statefulset.Workload{Set: &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec(asks)}}}}
 }
 
 func makeUnreachable(r Report, i int) {
@@ -745,7 +746,7 @@ func TestNodeRecordsItsPVCs(t *testing.T) {
 	if diff := cmp.Diff([]v1beta1.ManagedPVC{{Name: "data-n-0", UID: "uid-data-n-0"}}, is.ManagedPVCs); diff != "" || is.TeardownSince == nil {
 		t.Errorf("%s, marked %v", diff, is.TeardownSince)
 	}
-	node.Claims[0].Finalizers, node.StatefulSet = nil, &appsv1.StatefulSet{}
+	node.Claims[0].Finalizers, node.Workload = nil, statefulset.Workload{Set: &appsv1.StatefulSet{}}
 	if is := r.Node(node, now); is.ManagedPVCs != nil || is.TeardownSince != nil {
 		t.Errorf("%v, marked %v", is.ManagedPVCs, is.TeardownSince)
 	}
@@ -757,7 +758,7 @@ func TestNodeRecordsItsPVCs(t *testing.T) {
 	if is := r.Node(node, now); is.TeardownSince == nil {
 		t.Error("teardownSince cleared on a node owned by an earlier GarageCluster")
 	}
-	node.GarageNode.OwnerReferences, node.StatefulSet = nil, nil
+	node.GarageNode.OwnerReferences, node.Workload = nil, nil
 	node.GarageNode.Spec = v1beta1.GarageNodeSpec{External: &v1beta1.ExternalNode{}}
 	if is := r.Node(node, now); is.TeardownSince != nil {
 		t.Error("teardownSince kept on an external node")

@@ -17,97 +17,103 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// Objects are what the plan is carried out with.
+// Objects are the desired objects of a cluster.
 type Objects struct {
 	// Shared are the Services and the PodDisruptionBudget.
 	Shared []client.Object
-	// Nodes are the GarageNodes that the controller makes, as they are to be.
+	// Nodes are the GarageNodes that the operator creates.
 	Nodes []*v1beta1.GarageNode
-	// Rendered are what nodes run from, by name.
+	// Rendered is the initial value of observe.Snapshot.Rendered.
 	Rendered map[string]render.Node
 }
 
-// Act writes what may always be as it is rendered, and creates what the plan names. It goes on after an error, so that its own
-// names every object that belongs to somebody else.
-func Act(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, objects Objects, nodes observe.Nodes, plan Plan) error {
-	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: render.BudgetName(cluster.Name)}}
-	errs := []error{applier.ApplyAll(ctx, cluster, objects.Shared, budget), keepConfigs(ctx, applier, cluster, objects, nodes, plan)}
-	for _, wanted := range objects.Nodes {
-		errs = append(errs, writeNode(ctx, applier, cluster, wanted, nodes, plan))
+// act continues after an error, so that the joined error names every object that has another owner.
+func (s Step) act(ctx context.Context, snap observe.Snapshot, plan Plan) error {
+	budget := &policyv1.PodDisruptionBudget{
+		ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
+	}
+	errs := []error{s.Env.Applier.ApplyAll(ctx, snap.Cluster, s.Objects.Shared, budget)}
+	applied := map[string]bool{}
+	for _, name := range plan.Configured { // restores deleted ConfigMaps
+		node, _ := snap.Nodes.Get(name)
+		if config := snap.Rendered[name].ConfigMap.Name; !applied[config] {
+			applied[config] = true
+			errs = append(errs, s.applyConfig(ctx, snap, node))
+		}
+	}
+	for _, desired := range s.Objects.Nodes {
+		errs = append(errs, s.applyNode(ctx, snap, desired, plan))
 	}
 	for _, name := range plan.Eject {
-		node, _ := nodes.Get(name) // it was decided on
-		errs = append(errs, eject(ctx, applier, cluster, node.GarageNode))
+		node, _ := snap.Nodes.Get(name)
+		errs = append(errs, s.eject(ctx, snap.Cluster, node.GarageNode))
 	}
 	for _, name := range plan.Create {
-		node, exists := nodes.Get(name)
-		if !exists {
-			return fmt.Errorf("%s is to run and does not exist", name)
-		}
-		errs = append(errs, createNode(ctx, applier, cluster, node, objects.Rendered[name]))
+		node, _ := snap.Nodes.Get(name)
+		errs = append(errs, s.createWorkload(ctx, snap, node))
 	}
 	return errors.Join(errs...)
 }
 
-// keepConfigs puts configurations back that somebody has deleted.
-func keepConfigs(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, objects Objects, nodes observe.Nodes, plan Plan) error {
-	var errs []error
-	seen := map[string]bool{}
-	for _, name := range plan.Configured {
-		node, _ := nodes.Get(name) // it was decided on
-		if config := objects.Rendered[name].ConfigMap; !seen[config.Name] {
-			seen[config.Name] = true
-			errs = append(errs, writeConfig(ctx, applier, cluster, node, objects.Rendered[name]))
-		}
+func (s Step) applyConfig(ctx context.Context, snap observe.Snapshot, node observe.Node) error {
+	desired, owner := snap.Rendered[node.Name()], client.Object(node.GarageNode)
+	if desired.Shared {
+		owner = snap.Cluster
 	}
-	return errors.Join(errs...)
-}
-
-// writeConfig makes a node's configuration, of which the GarageCluster is the owner where nodes share it.
-func writeConfig(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, node observe.Node, wanted render.Node) error {
-	owner := client.Object(node.GarageNode)
-	if wanted.Shared {
-		owner = cluster
-	}
-	_, err := applier.Apply(ctx, owner, wanted.ConfigMap)
+	_, err := s.Env.Applier.Apply(ctx, owner, desired.ConfigMap)
 	return err
 }
 
-// writeNode makes a GarageNode whose turn it is, and keeps one that is there as the GarageCluster says: nothing of it restarts
-// anything, its role changes through the layout.
-func writeNode(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, wanted *v1beta1.GarageNode, nodes observe.Nodes, plan Plan) error {
-	if there, exists := nodes.Get(wanted.Name); exists {
-		_, err := applier.Apply(ctx, cluster, render.NoSmaller(wanted, there.GarageNode))
+// applyNode updates a GarageNode, which restarts nothing by itself, or creates it if the plan allows.
+func (s Step) applyNode(ctx context.Context, snap observe.Snapshot, desired *v1beta1.GarageNode, plan Plan) error {
+	if current, exists := snap.Nodes.Get(desired.Name); exists {
+		_, err := s.Env.Applier.Apply(ctx, snap.Cluster, render.NoSmaller(desired, current.GarageNode))
 		return err
 	}
-	if slices.Contains(plan.Add, wanted.Name) {
-		return applier.ApplyAt(ctx, cluster, wanted, apply.Precondition{})
+	if !slices.Contains(plan.Add, desired.Name) {
+		return nil
 	}
+	if err := s.Env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}); err != nil {
+		return err
+	}
+	s.Env.Events.Action(snap.Cluster, desired, "NodeCreated", "Create", "Created GarageNode "+desired.Name)
 	return nil
 }
 
-// eject leaves a GarageNode to users, as it is: nothing of it restarts, and it does not go with the GarageCluster any more.
-func eject(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) error {
+// eject hands a GarageNode over to the user. It keeps running and is no longer deleted with the GarageCluster.
+func (s Step) eject(ctx context.Context, cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) error {
 	if !metav1.IsControlledBy(node, cluster) {
-		return nil // another GarageCluster's that is no more: not ours to give away
+		return nil // it belongs to a previous GarageCluster with the same name
 	}
-	err := apply.Edit(ctx, applier.Client, node, func(node *v1beta1.GarageNode) {
-		node.OwnerReferences = slices.DeleteFunc(node.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.UID == cluster.UID })
-		delete(node.Labels, render.LabelInstance) // Argo CD would take it for a leftover of the Application of that name
+	err := apply.Edit(ctx, s.Env.Client, node, func(node *v1beta1.GarageNode) {
+		node.OwnerReferences = slices.DeleteFunc(node.OwnerReferences, func(owner metav1.OwnerReference) bool {
+			return owner.UID == cluster.UID
+		})
+		delete(node.Labels, render.LabelInstance) // Argo CD would prune it as part of an Application with that name
 	})
 	if err != nil {
-		return fmt.Errorf("leaving GarageNode %s to users: %w", node.Name, err)
+		return fmt.Errorf("removing the owner reference from GarageNode %s: %w", node.Name, err)
 	}
+	s.Env.Events.Action(node, nil, "NodeEjected", "Eject",
+		"The GarageNode is now managed by the user because the layout policy is Manual")
 	return nil
 }
 
-// createNode makes what runs a node. The configuration comes first: a Pod that finds none waits.
-func createNode(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, node observe.Node, wanted render.Node) error {
-	if err := errors.Join(refuseForeignClaims(ctx, applier.Reader, node, wanted.Claims), refuseUsedClaims(ctx, applier.Client, node, wanted.Claims)); err != nil {
+// createWorkload applies the ConfigMap first, because the Pod cannot start without it.
+func (s Step) createWorkload(ctx context.Context, snap observe.Snapshot, node observe.Node) error {
+	desired := snap.Rendered[node.Name()]
+	if err := errors.Join(
+		refuseForeignClaims(ctx, s.Env.Live, node, desired.Claims),
+		refuseUsedClaims(ctx, s.Env.Client, node, desired.Claims),
+	); err != nil {
 		return err
 	}
-	if err := writeConfig(ctx, applier, cluster, node, wanted); err != nil {
+	if err := s.applyConfig(ctx, snap, node); err != nil {
 		return err
 	}
-	return applier.ApplyAt(ctx, node.GarageNode, wanted.StatefulSet, apply.Precondition{})
+	if err := s.Env.Backing.Create(ctx, s.Env.Applier, node.GarageNode, desired); err != nil {
+		return err
+	}
+	s.Env.Events.Action(node.GarageNode, nil, "WorkloadCreated", "Create", "Created the workload of "+node.Name())
+	return nil
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 )
 
 func name(i int) string { return fmt.Sprintf("g-storage-%d", i) }
 
-// running are so many nodes of the controller's, each with a StatefulSet and a role, of so many that are asked for.
-func running(exist, wanted int) *World {
-	w := &World{InLayout: map[string]bool{}, Settled: true, Rendered: map[string]render.Node{}}
+func running(exist, wanted int) *Input {
+	w := &Input{InLayout: map[string]bool{}, Settled: true, Rendered: map[string]render.Node{}}
 	for i := range wanted {
 		w.Wanted = append(w.Wanted, name(i))
 	}
@@ -31,7 +31,7 @@ func running(exist, wanted int) *World {
 				Name: name(i), Labels: map[string]string{v1beta2.LabelAutoNodeSlot: fmt.Sprint(i)},
 				OwnerReferences: []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, Name: "g", UID: "u", Controller: new(true)}},
 			}, Spec: v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: "g"}}},
-			StatefulSet: &appsv1.StatefulSet{},
+			Workload: statefulset.Workload{Set: &appsv1.StatefulSet{}},
 		})
 		w.InLayout[name(i)] = true
 		w.Rendered[name(i)] = render.Node{ConfigHash: "now"}
@@ -39,122 +39,121 @@ func running(exist, wanted int) *World {
 	return w
 }
 
-// deleted are three nodes of which the second is deleted, stays, and has lost its StatefulSet.
-func deleted(finalizers []string) *World {
+func deleted(finalizers []string) *Input {
 	w := running(3, 3)
 	w.Stay = map[string]bool{name(1): true}
-	w.Nodes[1].StatefulSet, w.Nodes[1].GarageNode.DeletionTimestamp, w.Nodes[1].GarageNode.Finalizers = nil, &metav1.Time{}, finalizers
+	w.Nodes[1].Workload, w.Nodes[1].GarageNode.DeletionTimestamp, w.Nodes[1].GarageNode.Finalizers = nil, &metav1.Time{}, finalizers
 	return w
 }
 
 func TestDecide(t *testing.T) {
 	for label, c := range map[string]struct {
-		given func() *World
+		given func() *Input
 		want  Plan
 	}{
-		"at first all nodes are made": {
-			given: func() *World { w := running(0, 3); w.InLayout, w.Settled = nil, false; return w },
+		"bootstrap creates all nodes": {
+			given: func() *Input { w := running(0, 3); w.InLayout, w.Settled = nil, false; return w },
 			want:  Plan{Add: []string{name(0), name(1), name(2)}},
 		},
-		"and the rest of them": {
-			given: func() *World { w := running(1, 3); w.InLayout, w.Settled = nil, false; return w },
+		"bootstrap resumes": {
+			given: func() *Input { w := running(1, 3); w.InLayout, w.Settled = nil, false; return w },
 			want:  Plan{Add: []string{name(1), name(2)}},
 		},
-		"nodes that are to be users' are left to them, none is surplus": {
-			given: func() *World { w := running(2, 0); w.Manual = true; return w },
+		"Manual policy ejects nodes": {
+			given: func() *Input { w := running(2, 0); w.Manual = true; return w },
 			want:  Plan{Eject: []string{name(0), name(1)}},
 		},
-		"one that was is left alone": {
-			given: func() *World {
+		"already ejected": {
+			given: func() *Input {
 				w := running(2, 0)
 				w.Manual, w.Nodes[0].GarageNode.OwnerReferences = true, nil
 				w.Nodes[1].GarageNode.OwnerReferences[0].Kind = "Other"
 				return w
 			},
 		},
-		"as many as asked for rest": {
-			given: func() *World { return running(3, 3) },
+		"steady state": {
+			given: func() *Input { return running(3, 3) },
 		},
-		"a node that runs with what is rendered keeps its configuration": {
-			given: func() *World {
+		"current ConfigMap is kept": {
+			given: func() *Input {
 				w := running(2, 2)
-				w.Nodes[1].StatefulSet.Spec.Template.Annotations = map[string]string{v1beta2.AnnotationConfigHash: "now"}
+				w.Nodes[1].Workload.Template().Annotations = map[string]string{v1beta2.AnnotationConfigHash: "now"}
 				return w
 			},
 			want: Plan{Configured: []string{name(1)}},
 		},
-		"one of which nothing is rendered has none to keep": {
-			given: func() *World { w := running(2, 2); delete(w.Rendered, name(1)); return w },
+		"unrendered node has no ConfigMap": {
+			given: func() *Input { w := running(2, 2); delete(w.Rendered, name(1)); return w },
 		},
-		"so are later ones": {
-			given: func() *World { return running(3, 5) },
+		"scale-up creates nodes together": {
+			given: func() *Input { return running(3, 5) },
 			want:  Plan{Add: []string{name(3), name(4)}},
 		},
-		"not while a layout is taken over": {
-			given: func() *World { w := running(3, 5); w.Settled = false; return w },
+		"waits for layout sync": {
+			given: func() *Input { w := running(3, 5); w.Settled = false; return w },
 			want:  Plan{Later: []string{name(3), name(4)}},
 		},
-		"but for one whose disk is there, which it may wait for": {
-			given: func() *World {
+		"retained PVC skips the wait": {
+			given: func() *Input {
 				w := running(3, 6)
 				w.Settled, w.Kept = false, map[string]bool{name(4): true}
 				return w
 			},
 			want: Plan{Add: []string{name(4)}, Later: []string{name(3), name(5)}},
 		},
-		"nor before the one before has its role": {
-			given: func() *World { w := running(4, 5); w.InLayout[name(3)] = false; return w },
+		"waits for earlier roles": {
+			given: func() *Input { w := running(4, 5); w.InLayout[name(3)] = false; return w },
 			want:  Plan{Later: []string{name(4)}},
 		},
-		"a node of a user's is not waited for": {
-			given: func() *World {
+		"ignores user-created nodes": {
+			given: func() *Input {
 				w := running(3, 4)
 				w.Nodes = append(w.Nodes, observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "mine"}}})
 				return w
 			},
 			want: Plan{Add: []string{name(3)}},
 		},
-		"one that is gone comes back": {
-			given: func() *World { w := running(3, 3); w.Nodes = slices.Delete(w.Nodes, 1, 2); return w },
+		"recreates a missing node": {
+			given: func() *Input { w := running(3, 3); w.Nodes = slices.Delete(w.Nodes, 1, 2); return w },
 			want:  Plan{Add: []string{name(1)}},
 		},
-		"what is too much is told": {
-			given: func() *World { return running(4, 3) },
+		"reports surplus nodes": {
+			given: func() *Input { return running(4, 3) },
 			want:  Plan{Surplus: []string{name(3)}},
 		},
-		"but not a user's": {
-			given: func() *World { w := running(4, 3); w.Nodes[3].GarageNode.Labels = nil; return w },
+		"user-created node is not surplus": {
+			given: func() *Input { w := running(4, 3); w.Nodes[3].GarageNode.Labels = nil; return w },
 		},
-		"a node without a StatefulSet gets one": {
-			given: func() *World { w := running(3, 3); w.Nodes[1].StatefulSet = nil; return w },
+		"creates a missing workload": {
+			given: func() *Input { w := running(3, 3); w.Nodes[1].Workload = nil; return w },
 			want:  Plan{Create: []string{name(1)}},
 		},
-		"not while its Pod runs": {
-			given: func() *World {
+		"orphaned Pod still runs": {
+			given: func() *Input {
 				w := running(3, 3)
-				w.Nodes[1].StatefulSet, w.Nodes[1].Pod = nil, &corev1.Pod{}
+				w.Nodes[1].Workload, w.Nodes[1].Pod = nil, &corev1.Pod{}
 				return w
 			},
 		},
-		"nor when it is to go": {
-			given: func() *World {
+		"deleted node": {
+			given: func() *Input {
 				w := running(3, 3)
-				w.Nodes[1].StatefulSet, w.Nodes[1].GarageNode.DeletionTimestamp = nil, &metav1.Time{}
+				w.Nodes[1].Workload, w.Nodes[1].GarageNode.DeletionTimestamp = nil, &metav1.Time{}
 				return w
 			},
 		},
-		"but when it is to go and stays": {
-			given: func() *World { return deleted(nil) },
+		"deleted node must keep running": {
+			given: func() *Input { return deleted(nil) },
 			want:  Plan{Create: []string{name(1)}},
 		},
-		"once Kubernetes has deleted what it had": {
-			given: func() *World { return deleted([]string{metav1.FinalizerDeleteDependents}) },
+		"foreground deletion in progress": {
+			given: func() *Input { return deleted([]string{metav1.FinalizerDeleteDependents}) },
 		},
-		"not while its last Pod stops": {
-			given: func() *World { w := deleted(nil); w.Nodes[1].Pod = &corev1.Pod{}; return w },
+		"old Pod is terminating": {
+			given: func() *Input { w := deleted(nil); w.Nodes[1].Pod = &corev1.Pod{}; return w },
 		},
-		"nor when it runs elsewhere": {
-			given: func() *World { w := running(3, 3); w.Nodes[1].StatefulSet = nil; delete(w.Rendered, name(1)); return w },
+		"external node": {
+			given: func() *Input { w := running(3, 3); w.Nodes[1].Workload = nil; delete(w.Rendered, name(1)); return w },
 		},
 	} {
 		t.Run(label, func(t *testing.T) {

@@ -1,19 +1,19 @@
-// Package workload brings the objects of a GarageCluster into being: the GarageNodes that the controller makes, and what runs
-// each node ("Additive node-local pools", Owned resources; garage-operator behaviour, 2 Bootstrap of a new Auto cluster and 11
-// Scale up / down).
+// Package workload renders a GarageCluster's objects and creates the missing ones: Services, the PodDisruptionBudget,
+// GarageNodes, and each node's ConfigMap and workload.
 //
-// # What it promises
+// # Guarantees
 //
-// Before the first layout all GarageNodes are made together, and after it those that are missing, when every earlier one has its role
-// and no layout is being taken over; but one at once for which there is a disk that was not drained, since the layout may wait for it.
-// A node's objects are created, and those that restart it are never changed here: a StatefulSet keeps the template that its Pod was made from, so that a Pod which comes back by itself is the one that went.
-// A GarageNode is never deleted here, however few are asked for. One that is deleted and held (package removal) gets back what runs it:
-// what nobody can ask cannot be drained. With the policy Manual those that the controller has made are left
-// to users as they are, and nothing of them restarts. A claim is only taken up if it was kept of a node of that name.
+// Before the first layout, all GarageNodes are created together. Afterwards, missing nodes are created once every
+// existing node has its role and the layout has settled. A node with an undrained PVC is created immediately, because
+// the layout may be waiting for it. An existing PVC is adopted only if it belonged to a node with the same name.
 //
-// # Why that holds
+// This package never changes a Pod template, so an evicted Pod comes back unchanged. It never deletes a GarageNode. A
+// deleted node that package removal blocks gets its workload back, because only a running node can be drained. Under
+// the Manual layout policy, operator-created nodes are handed over to the user without a restart.
 //
-// What is missing is created with the precondition that it does not exist, the configuration before what mounts it. A crash
-// in between leaves objects that the next pass finds. Of two leaders the second is refused. That the earlier nodes have
-// their roles is what every member says of itself; as long as one does not answer, no node is added.
+// # Crash safety
+//
+// GarageNodes and workloads are created with the precondition that they do not exist, so a second leader fails. The
+// ConfigMap is created before the workload that mounts it, and the next reconcile completes a partial creation. Each
+// node must report its own role, so the cluster does not grow while a member is unresponsive.
 package workload

@@ -35,7 +35,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -352,7 +351,7 @@ func (a *Actor) confirm(ctx context.Context, node observe.Node, record Record) e
 
 func (a *Actor) pod(ctx context.Context, node observe.Node, record Record) (*corev1.Pod, error) {
 	var pod corev1.Pod
-	key := client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: render.PodName(record.Node)}
+	key := client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: node.Pod.Name}
 	if err := a.Live.Get(ctx, key, &pod); err != nil {
 		return nil, err
 	}

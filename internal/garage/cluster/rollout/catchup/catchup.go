@@ -20,6 +20,7 @@
 package catchup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -184,7 +186,7 @@ func Act(ctx context.Context, of Of, w World) error {
 	if err := reach(ctx, of, w); err != nil {
 		return err
 	}
-	for _, member := range w.Members {
+	return cmp.Or(observe.Concurrently(w.Members, func(member Member) error {
 		api, err := of(member.Name, "")
 		if err != nil {
 			return err
@@ -196,24 +198,20 @@ func Act(ctx context.Context, of Of, w World) error {
 		case told != member.ID:
 			return fmt.Errorf("table sync request for %s was handled by node %.16s", member.Name, told)
 		}
-	}
-	return nil
+		return nil
+	})...)
 }
 
 // reach makes all members, concurrently, send an RPC to the restarted node. Garage keeps reporting a restarted peer as
 // up for up to ten seconds, until a send fails on the dead connection and triggers a reconnect. Without this probe, a
 // client request would take that failure.
 func reach(ctx context.Context, of Of, w World) error {
-	unreached := make([]string, len(w.Members))
-	var wait sync.WaitGroup
-	for i, member := range w.Members {
-		wait.Go(func() {
-			if err := ask(ctx, of, member, w.Back); err != nil {
-				unreached[i] = fmt.Sprintf("%s cannot reach %s: %v", member.Name, w.Back.Name, err)
-			}
-		})
-	}
-	wait.Wait()
+	unreached := observe.Concurrently(w.Members, func(member Member) string {
+		if err := ask(ctx, of, member, w.Back); err != nil {
+			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, w.Back.Name, err)
+		}
+		return ""
+	})
 	unreached = slices.DeleteFunc(unreached, func(why string) bool { return why == "" })
 	if len(unreached) > 0 {
 		return errors.New(msgfmt.Reasons(unreached))

@@ -164,7 +164,7 @@ func TestAct(t *testing.T) {
 		"one probe fails":           {fails: map[string]string{"b reaches": "closed"}, want: "b cannot reach x: closed"},
 		"probe reaches wrong node":  {says: map[string]adminapi.NodeID{"a reaches": "id-y"}, want: "a cannot reach x: unexpected reply from node id-y"},
 		"member has no address":     {fails: map[string]string{"b": "no address"}, want: "b cannot reach x: no address"},
-		"repair rejected":           {fails: map[string]string{"a sends": "refused"}, want: "starting table sync on a: refused", told: []string{"a"}},
+		"repair rejected":           {fails: map[string]string{"a sends": "refused"}, want: "starting table sync on a: refused", told: []string{"a", "b"}},
 		"repair reaches wrong node": {says: map[string]adminapi.NodeID{"b sends": "id-a"}, want: "table sync request for b was handled by node id-a", told: []string{"a", "b"}},
 	} {
 		s := &store{fails: c.fails, says: c.says}
@@ -173,6 +173,7 @@ func TestAct(t *testing.T) {
 		if err := Act(t.Context(), s.of, w); err != nil {
 			got = err.Error()
 		}
+		slices.Sort(s.told) // the requests are concurrent
 		if got != c.want || !slices.Equal(s.told, c.told) {
 			t.Errorf("%s: got error %q and requests to %s, want %q and %s", name, got, strings.Join(s.told, ","), c.want, strings.Join(c.told, ","))
 		}

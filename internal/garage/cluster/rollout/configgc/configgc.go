@@ -19,7 +19,6 @@ import (
 	"errors"
 	"slices"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -35,9 +34,9 @@ type World struct {
 	Configs []corev1.ConfigMap
 	// Secrets are the names of the token Secrets recorded in status.
 	Secrets []string
-	// StatefulSets and Pods are all those with the GarageCluster's label, regardless of their controller.
-	StatefulSets []appsv1.StatefulSet
-	Pods         []corev1.Pod
+	// Templates and Pods cover all workloads and Pods with the GarageCluster's label, regardless of their controller.
+	Templates []corev1.PodTemplateSpec
+	Pods      []corev1.Pod
 	// Rendered holds the names of the currently desired ConfigMaps and Secret.
 	Rendered map[string]bool
 	// Rolling reports whether a rollout is pending or in progress.
@@ -58,8 +57,8 @@ func Decide(w World) Plan {
 		return plan
 	}
 	configs, secrets := map[string]bool{}, map[string]bool{}
-	for _, set := range w.StatefulSets {
-		note(configs, secrets, set.Spec.Template.Spec)
+	for _, template := range w.Templates {
+		note(configs, secrets, template.Spec)
 	}
 	for _, pod := range w.Pods {
 		note(configs, secrets, pod.Spec)

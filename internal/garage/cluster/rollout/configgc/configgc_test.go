@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -34,11 +33,11 @@ func TestDecide(t *testing.T) {
 	leaving := of("leaving")
 	leaving[0].DeletionTimestamp = &metav1.Time{}
 	w := World{
-		Configs:      append(of("old", "set", "pod", "now"), leaving...),
-		StatefulSets: []appsv1.StatefulSet{{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: mounts("set")}}}},
-		Pods:         []corev1.Pod{{Spec: starts("runs")}, {Spec: first}},
-		Secrets:      []string{"earlier", "runs", "first", "mounted", "tokens"},
-		Rendered:     map[string]bool{"now": true, "tokens": true},
+		Configs:   append(of("old", "set", "pod", "now"), leaving...),
+		Templates: []corev1.PodTemplateSpec{{Spec: mounts("set")}},
+		Pods:      []corev1.Pod{{Spec: starts("runs")}, {Spec: first}},
+		Secrets:   []string{"earlier", "runs", "first", "mounted", "tokens"},
+		Rendered:  map[string]bool{"now": true, "tokens": true},
 	}
 	if diff := cmp.Diff(Plan{Configs: of("old"), Secrets: []string{"earlier"}}, Decide(w)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -17,23 +17,23 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// Objects are what a World was made of.
+// Objects are the Kubernetes objects from which an Input was built.
 type Objects struct {
-	// Cluster is nil when there is none.
+	// Cluster is nil if the GarageCluster does not exist.
 	Cluster *v1beta2.GarageCluster
 	Nodes   observe.Nodes
 }
 
-// An Actor carries plans out.
+// An Actor applies a Plan.
 type Actor struct {
 	Applier *apply.Applier
-	// Reread makes the World afresh: objects from the API server, and new answers.
-	Reread func(ctx context.Context) (World, Objects, error)
-	// Now is the time that a mark says.
+	// Reread rebuilds the Input from live state.
+	Reread func(ctx context.Context) (Input, Objects, error)
+	// Now is the time written to status.teardownSince.
 	Now metav1.Time
 }
 
-// Guard puts the finalizers on, on the objects that were decided on, which get the resourceVersions that come of it.
+// Guard adds finalizers and updates the given objects in place.
 func (a *Actor) Guard(ctx context.Context, objects Objects, guards []Guard) error {
 	for _, guard := range guards {
 		if err := a.guard(ctx, objects, guard); err != nil {
@@ -47,7 +47,7 @@ func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 	if guard.Node == "" {
 		return a.patch(ctx, objects.Cluster, func(cluster client.Object) { controllerutil.AddFinalizer(cluster, v1beta2.FinalizerGarageCluster) })
 	}
-	node, _ := objects.Nodes.Get(guard.Node) // it was decided on
+	node, _ := objects.Nodes.Get(guard.Node)
 	if guard.Claim == "" {
 		return a.patch(ctx, node.GarageNode, func(node client.Object) { controllerutil.AddFinalizer(node, v1beta2.FinalizerGarageNode) })
 	}
@@ -59,7 +59,7 @@ func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 	})
 }
 
-// Act takes the action if the facts, read once more, still allow it, and says whether it did.
+// Act takes the action if live state still leads to it, and reports whether it was attempted.
 func (a *Actor) Act(ctx context.Context, action Action) (done bool, err error) {
 	world, objects, err := a.Reread(ctx)
 	if err != nil {
@@ -71,18 +71,18 @@ func (a *Actor) Act(ctx context.Context, action Action) (done bool, err error) {
 	return true, a.take(ctx, world, objects, action)
 }
 
-func (a *Actor) take(ctx context.Context, world World, objects Objects, action Action) error {
+func (a *Actor) take(ctx context.Context, world Input, objects Objects, action Action) error {
 	if action.Kind == FreeCluster {
 		return a.patch(ctx, objects.Cluster, func(cluster client.Object) { controllerutil.RemoveFinalizer(cluster, v1beta2.FinalizerGarageCluster) })
 	}
-	node, _ := objects.Nodes.Get(action.Node) // it was decided on
+	node, _ := objects.Nodes.Get(action.Node)
 	switch action.Kind {
 	case Mark:
 		marked := node.GarageNode.DeepCopy()
 		marked.Status.TeardownSince, marked.Status.Connected = &a.Now, new(false)
 		meta.SetStatusCondition(&marked.Status.Conditions, metav1.Condition{
 			Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse, Reason: v1beta1.ReasonReconcileFailed, ObservedGeneration: marked.Generation,
-			Message: "GarageCluster " + marked.Spec.ClusterRef.Name + " does not exist, or is being deleted: nobody runs the node",
+			Message: "GarageCluster " + marked.Spec.ClusterRef.Name + " does not exist or is being deleted, so the operator no longer manages this node.",
 		})
 		if err := a.Applier.Client.Status().Update(ctx, marked); err != nil {
 			return fmt.Errorf("marking GarageNode %s: %w", marked.Name, err)
@@ -91,7 +91,7 @@ func (a *Actor) take(ctx context.Context, world World, objects Objects, action A
 	case DeleteNode:
 		return a.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
 	case Stop:
-		return a.Applier.Delete(ctx, node.StatefulSet, apply.At(node.StatefulSet))
+		return node.Workload.Stop(ctx, a.Applier)
 	case DropClaim:
 		claim := node.Claim(action.Claim)
 		return a.Applier.Delete(ctx, claim, apply.At(claim))
@@ -99,10 +99,10 @@ func (a *Actor) take(ctx context.Context, world World, objects Objects, action A
 		empty := world.empty(action)
 		return a.patch(ctx, node.Claim(action.Claim), func(claim client.Object) {
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerClaim)
-			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout) // whose journal may be gone
+			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout) // its journal may be gone
 			if empty {
 				annotations := claim.GetAnnotations()
-				delete(annotations, v1beta2.AnnotationClusterUID) // whoever takes it up has no role to get back
+				delete(annotations, v1beta2.AnnotationClusterUID) // a node that adopts it has no role to restore
 				delete(annotations, v1beta2.AnnotationDatabaseEngine)
 				claim.SetAnnotations(annotations)
 			}
@@ -112,12 +112,12 @@ func (a *Actor) take(ctx context.Context, world World, objects Objects, action A
 	}
 }
 
-// patch changes an object that is still as it was read. It does so under a name of its own: what an apply does not render, it would
-// take for its own to take away.
+// patch edits an unchanged object. It uses a separate field manager, because server-side apply would otherwise remove
+// the finalizers.
 func (a *Actor) patch(ctx context.Context, object client.Object, change func(client.Object)) error {
 	gvk, err := apiutil.GVKForObject(object, a.Applier.Client.Scheme())
 	if err != nil {
-		return fmt.Errorf("%s is no object of a known kind: %w", object.GetName(), err)
+		return fmt.Errorf("determining the kind of %s: %w", object.GetName(), err)
 	}
 	if err := apply.Edit(ctx, a.Applier.Client, object, change, client.FieldOwner(a.Applier.Owner+"-finalizers")); err != nil {
 		return fmt.Errorf("writing the finalizers of %s %s: %w", gvk.Kind, object.GetName(), err)

@@ -16,8 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
-// A store that ends while a Pod of it is replaced leaves no claim behind that nobody lets go: its journal goes with it.
-func TestAClaimIsLetGoOfTheRolloutToo(t *testing.T) {
+func TestFinalizePVCRemovesRolloutFinalizer(t *testing.T) {
 	held := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "ns", Name: "data-b", Finalizers: []string{v1beta2.FinalizerClaim, v1beta2.FinalizerStorageRollout, "example.com/somebody"},
 	}}
@@ -25,10 +24,10 @@ func TestAClaimIsLetGoOfTheRolloutToo(t *testing.T) {
 	key := client.ObjectKeyFromObject(held)
 	actor := Actor{
 		Applier: &apply.Applier{Client: store, Reader: store, Owner: "test"},
-		Reread: func(ctx context.Context) (World, Objects, error) {
+		Reread: func(ctx context.Context) (Input, Objects, error) {
 			var claim corev1.PersistentVolumeClaim
 			err := store.Get(ctx, key, &claim)
-			world := World{Nodes: []Node{{Name: "b", Guarded: true, Deleting: true, Marked: true, Claims: []Claim{{Name: "data-b", Guarded: true}}}}}
+			world := Input{Nodes: []Node{{Name: "b", Guarded: true, Deleting: true, Marked: true, Claims: []Claim{{Name: "data-b", Guarded: true}}}}}
 			node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, Claims: []corev1.PersistentVolumeClaim{claim}}
 			return world, Objects{Nodes: observe.Nodes{node}}, err
 		},
@@ -42,8 +41,7 @@ func TestAClaimIsLetGoOfTheRolloutToo(t *testing.T) {
 	}
 }
 
-// Of a claim of which nothing is needed it is forgotten whose it was: a node that takes it up is a new one.
-func TestADrainedClaimHasNoStore(t *testing.T) {
+func TestDrainedPVCLosesClusterAnnotation(t *testing.T) {
 	for proof, want := range map[adminapi.NodeID]string{id("b"): "", "": "u"} {
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 			Namespace: "ns", Name: "data-b", Finalizers: []string{v1beta2.FinalizerClaim}, Annotations: map[string]string{v1beta2.AnnotationClusterUID: "u", "a": "b"},
@@ -52,14 +50,14 @@ func TestADrainedClaimHasNoStore(t *testing.T) {
 		if err := there.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil {
 			t.Fatal(err)
 		}
-		world := store(func(w *World) {
+		world := store(func(w *Input) {
 			w.Cluster.Deleting = true
 			b := &w.Nodes[1]
-			w.Nodes, b.Deleting, b.Marked, b.HasStatefulSet, b.HasPod, b.Proof = w.Nodes[1:], true, true, false, false, proof
+			w.Nodes, b.Deleting, b.Marked, b.HasWorkload, b.HasPod, b.Proof = w.Nodes[1:], true, true, false, false, proof
 		})
 		actor := Actor{
 			Applier: &apply.Applier{Client: there, Reader: there, Owner: "test"},
-			Reread: func(context.Context) (World, Objects, error) {
+			Reread: func(context.Context) (Input, Objects, error) {
 				node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, Claims: []corev1.PersistentVolumeClaim{*claim}}
 				return world, Objects{Nodes: observe.Nodes{node}}, nil
 			},

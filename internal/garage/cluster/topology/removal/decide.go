@@ -10,55 +10,55 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// A Kind is one thing that is done, most of which cannot be taken back.
+// A Kind is a type of removal action. Most are irreversible.
 type Kind string
 
 const (
-	// Mark writes into a node's status that its GarageCluster goes.
+	// Mark records in a node's status that its GarageCluster was deleted.
 	Mark Kind = "Mark"
-	// DeleteNode deletes a GarageNode that goes with its GarageCluster.
+	// DeleteNode deletes a GarageNode that the deleted GarageCluster owns.
 	DeleteNode Kind = "DeleteNode"
-	// Stop deletes a node's StatefulSet.
+	// Stop stops a node's workload.
 	Stop Kind = "Stop"
-	// DropClaim deletes a claim.
-	DropClaim Kind = "DropClaim"
-	// FreeClaim takes the finalizers off a claim, that of a rollout, too.
-	FreeClaim Kind = "FreeClaim"
-	// FreeNode takes the finalizer off a GarageNode, and with it the object goes.
-	FreeNode Kind = "FreeNode"
-	// FreeCluster takes the finalizer off the GarageCluster, and with it the object goes.
-	FreeCluster Kind = "FreeCluster"
+	// DeletePVC deletes a PVC.
+	DropClaim Kind = "DeletePVC"
+	// FinalizePVC removes the operator's finalizers from a PVC, including the rollout finalizer.
+	FreeClaim Kind = "FinalizePVC"
+	// FinalizeNode removes the finalizer from a GarageNode, which completes its deletion.
+	FreeNode Kind = "FinalizeNode"
+	// FinalizeCluster removes the finalizer from the GarageCluster, which completes its deletion.
+	FreeCluster Kind = "FinalizeCluster"
 )
 
-// An Action is one of those.
+// An Action is one removal action and its target.
 type Action struct {
 	Kind Kind
-	// Node and Claim are what it is done to; empty where it is about the whole.
+	// Node and PVC name the target. Both are empty if the target is the GarageCluster.
 	Node, Claim string
 }
 
-// A Guard is a finalizer to put on.
+// A Guard is a finalizer to add.
 type Guard struct {
-	// Node is the GarageNode, empty for the GarageCluster; Claim the claim of it, empty for the node itself.
+	// Node and PVC name the target. PVC is empty for a GarageNode, and both are empty for the GarageCluster.
 	Node, Claim string
-	// Store and Engine are what a claim's annotations are to say.
+	// ClusterUID and Engine are the annotation values to set on a PVC.
 	Store, Engine string
 }
 
-// Plan is what to do, and what is waited for.
+// Plan lists the finalizers to add, the next action, and what blocks deletion.
 type Plan struct {
-	// Guards are all put on now.
+	// Guards are the finalizers to add now.
 	Guards []Guard
-	// Action is nil when there is nothing to do.
+	// Action is nil if there is nothing to do.
 	Action *Action
-	// Held says by name why a node that is to go stays.
+	// Blocked explains, by node name, why a deleted node cannot be finalized.
 	Held map[string]string
-	// Waits are what the end of what goes waits for.
+	// Waits describes the Pods that still have to terminate.
 	Waits []string
 }
 
-// Decide says what of the nodes is to be held, and what may go.
-func Decide(w World) Plan {
+// Decide returns the missing finalizers and at most one removal action.
+func Decide(w Input) Plan {
 	plan := Plan{Held: map[string]string{}}
 	if w.Cluster != nil && !w.Cluster.Deleting && !w.Cluster.Guarded {
 		plan.Guards = append(plan.Guards, Guard{})
@@ -76,25 +76,24 @@ func Decide(w World) Plan {
 	return plan
 }
 
-// letGo adds to the plan what is to be done with a node that is to go, or why it is not.
-func (w World) letGo(node Node, plan *Plan) {
+func (w Input) letGo(node Node, plan *Plan) {
 	if why := w.holds(node); why != "" {
 		plan.Held[node.Name] = why
 		if w.stays(node) {
-			plan.Guards = append(plan.Guards, w.guards(node)...) // it goes on running, and may have got new claims for that
+			plan.Guards = append(plan.Guards, w.guards(node)...) // it keeps running and may have new PVCs
 		}
 		return
 	}
-	switch kind, claim := w.step(node); {
+	switch kind, claim := w.nextAction(node); {
 	case kind == wait:
-		plan.Waits = append(plan.Waits, "the Pod of "+node.Name+" stops")
+		plan.Waits = append(plan.Waits, "the Pod of "+node.Name+" is terminating")
 	case kind != "" && plan.Action == nil:
 		plan.Action = &Action{Kind: kind, Node: node.Name, Claim: claim}
 	}
 }
 
-// Stay are the nodes that are to go, and run on until they are drained or have said who they are.
-func (w World) Stay() map[string]bool {
+// KeepRunning returns the set of deleted nodes that must run until they are drained or have reported their ID.
+func (w Input) Stay() map[string]bool {
 	found := map[string]bool{}
 	for _, node := range w.Nodes {
 		found[node.Name] = node.Deleting && w.stays(node)
@@ -102,23 +101,22 @@ func (w World) Stay() map[string]bool {
 	return found
 }
 
-// stays says that what holds the node is what is on it. Where that is only what others do not say, it may have been stopped already.
-func (w World) stays(node Node) bool {
+// mustRun reports whether the node's own data blocks its deletion. A node that is blocked only by unresponsive members
+// may already have been stopped.
+func (w Input) stays(node Node) bool {
 	role, unknown := w.role(node)
 	return w.holds(node) != "" && !node.Proved() && (role || node.EverInLayout || len(unknown) == 0)
 }
 
-// goes says that the node's GarageCluster is being deleted, or gone.
-func (w World) goes(node Node) bool { return w.Cluster == nil || w.Cluster.Deleting || node.Left }
+func (w Input) goes(node Node) bool { return w.Cluster == nil || w.Cluster.Deleting || node.Left }
 
-// guards are the finalizers that the node and its claims lack.
-func (w World) guards(node Node) []Guard {
+func (w Input) guards(node Node) []Guard {
 	var guards []Guard
 	if !node.Guarded {
 		guards = append(guards, Guard{Node: node.Name})
 	}
 	for _, claim := range node.Claims {
-		store := claim.Store // one that was there before is this store's once the node is given a role: before that it is free, or another one's
+		store := claim.Store // a pre-existing PVC joins this cluster only when its node gets a role
 		if store == "" && (!claim.Older || node.EverInLayout) || w.gaveRole(node) {
 			store = w.Cluster.UID
 		}
@@ -129,28 +127,28 @@ func (w World) guards(node Node) []Guard {
 	return guards
 }
 
-// gaveRole says that the node's role is from this GarageCluster, by the node's own word.
-func (w World) gaveRole(node Node) bool {
+// gaveRole reports whether the node's own layout shows that this GarageCluster assigned its role.
+func (w Input) gaveRole(node Node) bool {
 	says, known := node.Says.Get()
 	return known && slices.ContainsFunc(says.Roles, func(role adminapi.NodeRole) bool {
 		return role.ID == node.ID && slices.Contains(role.Tags, v1beta2.TagClusterUID+w.Cluster.UID)
 	})
 }
 
-// wait is the step of a node whose process still stops.
+// wait is the pseudo-action for a node whose Pod is terminating.
 const wait Kind = "wait"
 
-// step is what to do next with a node that may go; empty for nothing.
-func (w World) step(node Node) (kind Kind, claim string) {
+// nextAction returns the next action for a node that may be removed, or "".
+func (w Input) nextAction(node Node) (kind Kind, claim string) {
 	switch {
 	case w.goes(node) && !node.Marked:
 		return Mark, ""
 	case node.Deleting:
 		if !node.Guarded {
-			return "", "" // nothing of it is held
+			return "", ""
 		}
 	case w.Cluster == nil || node.Left:
-		return "", "" // whose it was does not say any more; its owner, or Kubernetes, deletes it
+		return "", "" // the user or the garbage collector deletes it
 	case node.Ours:
 		return DeleteNode, ""
 	}
@@ -160,10 +158,9 @@ func (w World) step(node Node) (kind Kind, claim string) {
 	return FreeNode, ""
 }
 
-// stop is what to do next with what runs a node and with its claims.
-func (w World) stop(node Node) (kind Kind, claim string) {
+func (w Input) stop(node Node) (kind Kind, claim string) {
 	switch {
-	case node.HasStatefulSet:
+	case node.HasWorkload:
 		return Stop, ""
 	case node.HasPod:
 		return wait, ""
@@ -180,20 +177,21 @@ func (w World) stop(node Node) (kind Kind, claim string) {
 	return "", ""
 }
 
-// spares says that a claim is kept whatever the spec wants. The spec has no say over a node of a GarageCluster that was before; and
-// what is on a disk that was there before the node, or that a GarageCluster of before has written its name to, may be another store's as
-// long as this one has given it no role.
-func (w World) spares(node Node, claim Claim) bool {
+// mustRetain reports whether a PVC is retained regardless of the retention policy. The policy does not cover nodes of a
+// previous GarageCluster. A PVC that predates the node, or names another cluster, may contain that cluster's data until
+// this one gives the node a role.
+func (w Input) spares(node Node, claim Claim) bool {
 	gaveRole := node.EverInLayout && !slices.ContainsFunc(node.Claims, func(claim Claim) bool { return !w.ours(claim) })
 	return node.Left || w.another(claim) && node.Proof == "" && !gaveRole
 }
 
-func (w World) ours(claim Claim) bool { return w.Cluster != nil && claim.Store == w.Cluster.UID }
+func (w Input) ours(claim Claim) bool { return w.Cluster != nil && claim.Store == w.Cluster.UID }
 
-func (w World) another(claim Claim) bool { return claim.Older || claim.Store != "" && !w.ours(claim) }
+func (w Input) another(claim Claim) bool { return claim.Older || claim.Store != "" && !w.ours(claim) }
 
-// empty says that nothing is needed of what the action is about, a claim: its node was drained, or never had a role and came with nothing.
-func (w World) empty(action Action) bool {
+// empty reports whether the action's PVC contains no needed data: its node was drained, or started empty and never had
+// a role.
+func (w Input) empty(action Action) bool {
 	return slices.ContainsFunc(w.Nodes, func(node Node) bool {
 		return node.Name == action.Node && (node.Proved() || !node.EverInLayout && slices.ContainsFunc(node.Claims, func(claim Claim) bool {
 			return claim.Name == action.Claim && !w.another(claim)
@@ -201,15 +199,14 @@ func (w World) empty(action Action) bool {
 	})
 }
 
-// ended says that nothing is left that the GarageCluster has to see the end of.
-func (w World) ended() bool {
+func (w Input) ended() bool {
 	return w.Cluster != nil && w.Cluster.Deleting && w.Cluster.Guarded && !slices.ContainsFunc(w.Nodes, func(node Node) bool {
-		return node.Ours || !node.Left && (node.HasStatefulSet || node.HasPod)
+		return node.Ours || !node.Left && (node.HasWorkload || node.HasPod)
 	})
 }
 
-// holds says why a node that is to be deleted must stay; empty when nothing is lost by its end.
-func (w World) holds(node Node) string {
+// blocker explains why a deleted node cannot be finalized, or returns "" if that loses no data.
+func (w Input) holds(node Node) string {
 	if w.goes(node) || !node.Guarded {
 		return ""
 	}
@@ -217,25 +214,25 @@ func (w World) holds(node Node) string {
 	order := fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace, v1beta2.AnnotationDrain)
 	switch {
 	case role:
-		return "it has its role in the layout, and what it holds may be nowhere else: it goes on running, and goes once it is drained: " + order
+		return "the node has a layout role and may store the only replica of some data. It keeps running until you drain it: " + order
 	case len(unknown) > 0:
-		return "whether it has a role in the layout is not known: " + msgfmt.Reasons(unknown)
+		return "cannot determine whether the node has a layout role: " + msgfmt.Reasons(unknown)
 	case node.ID == "" && w.mayBe(node):
-		return "it has not said who it is, its disk was there before, and the layout has a role of a node that nobody is: it goes once it has said so, or that role is gone"
+		return "the node uses an existing disk and has not reported its ID, so it may own a layout role that matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
 	case node.Proved(), node.lost() && node.GivenUp:
 		return ""
 	case node.EverInLayout && node.lost():
-		return "it has had a role in the layout, does not answer, and nothing shows that what it holds is on the other nodes: if it is lost for good, give up what only it has: " +
+		return "the node had a layout role, is unreachable, and was not drained. If it is permanently lost, accept the loss of any data stored only there: " +
 			fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace, v1beta2.AnnotationAllowMissingData)
 	case node.EverInLayout:
-		return "it has had a role in the layout, and nothing shows that what it holds is on the other nodes: it goes on running, and goes once it is drained: " + order
+		return "the node had a layout role, and its data is not verified on the other nodes. It keeps running until you drain it: " + order
 	}
 	return ""
 }
 
-// role says whether some member shows a role of the node, and which members do not say. One that is silent and has no role itself any more may be
-// lost for good, and is not waited for.
-func (w World) role(node Node) (shown bool, unknown []string) {
+// role reports whether any member shows a role for the node, and lists the members that did not respond. An
+// unresponsive member without a role is ignored, because it may be lost permanently.
+func (w Input) role(node Node) (shown bool, unknown []string) {
 	var layouts []adminapi.Layout
 	for _, other := range w.Nodes {
 		if says, known := other.Says.Get(); known {
@@ -257,9 +254,9 @@ func (w World) role(node Node) (shown bool, unknown []string) {
 	return shown, unknown
 }
 
-// mayBe says that the node, which has not said who it is, may have one of the roles: it came with a disk, and of some role nobody
-// is known to be it.
-func (w World) mayBe(node Node) bool {
+// mayOwnRole reports whether a node without an ID started from an existing disk while the layout has a role that
+// matches no known node.
+func (w Input) mayBe(node Node) bool {
 	if !node.Brought && !slices.ContainsFunc(node.Claims, func(claim Claim) bool { return claim.Older }) {
 		return false
 	}
@@ -273,10 +270,10 @@ func (w World) mayBe(node Node) bool {
 	})
 }
 
-// Waiting is what the end of a GarageCluster waits for, as a clause.
+// Waiting describes what the deletion of the GarageCluster is waiting for.
 func (p Plan) Waiting() string {
 	if len(p.Waits) == 0 {
-		return "its GarageNodes go"
+		return "its GarageNodes are being deleted"
 	}
 	return msgfmt.Clauses(p.Waits)
 }

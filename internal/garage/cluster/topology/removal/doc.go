@@ -1,44 +1,47 @@
-// Package removal lets GarageClusters and GarageNodes go: it puts finalizers on them and on their claims, and takes each off when
-// nothing is lost by it ("Additive node-local pools", Upgrade, deletion, and permissions; garage-operator behaviour, 13 Deletion
-// policies; holdfast decisions, Garage: where a proof lives).
+// Package removal finalizes GarageClusters, GarageNodes and their PVCs. It adds finalizers, and removes each one only
+// when that loses no data.
 //
-// # What it promises
+// # Deleting a node
 //
-// A GarageNode that is deleted goes on running, and stays, until one of these is seen: the proof of its drain, and no role
-// of it in any member's layout; that it was never given a role; that its GarageCluster is being deleted, or is gone, which is also
-// how the end of a namespace shows. What could not be read holds it. So no deletion of a GarageNode, with whatever options, takes
-// a member away from a store that is to stay, and none leaves fewer nodes than copies.
+// A deleted GarageNode keeps running until one of these is observed:
+//   - It has a drain proof, and no member's layout has a role for it.
+//   - It was never given a role.
+//   - It has no role, is unreachable, and the user has accepted the loss with the allow-missing-data annotation.
+//   - Its GarageCluster is being deleted or is gone, which includes namespace deletion.
 //
-// A GarageCluster that is deleted goes as a whole: every node is marked in its status, so that the policy on DELETE lets it go, its
-// process is stopped, its claims are kept or deleted as the spec says, and its GarageNode goes if the GarageCluster controls it. One of a
-// user's stays, stopped, for the user to delete or for a GarageCluster of the same name to run again. Buckets are not looked at.
+// Unknown state blocks the deletion. Deleting a GarageNode therefore never removes a member from a live cluster, or
+// leaves fewer nodes than the replication factor.
 //
-// A claim is deleted only by its name and UID as the node's status has them, once no Pod is left, and never where the node has no proof, has
-// been given no role by us and may have come with what is on the disk. With a GarageCluster that goes, whenDeleted speaks for every node,
-// also for one whose drain was under way: whenScaled speaks for what was proved, and going, before.
-// One of a node whose GarageCluster is no more is kept: what that one wanted is not known, and one of the same name has no say. The StatefulSet of a node deletes no claim at all: whoever
-// deletes it by mistake loses a Pod. A claim that is kept says which GarageCluster gave its identity a role, so that one of the
-// same name takes up exactly that, and gives a role that went in the middle of a drain back as a drain does (package drain); one of which
-// nothing is needed says nothing. Claims of users, and whatever else is not controlled by UID, are never written.
+// # Deleting a cluster
 //
-// # Why that holds
+// Each node is marked in its status, so that the admission policy allows its deletion. It is then stopped, its PVCs are
+// retained or deleted according to the spec, and the GarageNode is deleted if the cluster owns it. A user-created
+// GarageNode remains, stopped, until the user deletes it or recreates the cluster. Buckets are not checked.
 //
-// There is one irreversible action at a time: a StatefulSet or GarageNode deleted, a claim deleted, a finalizer taken off. Each is decided
-// again on objects from the API server and on fresh answers, and carries the UID and resourceVersion that were read then. A crash
-// between two of them leaves objects from which the same decision follows, since finalizers come off in the order in which
-// things depend on each other: the claims', the node's, the GarageCluster's. Of two leaders one fails with a conflict, or both do the same
-// once. A stale cache makes at worst a plan that is dropped.
+// # PVCs
 //
-// That a node was never given a role is not what the layout shows at the moment: a role may have been taken away since. It is a word in
-// its status that is written before the first Apply with a role for it. The two cannot cross: the layout's writer gives no role to a
-// node that it reads as deleted, and nothing is taken from a node that is not.
+// A PVC is deleted only if its name and UID are in the node's status and the Pod is gone. It is retained if it may
+// contain another cluster's data, or if the GarageCluster no longer exists and its policy is thus unknown. During
+// cluster deletion, whenDeleted applies to every node except those already drained and deleted. Deleting a workload
+// never deletes a PVC, and user-supplied PVCs are never written.
 //
-// A StatefulSet or claim that has lost its labels is asked for by its name: it is the node's by its owner, or by the finalizer.
+// A retained PVC that was not drained keeps an annotation with the cluster's UID. A recreated cluster uses it to adopt
+// the node ID, and to restore a role that an unfinished drain removed.
 //
-// The mark in the status is for the policy. This package decides on the facts, so that where no policies exist, or somebody has
-// written the mark by hand, the finalizer still holds the node.
+// # Crash safety
 //
-// What it cannot hold is a deletion with propagation policy Foreground where there is no policy: Kubernetes then deletes
-// the StatefulSet before it asks for the finalizer. The process stops; the claims, and with them the data, are held by their own,
-// and package workload has it run again.
+// Actions are taken one at a time. Each is decided again on live state and written with UID and resourceVersion
+// preconditions, so a stale cache or a second leader causes at most a discarded plan or a conflict. Finalizers are
+// removed in dependency order (PVCs, node, cluster), so the same decision follows after a crash.
+//
+// The current layout cannot show that a node never had a role. That fact comes from status.everInLayout, which is
+// written before the first role is applied. The two cannot race: the layout writer gives no role to a deleted node, and
+// this package finalizes only deleted nodes.
+//
+// A workload or PVC that has lost its labels is read by name and recognized by its owner or finalizer. The teardown
+// mark authorizes nothing here, so the finalizer still protects a node if the mark is forged or the admission policy is
+// absent.
+//
+// Without that policy, foreground deletion removes the workload before the finalizer applies. The process then stops,
+// but the PVC finalizers keep the data and package workload restarts the node.
 package removal

@@ -20,24 +20,24 @@ func TestAct(t *testing.T) {
 		b.change(func(c *corev1.PersistentVolumeClaim) { c.Spec.Resources.Requests = storage(size) })
 	}
 	for name, c := range map[string]struct {
-		// before is done after the decision, and meanwhile after the last look.
+		// before runs between the decision and the re-read, and meanwhile between the re-read and the patch.
 		before, meanwhile func(*bench)
 		asks              string
 		fails             func(error) bool
 	}{
-		"asks for the size":                       {asks: "2Gi"},
-		"not of another claim of the name":        {before: func(b *bench) { b.replace() }, asks: "1Gi", fails: moved},
-		"not when it has been asked for some":     {before: func(b *bench) { grows(b, "1536Mi") }, asks: "1536Mi", fails: moved},
-		"not when it has been asked for all":      {before: func(b *bench) { grows(b, "2Gi") }, asks: "2Gi", fails: moved},
-		"not when it is somebody else's now":      {before: func(b *bench) { b.change(owned("Database")) }, asks: "1Gi", fails: moved},
-		"not when it is gone":                     {before: func(b *bench) { b.remove() }, fails: apierrors.IsNotFound},
-		"not when somebody writes at that moment": {meanwhile: func(b *bench) { grows(b, "3Gi") }, asks: "3Gi", fails: apierrors.IsConflict},
+		"raises the request":     {asks: "2Gi"},
+		"PVC recreated":          {before: func(b *bench) { b.replace() }, asks: "1Gi", fails: moved},
+		"request partly raised":  {before: func(b *bench) { grows(b, "1536Mi") }, asks: "1536Mi", fails: moved},
+		"request already raised": {before: func(b *bench) { grows(b, "2Gi") }, asks: "2Gi", fails: moved},
+		"new owner":              {before: func(b *bench) { b.change(owned("Database")) }, asks: "1Gi", fails: moved},
+		"PVC deleted":            {before: func(b *bench) { b.remove() }, fails: apierrors.IsNotFound},
+		"concurrent write":       {meanwhile: func(b *bench) { grows(b, "3Gi") }, asks: "3Gi", fails: apierrors.IsConflict},
 	} {
 		t.Run(name, func(t *testing.T) {
 			live := claim("data-a", "1Gi", "1Gi")
 			b := &bench{T: t, store: fake.NewClientBuilder().WithObjects(&live).Build()}
-			b.change(func(*corev1.PersistentVolumeClaim) {}) // the store gives versions
-			w := World{Nodes: []Node{node("0"), node("a", b.claim())}, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}}
+			b.change(func(*corev1.PersistentVolumeClaim) {}) // assigns a resourceVersion
+			w := Input{Nodes: []Node{node("0"), node("a", b.claim())}, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}}
 			plan := Decide(w)
 			if c.before != nil {
 				c.before(b)
@@ -55,7 +55,7 @@ func TestAct(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 			if after := b.claim(); c.asks != "" && after.Spec.Resources.Requests.Storage().Cmp(resource.MustParse(c.asks)) != 0 {
-				t.Errorf("it asks for %s, want %s", after.Spec.Resources.Requests.Storage(), c.asks)
+				t.Errorf("requested %s, want %s", after.Spec.Resources.Requests.Storage(), c.asks)
 			}
 		})
 	}
@@ -63,7 +63,6 @@ func TestAct(t *testing.T) {
 
 func moved(err error) bool { return errors.Is(err, errMoved) }
 
-// bench is an API server with one claim.
 type bench struct {
 	*testing.T
 	store client.WithWatch
@@ -92,7 +91,6 @@ func (b *bench) remove() {
 	}
 }
 
-// replace has another claim of the same name and content.
 func (b *bench) replace() {
 	live := b.claim()
 	b.remove()

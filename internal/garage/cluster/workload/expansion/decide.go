@@ -13,48 +13,47 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
-// A Growth is a claim that is to ask for more.
+// A Resize is an increase of one PVC's storage request.
 type Growth struct {
-	// Node is whose claim it is, and Claim what it is to be like.
+	// Node names the GarageNode, and PVC is the desired state.
 	Node  string
 	Claim render.Claim
-	// UID is the claim's.
+	// UID is the UID of the existing PVC.
 	UID types.UID
-	// From is what it asks for so far.
+	// From is the current storage request.
 	From resource.Quantity
 }
 
-// Plan is what to grow now, and what it waits for.
+// Plan lists the PVCs to expand now and describes the state of the others.
 type Plan struct {
-	// Grow are the claims to write now, all of them of one node.
+	// Grow lists the resizes to request now. They all belong to one node.
 	Grow []Growth
-	// Growing says of each claim that becomes larger how far it is, or that its turn is still to come.
+	// Growing has one message for each PVC that is expanding or queued for expansion.
 	Growing []string
-	// Stuck says of each claim that does not become what it should why it does not.
+	// Stuck has one message for each PVC that cannot reach the size in the spec.
 	Stuck []string
-	// Cramped says of nodes, by name, why their disks have not the room that they are to have.
+	// Undersized explains, by node name, why a node's data PVCs are smaller than the spec requests.
 	Cramped map[string]string
-	// Share is how much of that room they have, of those whose disks do not become larger as things are.
+	// Share is the available fraction of the requested capacity, for nodes whose PVCs cannot expand.
 	Share map[string]float64
 }
 
-// state is how a claim stands to its size in the spec.
+// state compares a PVC with its size in the spec. The order of the values matters.
 type state int
 
 const (
-	// whole: it has what it should.
+	// complete: the PVC has the requested size.
 	whole state = iota
-	// held: it does not grow as things are, and nothing was written.
+	// blocked: the PVC cannot be expanded and was not changed.
 	held
-	// due: it is to ask for more.
+	// due: the storage request must be raised.
 	due
-	// growing: it has asked for more, and the storage is at it.
+	// growing: the expansion is in progress.
 	growing
-	// failing: it has asked for more, and the storage or the API server says no.
+	// failing: the storage driver or the API server rejected the expansion.
 	failing
 )
 
-// seen is one claim of a node, and how it stands.
 type seen struct {
 	node  string
 	claim render.Claim
@@ -63,8 +62,8 @@ type seen struct {
 	why   string
 }
 
-// Decide says which claims may be asked to grow now. The first node with one that is to grow, or does, has the turn.
-func Decide(w World) Plan {
+// Decide returns the PVCs to expand now. Only the first node with a due, running or failed expansion may proceed.
+func Decide(w Input) Plan {
 	plan := Plan{Cramped: map[string]string{}, Share: map[string]float64{}}
 	all := w.all()
 	turn := first(all, func(at state) bool { return at > held })
@@ -80,7 +79,7 @@ func Decide(w World) Plan {
 			plan.Grow = append(plan.Grow, Growth{Node: one.node, Claim: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage()})
 			plan.Growing = append(plan.Growing, one.why)
 		case one.at == due && failed != "":
-			plan.Stuck = append(plan.Stuck, one.why+", once "+failed+" has grown")
+			plan.Stuck = append(plan.Stuck, one.why+", once "+failed+" has finished expanding")
 		case one.at != whole:
 			plan.Growing = append(plan.Growing, one.why)
 		}
@@ -89,7 +88,6 @@ func Decide(w World) Plan {
 	return plan
 }
 
-// share finds out how much cramped nodes have, once none grows.
 func (p *Plan) share(all []seen) {
 	if len(p.Growing) > 0 {
 		return
@@ -110,8 +108,7 @@ func (p *Plan) share(all []seen) {
 	}
 }
 
-// all are the claims that the controller has made or is to make.
-func (w World) all() []seen {
+func (w Input) all() []seen {
 	var all []seen
 	for _, node := range w.Nodes {
 		for _, claim := range node.Claims {
@@ -127,7 +124,6 @@ func (w World) all() []seen {
 	return all
 }
 
-// first is the first node with a claim that stands so, empty if there is none.
 func first(all []seen, is func(state) bool) string {
 	for _, one := range all {
 		if is(one.at) {
@@ -137,33 +133,32 @@ func first(all []seen, is func(state) bool) string {
 	return ""
 }
 
-// look says how a claim stands, and in a clause why it is not whole.
-func (w World) look(node Node, claim render.Claim, live *corev1.PersistentVolumeClaim) (state, string) {
+// classify returns the PVC's state and, unless it is complete, an explanation.
+func (w Input) look(node Node, claim render.Claim, live *corev1.PersistentVolumeClaim) (state, string) {
 	if live == nil {
-		return held, fmt.Sprintf("its claim %s is not there, or has not the node's labels", claim.Name)
+		return held, fmt.Sprintf("PVC %s is missing or has lost its labels", claim.Name)
 	}
 	asks := live.Spec.Resources.Requests.Storage()
 	switch asks.Cmp(claim.Size) {
 	case -1:
 		if why := w.refuses(node, live); why != "" {
-			return held, fmt.Sprintf("its claim %s does not grow from %s to %s: %s", claim.Name, asks, &claim.Size, why)
+			return held, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, asks, &claim.Size, why)
 		}
-		if why := w.Refused[claim.Name]; why != "" { // such as a quota, which would refuse the others, too
-			return failing, fmt.Sprintf("its claim %s does not grow from %s to %s: %s", claim.Name, asks, &claim.Size, why)
+		if why := w.Refused[claim.Name]; why != "" { // a quota, for example, would also reject the other nodes
+			return failing, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, asks, &claim.Size, why)
 		}
-		return due, fmt.Sprintf("its claim %s is to grow from %s to %s", claim.Name, asks, &claim.Size)
+		return due, fmt.Sprintf("PVC %s will expand from %s to %s", claim.Name, asks, &claim.Size)
 	case 1:
-		return held, fmt.Sprintf("its claim %s asks for %s already and does not shrink to %s: set %s to at least that", claim.Name, asks, &claim.Size, claim.Path)
+		return held, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the current request", claim.Name, asks, &claim.Size, claim.Path)
 	}
 	if roomy(claim, live) {
 		return whole, ""
 	}
 	at, stage := follow(live)
-	return at, fmt.Sprintf("its claim %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), asks, stage)
+	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), asks, stage)
 }
 
-// refuses says why a claim that asks for too little is not asked to grow.
-func (w World) refuses(node Node, live *corev1.PersistentVolumeClaim) string {
+func (w Input) refuses(node Node, live *corev1.PersistentVolumeClaim) string {
 	class := ptr.Deref(live.Spec.StorageClassName, "")
 	lets, known := w.Classes[class].Get()
 	owner := metav1.GetControllerOf(live)
@@ -171,31 +166,29 @@ func (w World) refuses(node Node, live *corev1.PersistentVolumeClaim) string {
 	case node.Leave != "":
 		return node.Leave
 	case live.DeletionTimestamp != nil:
-		return "it is being deleted"
+		return "the PVC is being deleted"
 	case owner != nil && owner.Kind != "StatefulSet":
-		return fmt.Sprintf("it belongs to %s %s", owner.Kind, owner.Name)
+		return fmt.Sprintf("the PVC is controlled by %s %s", owner.Kind, owner.Name)
 	case live.Status.Phase != corev1.ClaimBound:
-		return "it is not bound to a volume"
+		return "the PVC is not bound"
 	case class == "":
-		return "it has no StorageClass, and only a volume that one has provisioned can grow"
+		return "the PVC has no StorageClass, and only dynamically provisioned volumes can expand"
 	case !known:
-		return fmt.Sprintf("whether StorageClass %s lets it is not known: %s", class, w.Classes[class].Why())
+		return fmt.Sprintf("cannot read StorageClass %s: %s", class, w.Classes[class].Why())
 	case !lets:
-		return fmt.Sprintf("StorageClass %s does not let it: set allowVolumeExpansion there, if its driver can", class)
+		return fmt.Sprintf("StorageClass %s does not allow expansion; set allowVolumeExpansion if its driver supports it", class)
 	}
 	return ""
 }
 
-// roomy says that the claim's file system has what the spec asks for. That the kubelet is still to grow it counts more than what
-// is said of its size.
+// hasCapacity is false while a file system resize is pending, whatever capacity the PVC reports.
 func roomy(claim render.Claim, live *corev1.PersistentVolumeClaim) bool {
 	return live != nil && live.Status.Capacity.Storage().Cmp(claim.Size) >= 0 && condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
 }
 
-// follow says how far a claim is that has asked for more.
 func follow(live *corev1.PersistentVolumeClaim) (state, string) {
 	if live.Status.Phase != corev1.ClaimBound {
-		return held, "it is not bound to a volume yet"
+		return held, "the PVC is not bound yet"
 	}
 	status := live.Status.AllocatedResourceStatuses[corev1.ResourceStorage]
 	told := ""
@@ -206,17 +199,17 @@ func follow(live *corev1.PersistentVolumeClaim) (state, string) {
 	}
 	switch {
 	case status == corev1.PersistentVolumeClaimControllerResizeInfeasible || status == corev1.PersistentVolumeClaimNodeResizeInfeasible:
-		return failing, "the storage cannot make it that large" + told
+		return failing, "the storage driver cannot provide that size" + told
 	case status == corev1.PersistentVolumeClaimNodeResizePending || status == corev1.PersistentVolumeClaimNodeResizeInProgress ||
 		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) != nil:
-		return growing, "the kubelet is to grow its file system, with some drivers when the Pod starts the next time" + told
+		return growing, "waiting for the kubelet to resize the file system; some drivers need a Pod restart" + told
 	case status == corev1.PersistentVolumeClaimControllerResizeInProgress || condition(live, corev1.PersistentVolumeClaimResizing) != nil:
-		return growing, "the storage makes it larger" + told
+		return growing, "the storage driver is resizing the volume" + told
 	}
-	return growing, "the storage has not begun" + told
+	return growing, "waiting for the storage driver to start the resize" + told
 }
 
-// condition is the claim's condition of that kind if it is true, else nil.
+// condition returns the condition of the given type if it is true, or nil.
 func condition(live *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType) *corev1.PersistentVolumeClaimCondition {
 	for i := range live.Status.Conditions {
 		if found := &live.Status.Conditions[i]; found.Type == kind && found.Status == corev1.ConditionTrue {

@@ -17,7 +17,6 @@ func storage(size string) corev1.ResourceList {
 	return corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 }
 
-// claim is a bound one of class fast that asks for something and has something.
 func claim(name, asks, has string, changes ...func(*corev1.PersistentVolumeClaim)) corev1.PersistentVolumeClaim {
 	live := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, UID: types.UID("uid-" + name)}}
 	live.Spec.StorageClassName = new("fast")
@@ -55,20 +54,17 @@ func says(kind corev1.PersistentVolumeClaimConditionType, value corev1.Condition
 	}
 }
 
-// node is one with a claim for data of 2Gi.
 func node(name string, live ...corev1.PersistentVolumeClaim) Node {
 	return Node{Name: name, Live: live, Claims: []render.Claim{
 		{Name: "data-" + name, Volume: "data", Size: resource.MustParse("2Gi"), Path: "spec.storage.data.size", Data: true},
 	}}
 }
 
-// withMetadata has a claim for metadata of 1Gi before that for data.
 func withMetadata(n Node) Node {
 	n.Claims = append([]render.Claim{{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")}}, n.Claims...)
 	return n
 }
 
-// expected is what a plan comes down to.
 type expected struct {
 	grow           []string
 	growing, stuck []string
@@ -76,7 +72,7 @@ type expected struct {
 }
 
 func TestDecide(t *testing.T) {
-	const due = ": its claim data-a is to grow from 1Gi to 2Gi"
+	const due = ": PVC data-a will expand from 1Gi to 2Gi"
 	leave := func(n Node) Node { n.Leave = "its node is being deleted"; return n }
 	one := func(changes ...func(*corev1.PersistentVolumeClaim)) []Node {
 		return []Node{node("a", claim("data-a", "1Gi", "1Gi", changes...))}
@@ -85,137 +81,137 @@ func TestDecide(t *testing.T) {
 		return []Node{node("a", claim("data-a", "2Gi", "1Gi", changes...))}
 	}
 	held := func(why string) expected {
-		why = "a: its claim data-a does not grow from 1Gi to 2Gi: " + why
+		why = "a: PVC data-a cannot expand from 1Gi to 2Gi: " + why
 		return expected{stuck: []string{why}, cramped: map[string]string{"a": why}}
 	}
 	grows := func(stage string) expected {
-		why := "a: its claim data-a has 1Gi of 2Gi: " + stage
+		why := "a: PVC data-a has 1Gi of 2Gi: " + stage
 		return expected{growing: []string{why}, cramped: map[string]string{"a": why}}
 	}
 	fails := func(stage string) expected {
-		why := "a: its claim data-a has 1Gi of 2Gi: " + stage
+		why := "a: PVC data-a has 1Gi of 2Gi: " + stage
 		return expected{stuck: []string{why}, cramped: map[string]string{"a": why}}
 	}
 	const (
 		resizing = corev1.PersistentVolumeClaimResizing
 		pending  = corev1.PersistentVolumeClaimFileSystemResizePending
 		yes      = corev1.ConditionTrue
-		kubelet  = "the kubelet is to grow its file system, with some drivers when the Pod starts the next time"
-		no       = "the storage cannot make it that large"
+		kubelet  = "waiting for the kubelet to resize the file system; some drivers need a Pod restart"
+		no       = "the storage driver cannot provide that size"
 	)
 	for name, c := range map[string]struct {
 		nodes []Node
 		want  expected
 	}{
-		"what has its size rests":              {nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi"))}},
-		"or has been given more than it asked": {nodes: []Node{node("a", claim("data-a", "2Gi", "3Gi"))}},
-		"a node that runs elsewhere has none":  {nodes: []Node{{Name: "a"}}},
-		"a claim of a user's is not looked at": {nodes: []Node{{Name: "a", Claims: []render.Claim{{Name: "mine", Existing: true, Data: true}}}}},
-		"one that asks for too little is to grow": {
+		"at size":           {nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi"))}},
+		"overprovisioned":   {nodes: []Node{node("a", claim("data-a", "2Gi", "3Gi"))}},
+		"external node":     {nodes: []Node{{Name: "a"}}},
+		"user-supplied PVC": {nodes: []Node{{Name: "a", Claims: []render.Claim{{Name: "mine", Existing: true, Data: true}}}}},
+		"too small": {
 			nodes: one(owned("StatefulSet")),
 			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
 		},
-		"one node at a time, and the others wait": {
+		"one node at a time": {
 			nodes: []Node{node("0", claim("data-0", "2Gi", "2Gi")), node("a", claim("data-a", "1Gi", "1Gi")), node("b", claim("data-b", "1Gi", "1Gi"))},
 			want: expected{
 				grow:    []string{"a data-a uid-data-a 1Gi 2Gi"},
-				growing: []string{"a" + due, "b: its claim data-b is to grow from 1Gi to 2Gi"},
-				cramped: map[string]string{"a": "a" + due, "b": "b: its claim data-b is to grow from 1Gi to 2Gi"},
+				growing: []string{"a" + due, "b: PVC data-b will expand from 1Gi to 2Gi"},
+				cramped: map[string]string{"a": "a" + due, "b": "b: PVC data-b will expand from 1Gi to 2Gi"},
 			},
 		},
-		"all claims of the node at once, and metadata is no capacity": {
+		"metadata and data together": {
 			nodes: []Node{withMetadata(node("a", claim("metadata-a", "512Mi", "512Mi"), claim("data-a", "1Gi", "1Gi")))},
 			want: expected{
 				grow:    []string{"a metadata-a uid-metadata-a 512Mi 1Gi", "a data-a uid-data-a 1Gi 2Gi"},
-				growing: []string{"a: its claim metadata-a is to grow from 512Mi to 1Gi", "a" + due}, cramped: map[string]string{"a": "a" + due},
+				growing: []string{"a: PVC metadata-a will expand from 512Mi to 1Gi", "a" + due}, cramped: map[string]string{"a": "a" + due},
 			},
 		},
-		"the first reason is the node's": {
+		"first problem is reported": {
 			nodes: []Node{{Name: "a", Claims: []render.Claim{{Name: "x", Data: true}, {Name: "y", Data: true}}}},
 			want: expected{
-				stuck:   []string{"a: its claim x is not there, or has not the node's labels", "a: its claim y is not there, or has not the node's labels"},
-				cramped: map[string]string{"a": "a: its claim x is not there, or has not the node's labels"},
+				stuck:   []string{"a: PVC x is missing or has lost its labels", "a: PVC y is missing or has lost its labels"},
+				cramped: map[string]string{"a": "a: PVC x is missing or has lost its labels"},
 			},
 		},
-		"one that grows has the turn": {
+		"running expansion goes first": {
 			nodes: append(asked(), node("b", claim("data-b", "1Gi", "1Gi"))),
 			want: expected{
-				growing: []string{"a: its claim data-a has 1Gi of 2Gi: the storage has not begun", "b: its claim data-b is to grow from 1Gi to 2Gi"},
-				cramped: map[string]string{"a": "a: its claim data-a has 1Gi of 2Gi: the storage has not begun", "b": "b: its claim data-b is to grow from 1Gi to 2Gi"},
+				growing: []string{"a: PVC data-a has 1Gi of 2Gi: waiting for the storage driver to start the resize", "b: PVC data-b will expand from 1Gi to 2Gi"},
+				cramped: map[string]string{"a": "a: PVC data-a has 1Gi of 2Gi: waiting for the storage driver to start the resize", "b": "b: PVC data-b will expand from 1Gi to 2Gi"},
 			},
 		},
-		"one that cannot grow as things are holds nobody": {
+		"blocked node is skipped": {
 			nodes: append(one(class("slow")), node("b", claim("data-b", "1Gi", "1Gi"))),
 			want: expected{
 				grow:    []string{"b data-b uid-data-b 1Gi 2Gi"},
-				growing: []string{"b: its claim data-b is to grow from 1Gi to 2Gi"},
-				stuck:   []string{"a: its claim data-a does not grow from 1Gi to 2Gi: StorageClass slow does not let it: set allowVolumeExpansion there, if its driver can"},
+				growing: []string{"b: PVC data-b will expand from 1Gi to 2Gi"},
+				stuck:   []string{"a: PVC data-a cannot expand from 1Gi to 2Gi: StorageClass slow does not allow expansion; set allowVolumeExpansion if its driver supports it"},
 				cramped: map[string]string{
-					"a": "a: its claim data-a does not grow from 1Gi to 2Gi: StorageClass slow does not let it: set allowVolumeExpansion there, if its driver can",
-					"b": "b: its claim data-b is to grow from 1Gi to 2Gi",
+					"a": "a: PVC data-a cannot expand from 1Gi to 2Gi: StorageClass slow does not allow expansion; set allowVolumeExpansion if its driver supports it",
+					"b": "b: PVC data-b will expand from 1Gi to 2Gi",
 				},
 			},
 		},
-		"one that the storage refuses stops the rest": {
+		"driver failure stops other nodes": {
 			nodes: append(asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible)), node("b", claim("data-b", "1Gi", "1Gi"))),
 			want: expected{
-				stuck:   []string{"a: its claim data-a has 1Gi of 2Gi: " + no, "b: its claim data-b is to grow from 1Gi to 2Gi, once a has grown"},
-				cramped: map[string]string{"a": "a: its claim data-a has 1Gi of 2Gi: " + no, "b": "b: its claim data-b is to grow from 1Gi to 2Gi"},
+				stuck:   []string{"a: PVC data-a has 1Gi of 2Gi: " + no, "b: PVC data-b will expand from 1Gi to 2Gi, once a has finished expanding"},
+				cramped: map[string]string{"a": "a: PVC data-a has 1Gi of 2Gi: " + no, "b": "b: PVC data-b will expand from 1Gi to 2Gi"},
 			},
 		},
 
-		"one after a claim of a user's": {
+		"after a user-supplied PVC": {
 			nodes: []Node{{Name: "a", Live: one()[0].Live, Claims: append([]render.Claim{{Name: "mine", Existing: true}}, one()[0].Claims...)}},
 			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
 		},
 
-		"without its class's word":       {nodes: one(class("other")), want: held("whether StorageClass other lets it is not known: not read")},
-		"with a class nobody could read": {nodes: one(class("lost")), want: held("whether StorageClass lost lets it is not known: no answer")},
-		"without a class":                {nodes: one(class("")), want: held("it has no StorageClass, and only a volume that one has provisioned can grow")},
-		"before it is bound":             {nodes: one(unbound), want: held("it is not bound to a volume")},
-		"while it is being deleted":      {nodes: one(func(c *corev1.PersistentVolumeClaim) { c.DeletionTimestamp = &metav1.Time{} }), want: held("it is being deleted")},
-		"of somebody else":               {nodes: one(owned("Database")), want: held("it belongs to Database other")},
-		"of a node that is left alone":   {nodes: []Node{leave(one()[0])}, want: held("its node is being deleted")},
-		"one that is larger": {
+		"class not read":   {nodes: one(class("other")), want: held("cannot read StorageClass other: not read")},
+		"class unreadable": {nodes: one(class("lost")), want: held("cannot read StorageClass lost: no answer")},
+		"no class":         {nodes: one(class("")), want: held("the PVC has no StorageClass, and only dynamically provisioned volumes can expand")},
+		"unbound":          {nodes: one(unbound), want: held("the PVC is not bound")},
+		"terminating":      {nodes: one(func(c *corev1.PersistentVolumeClaim) { c.DeletionTimestamp = &metav1.Time{} }), want: held("the PVC is being deleted")},
+		"foreign owner":    {nodes: one(owned("Database")), want: held("the PVC is controlled by Database other")},
+		"node blocked":     {nodes: []Node{leave(one()[0])}, want: held("its node is being deleted")},
+		"larger than the spec": {
 			nodes: []Node{node("a", claim("data-a", "3Gi", "3Gi"))},
-			want:  expected{stuck: []string{"a: its claim data-a asks for 3Gi already and does not shrink to 2Gi: set spec.storage.data.size to at least that"}},
+			want:  expected{stuck: []string{"a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at least the current request"}},
 		},
-		"one that asks for more and has less": {
+		"larger request, smaller capacity": {
 			nodes: []Node{node("a", claim("data-a", "3Gi", "1Gi"))},
 			want: expected{
-				stuck:   []string{"a: its claim data-a asks for 3Gi already and does not shrink to 2Gi: set spec.storage.data.size to at least that"},
-				cramped: map[string]string{"a": "a: its claim data-a asks for 3Gi already and does not shrink to 2Gi: set spec.storage.data.size to at least that"},
+				stuck:   []string{"a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at least the current request"},
+				cramped: map[string]string{"a": "a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at least the current request"},
 			},
 		},
-		"a new one that has no volume yet": {
+		"new unbound PVC": {
 			nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi", unbound))},
 			want: expected{
-				stuck:   []string{"a: its claim data-a has 0 of 2Gi: it is not bound to a volume yet"},
-				cramped: map[string]string{"a": "a: its claim data-a has 0 of 2Gi: it is not bound to a volume yet"},
+				stuck:   []string{"a: PVC data-a has 0 of 2Gi: the PVC is not bound yet"},
+				cramped: map[string]string{"a": "a: PVC data-a has 0 of 2Gi: the PVC is not bound yet"},
 			},
 		},
 
-		"the storage is asked":              {nodes: asked(), want: grows("the storage has not begun")},
-		"the storage is at it":              {nodes: asked(says(resizing, yes, "")), want: grows("the storage makes it larger")},
-		"a word of earlier does not count":  {nodes: asked(says(resizing, corev1.ConditionFalse, "")), want: grows("the storage has not begun")},
-		"the storage says that it is at it": {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInProgress)), want: grows("the storage makes it larger")},
-		"the file system is still to grow":  {nodes: asked(says(resizing, yes, ""), says(pending, yes, "")), want: grows(kubelet)},
-		"the node is still to begin":        {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizePending)), want: grows(kubelet)},
-		"the node is at it":                 {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInProgress)), want: grows(kubelet)},
-		"the storage has tried in vain":     {nodes: asked(says(corev1.PersistentVolumeClaimControllerResizeError, yes, "quota")), want: grows("the storage has not begun: quota")},
-		"the node has tried in vain":        {nodes: asked(says(pending, yes, "wait"), says(corev1.PersistentVolumeClaimNodeResizeError, yes, "busy")), want: grows(kubelet + ": busy")},
-		"an error without a word":           {nodes: asked(says(corev1.PersistentVolumeClaimNodeResizeError, yes, "")), want: grows("the storage has not begun")},
-		"the storage cannot":                {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible), says(corev1.PersistentVolumeClaimControllerResizeError, yes, "full")), want: fails(no + ": full")},
-		"the node cannot":                   {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInfeasible)), want: fails(no)},
-		"a size that the file system has not yet": {
+		"resize not started":            {nodes: asked(), want: grows("waiting for the storage driver to start the resize")},
+		"Resizing is true":              {nodes: asked(says(resizing, yes, "")), want: grows("the storage driver is resizing the volume")},
+		"Resizing is false":             {nodes: asked(says(resizing, corev1.ConditionFalse, "")), want: grows("waiting for the storage driver to start the resize")},
+		"controller resize in progress": {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInProgress)), want: grows("the storage driver is resizing the volume")},
+		"file system resize pending":    {nodes: asked(says(resizing, yes, ""), says(pending, yes, "")), want: grows(kubelet)},
+		"node resize pending":           {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizePending)), want: grows(kubelet)},
+		"node resize in progress":       {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInProgress)), want: grows(kubelet)},
+		"controller error":              {nodes: asked(says(corev1.PersistentVolumeClaimControllerResizeError, yes, "quota")), want: grows("waiting for the storage driver to start the resize: quota")},
+		"node error":                    {nodes: asked(says(pending, yes, "wait"), says(corev1.PersistentVolumeClaimNodeResizeError, yes, "busy")), want: grows(kubelet + ": busy")},
+		"error without a message":       {nodes: asked(says(corev1.PersistentVolumeClaimNodeResizeError, yes, "")), want: grows("waiting for the storage driver to start the resize")},
+		"controller resize infeasible":  {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible), says(corev1.PersistentVolumeClaimControllerResizeError, yes, "full")), want: fails(no + ": full")},
+		"node resize infeasible":        {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInfeasible)), want: fails(no)},
+		"capacity reported before file system resize": {
 			nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi", says(pending, yes, "")))},
 			want: expected{
-				growing: []string{"a: its claim data-a has 2Gi of 2Gi: " + kubelet}, cramped: map[string]string{"a": "a: its claim data-a has 2Gi of 2Gi: " + kubelet},
+				growing: []string{"a: PVC data-a has 2Gi of 2Gi: " + kubelet}, cramped: map[string]string{"a": "a: PVC data-a has 2Gi of 2Gi: " + kubelet},
 			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plan := Decide(World{Nodes: c.nodes, Classes: map[string]fact.Fact[bool]{
+			plan := Decide(Input{Nodes: c.nodes, Classes: map[string]fact.Fact[bool]{
 				"fast": fact.Known(true), "slow": fact.Known(false), "lost": fact.Unknown[bool]("no answer"), "": fact.Known(true),
 			}})
 			got := expected{growing: plan.Growing, stuck: plan.Stuck, cramped: plan.Cramped}
@@ -232,17 +228,15 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// What the API server refuses, such as a quota, it would refuse the other nodes, too: nothing waits for disks that do not become larger.
 func TestRefused(t *testing.T) {
 	two := []Node{node("a", claim("data-a", "1Gi", "1Gi")), node("b", claim("data-b", "1Gi", "1Gi"))}
-	plan := Decide(World{Nodes: two, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}, Refused: map[string]string{"data-a": "exceeded quota"}})
-	want := []string{"a: its claim data-a does not grow from 1Gi to 2Gi: exceeded quota", "b: its claim data-b is to grow from 1Gi to 2Gi, once a has grown"}
+	plan := Decide(Input{Nodes: two, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}, Refused: map[string]string{"data-a": "exceeded quota"}})
+	want := []string{"a: PVC data-a cannot expand from 1Gi to 2Gi: exceeded quota", "b: PVC data-b will expand from 1Gi to 2Gi, once a has finished expanding"}
 	if diff := cmp.Diff(want, plan.Stuck); diff != "" || len(plan.Grow)+len(plan.Growing) > 0 {
 		t.Errorf("grow %v, growing %v, stuck (-want +got):\n%s", plan.Grow, plan.Growing, diff)
 	}
 }
 
-// A node whose disks stay as small as they are counts with what they have, once none grows.
 func TestShare(t *testing.T) {
 	slow := node("a", claim("data-a", "1Gi", "1Gi", class("slow")))
 	classes := map[string]fact.Fact[bool]{"fast": fact.Known(true), "slow": fact.Known(false)}
@@ -253,12 +247,12 @@ func TestShare(t *testing.T) {
 		nodes []Node
 		want  map[string]float64
 	}{
-		"half of it":            {[]Node{slow, node("b", claim("data-b", "2Gi", "2Gi"))}, map[string]float64{"a": 0.5}},
-		"while another grows":   {[]Node{slow, node("b", claim("data-b", "1Gi", "1Gi"))}, map[string]float64{}},
-		"one disk of two":       {[]Node{paths}, map[string]float64{"c": 0.75}},
-		"nothing is not enough": {[]Node{unbound}, map[string]float64{}},
+		"half the size":             {[]Node{slow, node("b", claim("data-b", "2Gi", "2Gi"))}, map[string]float64{"a": 0.5}},
+		"another node is expanding": {[]Node{slow, node("b", claim("data-b", "1Gi", "1Gi"))}, map[string]float64{}},
+		"one of two disks":          {[]Node{paths}, map[string]float64{"c": 0.75}},
+		"no capacity":               {[]Node{unbound}, map[string]float64{}},
 	} {
-		if diff := cmp.Diff(c.want, Decide(World{Nodes: c.nodes, Classes: classes}).Share); diff != "" {
+		if diff := cmp.Diff(c.want, Decide(Input{Nodes: c.nodes, Classes: classes}).Share); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -1,0 +1,243 @@
+package controller
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/tuning"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/catchup"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/configgc"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
+)
+
+// A pipeline runs the steps of one reconcile. It passes results between steps as arguments and copies them to the
+// reporter, from which it never reads them back. A method that returns false has ended the reconcile.
+type pipeline struct {
+	env                     step.Env
+	out                     *reporter
+	memory                  *topology.Memory
+	defaultImage, scanImage string
+
+	snap      observe.Snapshot
+	queryTime time.Duration
+	// routing outlives a failed step, because keepServing still needs it.
+	routing struct {
+		identities identity.Plan
+		leaving    string
+		synced     bool
+	}
+}
+
+func (p *pipeline) run(ctx context.Context) {
+	retained, err := p.readObjects(ctx)
+	switch {
+	case err != nil:
+		p.out.proceed(step.Abort(err))
+	case !ptr.Deref(p.snap.Cluster.Spec.Maintenance.Suspended, false):
+		p.converge(ctx, retained)
+	case p.keepServing(ctx):
+		p.out.proceed(step.Requeue(step.WhenSettled, "spec.maintenance.suspended is true"))
+	}
+	if p.out.failed() && !p.routing.synced {
+		p.keepServing(ctx)
+	}
+}
+
+// converge defines the order of the steps.
+func (p *pipeline) converge(ctx context.Context, retained workload.Retained) {
+	secrets, ok := p.ensureCredentials(ctx)
+	if !ok {
+		return
+	}
+	objects, ok := p.renderSpec(secrets, retained)
+	if !ok || !p.observeMembers(ctx) {
+		return
+	}
+	volumes, ok := p.expandPVCs(ctx)
+	if !ok {
+		return
+	}
+	inputs := topology.Inputs{Env: p.env, Memory: p.memory, Volumes: volumes, ScanImage: p.scanImage}
+	layoutPlan := layout.Decide(inputs.Layout(ctx, p.snap))
+	p.out.setLayout(layoutPlan)
+	if !p.drainNode(ctx, inputs, layoutPlan) || !p.syncNodes(ctx, objects, retained, layoutPlan) ||
+		!p.connectPeers(ctx) || !p.runOperations(ctx, inputs) {
+		return
+	}
+	if layoutPlan, ok = p.changeLayout(ctx, inputs, layoutPlan); !ok || !p.syncServiceMembership(ctx) {
+		return
+	}
+	p.tuneWorkers(ctx)
+	p.rollOut(ctx, inputs, layoutPlan, secrets.Static)
+}
+
+// keepServing runs the steps that must continue while the cluster is suspended or blocked, which can last for days.
+// Without them an evicted Pod would not rejoin its peers or the S3 Service, and eventually no Pod would serve.
+func (p *pipeline) keepServing(ctx context.Context) bool {
+	if p.snap.Plan == nil {
+		plan, err := render.Listeners(p.snap.Cluster)
+		if err != nil {
+			return p.out.proceed(step.Block(err.Error()))
+		}
+		p.snap.Plan = plan
+	}
+	if p.snap.Processes == nil && !p.observeMembers(ctx) {
+		return false
+	}
+	return p.connectPeers(ctx) && p.syncServiceMembership(ctx)
+}
+
+func (p *pipeline) readObjects(ctx context.Context) (workload.Retained, error) {
+	nodes, err := observe.Read(ctx, p.env.Client, p.env.Backing, p.snap.Cluster)
+	if err != nil {
+		return workload.Retained{}, err
+	}
+	p.snap.Nodes = nodes
+	retained, err := workload.FindRetained(ctx, p.env.Client, p.snap)
+	p.out.report.Wanted, p.out.report.Nodes, p.out.report.Stranded = p.snap.DesiredNodes(), &nodes, retained.Orphaned
+	return retained, err
+}
+
+func (p *pipeline) ensureCredentials(ctx context.Context) (credentials.Plan, bool) {
+	secrets, result := credentials.Run(ctx, p.env, p.snap.Cluster, p.snap.MayHaveStarted())
+	p.env.Admin.Secret, p.env.Admin.Token = secrets.Static, secrets.Token
+	p.out.report.Static = secrets.Static
+	return secrets, p.out.proceed(result)
+}
+
+func (p *pipeline) renderSpec(secrets credentials.Plan, retained workload.Retained) (workload.Objects, bool) {
+	plan, objects, result := workload.Render(p.snap, secrets, retained, p.defaultImage)
+	p.snap.Plan, p.snap.Rendered = plan, objects.Rendered
+	if !result.Stops() {
+		p.out.report.Endpoints = new(plan.Endpoints())
+	}
+	return objects, p.out.proceed(result)
+}
+
+// observeMembers completes the snapshot with the Admin API responses, and verifies the node IDs.
+func (p *pipeline) observeMembers(ctx context.Context) bool {
+	p.env.Admin.Port, _ = p.snap.Plan.Ports()
+	start := p.env.Clock.Now()
+	p.snap.Processes = observe.Observe(ctx, p.env.Admin.Connect, p.snap.Nodes)
+	p.queryTime = p.env.Clock.Since(start)
+	p.out.report.Processes, p.out.report.Asked, p.out.queryTime = p.snap.Processes, start, p.queryTime
+
+	identities, result := identity.Run(ctx, p.env, p.snap)
+	p.routing.identities, p.out.report.Identity = identities, identities
+	return p.out.proceed(result)
+}
+
+func (p *pipeline) expandPVCs(ctx context.Context) (expansion.State, bool) {
+	volumes, result := expansion.Run(ctx, p.env, p.snap)
+	p.out.report.Growth = volumes.Plan
+	if !p.out.proceed(result) {
+		return volumes, false
+	}
+	rendered, err := volumes.Rerender(p.snap)
+	if err != nil {
+		return volumes, p.out.proceed(step.Fail(p.snap.Cluster, err))
+	}
+	p.snap.Rendered = rendered
+	return volumes, true
+}
+
+func (p *pipeline) drainNode(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) bool {
+	p.out.report.ScaleDown = drain.ScaleDownBlocker(p.snap)
+	in, err := inputs.Drain(ctx, p.snap, layoutPlan)
+	if err != nil {
+		return p.out.proceed(step.Fail(p.snap.Cluster, err))
+	}
+	report, result := drain.Runner{
+		Env: p.env, Journal: journal(p.out, p.out.setDrain), ScanImage: p.scanImage,
+		Rebuild: topology.Replanned(inputs, inputs.Drain),
+	}.Run(ctx, p.snap, in)
+	p.routing.leaving = report.Leaving()
+	p.out.setDrain(report)
+	return p.out.proceed(result)
+}
+
+// syncNodes finalizes deleted nodes and then creates missing ones.
+func (p *pipeline) syncNodes(
+	ctx context.Context, objects workload.Objects, retained workload.Retained, layoutPlan layout.Plan,
+) bool {
+	removed, result := removal.Run(ctx, p.env, p.snap)
+	p.out.report.Removal, p.out.removing = removed.Plan, removed.Removing
+	if !p.out.proceed(result) {
+		return false
+	}
+	p.out.report.Workload, result = workload.Step{
+		Env: p.env, Objects: objects, Retained: retained, KeepRunning: removed.KeepRunning,
+		LayoutSettled: !layoutPlan.Wanted && layoutPlan.Settled,
+	}.Run(ctx, p.snap)
+	return p.out.proceed(result)
+}
+
+func (p *pipeline) connectPeers(ctx context.Context) bool {
+	return p.out.proceed(peers.Run(ctx, p.env, p.snap, p.routing.identities))
+}
+
+func (p *pipeline) runOperations(ctx context.Context, inputs topology.Inputs) bool {
+	last, result := operations.Runner{
+		Env: p.env, Journal: journal(p.out, p.out.setOperation), Layout: inputs.Layout,
+	}.Run(ctx, p.snap)
+	p.out.setOperation(last)
+	return p.out.proceed(result)
+}
+
+func (p *pipeline) changeLayout(ctx context.Context, inputs topology.Inputs, plan layout.Plan) (layout.Plan, bool) {
+	plan, result := layout.Step{
+		Env: p.env, Journal: journal(p.out, p.out.setLayout), Rebuild: inputs.Layout,
+	}.Run(ctx, p.snap, plan)
+	p.out.setLayout(plan)
+	return plan, p.out.proceed(result)
+}
+
+func (p *pipeline) syncServiceMembership(ctx context.Context) bool {
+	p.routing.synced = true
+	return p.out.proceed(serving.Run(ctx, p.env, p.snap, p.routing.identities, p.routing.leaving))
+}
+
+// tuneWorkers uses only the time that the rollout does not need.
+func (p *pipeline) tuneWorkers(ctx context.Context) {
+	ctx, cancel := step.Reserve(ctx, rollout.TimeNeeded(p.snap, p.queryTime))
+	defer cancel()
+	p.out.proceed(tuning.Run(ctx, p.env, p.snap))
+}
+
+// rollOut replaces at most one Pod, lets a restarted node catch up, and prunes unused configuration.
+func (p *pipeline) rollOut(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan, tokenSecret string) {
+	in, err := inputs.Rollout(ctx, p.snap, layoutPlan)
+	if err != nil {
+		p.out.proceed(step.Fail(p.snap.Cluster, err))
+		return
+	}
+	plan, result := rollout.Step{
+		Env: p.env, Journal: journal(p.out, p.out.setRollout), Rebuild: topology.Replanned(inputs, inputs.Rollout),
+	}.Run(ctx, p.snap, in)
+	p.out.setRollout(plan)
+	if !p.out.proceed(result) {
+		return
+	}
+	if plan.Lags && !p.out.proceed(catchup.Run(ctx, p.env, p.snap, &p.memory.CatchUp, plan.Next)) {
+		return
+	}
+	rollingOut := plan.Journal != nil || len(plan.Behind) > 0
+	p.out.report.Forgotten, result = configgc.Run(ctx, p.env, p.snap, tokenSecret, rollingOut)
+	p.out.proceed(result)
+}

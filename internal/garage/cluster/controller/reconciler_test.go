@@ -1,0 +1,51 @@
+package controller
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+)
+
+func TestDeletedClusterIsForgotten(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme)); err != nil {
+		t.Fatal(err)
+	}
+	kept := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "data-gone-storage-0-0", Labels: map[string]string{v1beta2.LabelCluster: "gone"}}}
+	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(kept).Build()
+	r := &Reconciler{Client: api, Live: api, Clock: clock.RealClock{}, Metrics: metrics.New(prometheus.NewRegistry(), "g")}
+	r.memories.get(&v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "gone"}})
+	result, err := r.ByName().Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "ns", Name: "gone"}})
+	if err != nil || result.RequeueAfter != 0 {
+		t.Errorf("requeued after %s, %v", result.RequeueAfter, err)
+	}
+	if len(r.memories.byName) != 0 {
+		t.Errorf("in-memory state outlives the cluster: %v", r.memories.byName)
+	}
+}
+
+func TestRecreatedClusterStartsWithEmptyMemory(t *testing.T) {
+	var m memories
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "old"}}
+	old := m.get(cluster)
+	if m.get(cluster) != old {
+		t.Error("memory was lost between reconciles")
+	}
+	cluster.UID = "new"
+	if m.get(cluster) == old || len(m.byName) != 1 {
+		t.Error("the previous cluster's memory was kept")
+	}
+}

@@ -1,0 +1,67 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// Members returns the nodes that count towards cluster health, with their responses.
+func Members(snap observe.Snapshot) []Member {
+	var all []Member
+	for _, node := range snap.Nodes {
+		if Ignored(snap, node) {
+			continue
+		}
+		response := snap.Processes.Own(node)
+		member := Member{
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.External(),
+			Says: fact.Unknown[Says](response.Why()),
+		}
+		if p, known := response.Get(); known {
+			member.Says = fact.Known(Says{Health: p.Health, Status: p.Status, Layout: p.Layout, History: p.History})
+		}
+		all = append(all, member)
+	}
+	return all
+}
+
+// Unstable records the observation in memory and explains why the cluster is unhealthy, or has not been healthy for
+// long enough. It returns "" if the cluster is stable.
+func Unstable(snap observe.Snapshot, memory *Memory, now time.Time) string {
+	problem := Why(Members(snap), "")
+	since := memory.Look(snap.Cluster.UID, snap.Processes.Incarnations(), problem == "", now)
+	if problem == "" && now.Sub(since) < Apart {
+		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", Apart)
+	}
+	return problem
+}
+
+// Ignored reports whether operations may proceed without a node that has never reported an ID. That is the case if
+// its Pod is unscheduled, fails for a local reason, or fails with a configuration that is about to be replaced.
+func Ignored(snap observe.Snapshot, node observe.Node) bool {
+	return node.Unplaced() || FailsLocally(snap, node) ||
+		failsFirstStart(node) && snap.Rendered != nil && !snap.HasDesiredConfig(node)
+}
+
+// FailsLocally reports whether a new node fails to start although another node is ready with the same image and an
+// equivalent configuration. The spec is then not the cause.
+func FailsLocally(snap observe.Snapshot, node observe.Node) bool {
+	const hash = v1beta2.AnnotationConfigHash
+	return failsFirstStart(node) && slices.ContainsFunc(snap.Nodes, func(other observe.Node) bool {
+		return other.Ready() && render.Image(other.Pod.Spec) == render.Image(node.Pod.Spec) &&
+			(other.Pod.Annotations[hash] == node.Pod.Annotations[hash] ||
+				snap.HasDesiredConfig(other) == snap.HasDesiredConfig(node))
+	})
+}
+
+func failsFirstStart(node observe.Node) bool {
+	return observe.Recorded(node.GarageNode) == "" && node.Pod != nil && node.Pod.Spec.NodeName != "" &&
+		pods.Stuck(node.Pod)
+}

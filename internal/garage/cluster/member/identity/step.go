@@ -1,0 +1,84 @@
+package identity
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// Run records the node IDs of new Pods in the GarageNode statuses and returns the plan that applies afterwards.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.Result) {
+	plan := Check(ctx, env, snap)
+	if len(plan.Records) == 0 {
+		return plan, step.Result{}
+	}
+	actor := Actor{Client: env.Client, Live: env.Live, Ask: env.Admin.Connect}
+	for _, record := range plan.Records {
+		node, _ := snap.Nodes.Get(record.Node)
+		if err := actor.Act(ctx, node, record); err != nil {
+			return Plan{}, step.Fail(snap.Cluster, err)
+		}
+		env.Events.Action(node.GarageNode, node.Pod, "IdentityRecorded", "Record",
+			fmt.Sprintf("Recorded node ID %s for Pod %s", record.ID, node.Pod.Name))
+	}
+	return Check(ctx, env, snap), step.Result{Acted: true}
+}
+
+// Check compares the reported node IDs with the recorded ones. It writes nothing.
+func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
+	in := World{
+		ClusterTag:       v1beta2.TagClusterUID + string(snap.Cluster.UID),
+		ClusterTagPrefix: v1beta2.TagClusterUID,
+		Namespace:        "/" + snap.Cluster.Namespace,
+		Exists:           func(tag string) fact.Fact[bool] { return taggedClusterExists(ctx, env.Client, tag) },
+	}
+	for _, node := range snap.Nodes {
+		response := snap.Processes.Of(node.Name())
+		built := Node{
+			Name: node.Name(), External: node.External(), Former: formerClusterTags(node),
+			Recorded: observe.Recorded(node.GarageNode), RecordedPod: node.GarageNode.Status.ObservedPodUID,
+			Said: fact.Unknown[Said](response.Why()),
+		}
+		if !node.External() {
+			built.Pinned = adminapi.NodeID(strings.ToLower(node.GarageNode.Spec.NodeID))
+		}
+		if process, known := response.Get(); known {
+			built.Said = fact.Known(Said{ID: process.ID, Pod: process.PodUID, Roles: process.Layout.Roles})
+		}
+		in.Nodes = append(in.Nodes, built)
+	}
+	return Decide(in)
+}
+
+// taggedClusterExists reports whether a GarageCluster in a watched namespace has the given layout tag.
+func taggedClusterExists(ctx context.Context, reader client.Reader, tag string) fact.Fact[bool] {
+	var clusters v1beta2.GarageClusterList
+	if err := reader.List(ctx, &clusters); err != nil {
+		return fact.Unknown[bool](err.Error())
+	}
+	return fact.Known(slices.ContainsFunc(clusters.Items, func(cluster v1beta2.GarageCluster) bool {
+		return v1beta2.TagClusterUID+string(cluster.UID) == tag
+	}))
+}
+
+// formerClusterTags returns the layout tags of the GarageClusters that the node or its retained PVCs belonged to.
+func formerClusterTags(node observe.Node) []string {
+	tags := slices.DeleteFunc(slices.Clone(node.GarageNode.Status.Tags), func(tag string) bool {
+		return !strings.HasPrefix(tag, v1beta2.TagClusterUID)
+	})
+	for _, pvc := range node.OwnClaims() {
+		if uid := pvc.Annotations[v1beta2.AnnotationClusterUID]; uid != "" {
+			tags = append(tags, v1beta2.TagClusterUID+uid)
+		}
+	}
+	return tags
+}

@@ -1,0 +1,61 @@
+package peers
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"strconv"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+const defaultRPCPort = 3901
+
+// Run connects members that do not see each other. A failed connection is a warning and does not stop the reconcile.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) step.Result {
+	var in World
+	if network := snap.Cluster.Spec.Network; network != nil {
+		in.Static = network.BootstrapPeers
+	}
+	for _, node := range snap.Nodes {
+		built := Node{
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), Address: rpcAddress(snap, node, identities),
+		}
+		if process, known := snap.Processes.Of(node.Name()).Get(); known {
+			built.Sees = fact.Known(process.Status)
+		}
+		in.Nodes = append(in.Nodes, built)
+	}
+	requests := Decide(in)
+	if len(requests) == 0 {
+		return step.Result{}
+	}
+	clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
+	if err := Act(ctx, clientFor, requests); err != nil {
+		in.Static = nil // a bootstrap peer may be gone permanently, so it does not justify fast retries
+		return step.Result{Warnings: []string{err.Error()}, Incomplete: len(Decide(in)) > 0}
+	}
+	var names []string
+	for _, request := range requests {
+		names = append(names, request.Node)
+	}
+	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect",
+		"Connected "+msgfmt.Names(names)+" to missing peers")
+	return step.Requeue(step.WhenActed, "members are connecting")
+}
+
+// rpcAddress returns the node's RPC address, or "" if other members must not connect to it yet.
+func rpcAddress(snap observe.Snapshot, node observe.Node, identities identity.Plan) string {
+	if external := node.GarageNode.Spec.External; external != nil && identities.Held[node.Name()] == "" {
+		return net.JoinHostPort(external.Address, strconv.Itoa(int(cmp.Or(external.Port, defaultRPCPort))))
+	}
+	if !identities.Current[node.Name()] || node.Address() == "" {
+		return ""
+	}
+	_, port := snap.Plan.Ports()
+	return net.JoinHostPort(node.Address(), strconv.Itoa(int(port)))
+}

@@ -1,0 +1,67 @@
+package observe
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+)
+
+// slowAPI answers every call after a delay. Its layout has version 2, and its history advances by one per call.
+type slowAPI struct {
+	delay   time.Duration
+	history uint64
+}
+
+func (a *slowAPI) GetNodeInfo(ctx context.Context) (adminapi.Answer[adminapi.NodeInfo], error) {
+	return adminapi.Answer[adminapi.NodeInfo]{}, Pause(ctx, a.delay)
+}
+
+func (a *slowAPI) GetClusterStatus(ctx context.Context) (adminapi.ClusterStatus, error) {
+	return adminapi.ClusterStatus{}, Pause(ctx, a.delay)
+}
+
+func (a *slowAPI) GetClusterHealth(ctx context.Context) (adminapi.ClusterHealth, error) {
+	return adminapi.ClusterHealth{}, Pause(ctx, a.delay)
+}
+
+func (a *slowAPI) GetClusterLayout(ctx context.Context) (adminapi.Layout, error) {
+	return adminapi.Layout{Version: 2}, Pause(ctx, a.delay)
+}
+
+func (a *slowAPI) GetClusterLayoutHistory(ctx context.Context) (adminapi.LayoutHistory, error) {
+	a.history++
+	return adminapi.LayoutHistory{CurrentVersion: a.history}, Pause(ctx, a.delay)
+}
+
+func TestQueryDuration(t *testing.T) {
+	for name, c := range map[string]struct {
+		api  slowAPI
+		want time.Duration
+	}{
+		"fast node is queried serially":     {slowAPI{100 * time.Millisecond, 1}, 500 * time.Millisecond},
+		"slow node is queried concurrently": {slowAPI{12 * time.Second, 1}, 13 * time.Second},
+		"outdated history is read again":    {slowAPI{4 * time.Second, 0}, 9 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var process Process
+			start := time.Now()
+			err := query(t.Context(), &c.api, &process)
+			if took := time.Since(start); err != nil || took != c.want || process.History.CurrentVersion != 2 {
+				t.Errorf("%s: took %s, want %s; history %+v, error %v", name, took, c.want, process.History, err)
+			}
+		})
+	}
+}
+
+func TestConcurrencyIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		Concurrently(make([]int, maxConcurrentNodes+1), func(int) error { return Pause(t.Context(), time.Second) })
+		if took := time.Since(start); took != 2*time.Second {
+			t.Errorf("took %s, want two rounds of one second", took)
+		}
+	})
+}

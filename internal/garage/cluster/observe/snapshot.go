@@ -1,0 +1,114 @@
+package observe
+
+import (
+	"cmp"
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// A Snapshot is the desired and observed state of one cluster. Steps receive it by value. They do not modify it,
+// except that a successful write to an object updates that object, so that the next write has its resourceVersion.
+type Snapshot struct {
+	// Cluster is the GarageCluster as last read or written. Its status contains the persisted journals.
+	Cluster *v1beta2.GarageCluster
+	// Plan is the validated spec.
+	Plan *render.Plan
+	// Rendered contains the desired configuration and Pod template of each managed node, by GarageNode name.
+	Rendered map[string]render.Node
+	// Nodes are the GarageNodes and their Kubernetes objects.
+	Nodes Nodes
+	// Processes contains the Admin API responses. It is nil until the nodes have been queried.
+	Processes Processes
+}
+
+// Draining returns the name of the node in the persisted drain journal, or "" if no drain is in progress.
+func (s Snapshot) Draining() string { return s.Cluster.Status.StorageDrain.GarageNodeName }
+
+// RolloutJournal returns a copy of the persisted rollout journal, or nil if no Pod is being replaced.
+func (s Snapshot) RolloutJournal() *v1beta2.StorageRollout {
+	if s.Cluster.Status.StorageRollout.GarageNodeUID == "" {
+		return nil
+	}
+	return s.Cluster.Status.StorageRollout.DeepCopy()
+}
+
+// DesiredNodes returns the names of the GarageNodes that spec.storage.replicas requires, lowest ordinal first.
+func (s Snapshot) DesiredNodes() []string {
+	var names []string
+	for ordinal := range int(render.Replicas(s.Cluster)) {
+		names = append(names, render.NodeName(s.Cluster.Name, ordinal))
+	}
+	return names
+}
+
+// HasDesiredConfig reports whether the node's Pod, which must exist, runs the rendered configuration.
+func (s Snapshot) HasDesiredConfig(node Node) bool {
+	return node.Pod.Annotations[v1beta2.AnnotationConfigHash] == s.Rendered[node.Name()].ConfigHash
+}
+
+// MayHaveStarted reports whether any node may already have started with this cluster's credentials.
+func (s Snapshot) MayHaveStarted() bool {
+	for _, node := range s.Nodes {
+		stopped := node.GarageNode.Status.TeardownSince != nil // by a previous GarageCluster with the same name
+		if node.Workload != nil || node.Pod != nil || node.GarageNode.Status.NodeID != "" && !stopped {
+			return true
+		}
+	}
+	return ptr.Deref(s.Cluster.Status.LayoutVersion, 0) > 0
+}
+
+// MixedVersions describes a difference in Garage minor versions between the nodes, or an unknown version. It
+// returns "" if all responding nodes agree.
+func (s Snapshot) MixedVersions() string {
+	var firstNode, firstSeries string
+	for _, node := range s.Nodes {
+		process, known := s.Processes.Of(node.Name()).Get()
+		if !known {
+			continue // other gates block on an unresponsive node
+		}
+		series, known := process.Info.Series()
+		if !known {
+			return node.Name() + ": " + process.Info.Version.Why()
+		}
+		if firstNode == "" {
+			firstNode, firstSeries = node.Name(), series
+		}
+		if series != firstSeries {
+			return fmt.Sprintf("%s runs Garage %s and %s runs %s", firstNode, firstSeries, node.Name(), series)
+		}
+	}
+	return ""
+}
+
+// IsSurplus reports whether the operator created the node and spec.storage.replicas no longer includes it.
+func IsSurplus(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	ordinal, auto := render.Ordinal(node)
+	return auto && metav1.IsControlledBy(node, cluster) && render.Policy(cluster) != v1beta2.LayoutPolicyManual &&
+		ordinal >= int(render.Replicas(cluster))
+}
+
+// NeverInLayout reports whether the node has never been assigned a layout role.
+func NeverInLayout(recorded v1beta1.GarageNodeStatus) bool {
+	return recorded.EverInLayout == nil && !ptr.Deref(recorded.InLayout, false)
+}
+
+// RoleVersion returns the layout version in which the node received its role, or 0 if it never had one.
+//
+// If the GarageCluster or GarageNode was recreated without a drain, only the cluster annotation on the PVCs shows
+// that the node had a role. The version is then unknown and 1 is returned, which is enough to detect a lost role.
+func RoleVersion(cluster *v1beta2.GarageCluster, node Node) int64 {
+	for _, pvc := range node.OwnClaims() {
+		owner := pvc.Annotations[v1beta2.AnnotationClusterUID]
+		predatesNode := pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
+		if owner != "" && (owner != string(cluster.UID) || predatesNode) {
+			return cmp.Or(node.GarageNode.Status.RoleVersion, 1)
+		}
+	}
+	return node.GarageNode.Status.RoleVersion
+}

@@ -1,0 +1,107 @@
+package operations
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+)
+
+// Runner is the reconcile step that runs the operations that users request by annotation.
+type Runner struct {
+	Env     step.Env
+	Journal step.Journal[*v1beta2.LastOperation]
+	// Layout builds the input against which a layout operation is checked.
+	Layout func(context.Context, observe.Snapshot) layout.World
+}
+
+// Run advances at most one operation. It returns the new status.lastOperation, or nil to keep the current one.
+func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOperation, step.Result) {
+	in := r.buildInput(ctx, snap)
+	plan := Decide(in, r.Env.Clock.Now())
+	if plan.Step == Rest {
+		return nil, step.Result{}
+	}
+	last := plan.Last
+	if err := r.Journal.Record(ctx, last); err != nil {
+		return last, step.Abort(err)
+	}
+	if plan.Step == Record {
+		return last, step.Requeue(step.WhenActed, "an operation was recorded")
+	}
+	if plan.Step == CarryOut {
+		if !r.Env.Unchanged(ctx, snap.Cluster) { // the operation may have finished since the cached read
+			return last, step.Requeue(step.WhenActed, "the GarageCluster changed during the reconcile")
+		}
+		clientFor := func(name string) (API, error) { return r.Env.Admin.ByName(ctx, snap.Nodes, name) }
+		failure := ""
+		if err := Tell(ctx, clientFor, plan.Order, in.Answering()); err != nil {
+			failure = err.Error()
+		}
+		last = Ended(last, failure)
+		if err := r.Journal.Record(ctx, last); err != nil {
+			return last, step.Abort(err)
+		}
+	}
+	if err := TakeAway(ctx, r.Env.Client, snap.Cluster, plan.Order); err != nil {
+		return last, step.Abort(err)
+	}
+	emitResult(r.Env.Events, snap.Cluster, last)
+	last = last.DeepCopy()
+	last.Consumed = new(true)
+	return last, step.Requeue(step.WhenActed, "an operation finished")
+}
+
+func emitResult(recorder events.Recorder, cluster *v1beta2.GarageCluster, last *v1beta2.LastOperation) {
+	note := fmt.Sprintf("%s: %s", last.Type, *last.Value)
+	if *last.Succeeded {
+		recorder.Action(cluster, nil, "OperationSucceeded", "RunOperation", note)
+		return
+	}
+	recorder.Report(cluster, []events.Event{
+		{Type: corev1.EventTypeWarning, Reason: "OperationFailed", Note: note + ": " + last.Error},
+	})
+}
+
+func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) World {
+	in := World{
+		Annotations:  snap.Cluster.Annotations,
+		Last:         snap.Cluster.Status.LastOperation,
+		Inconsistent: consistencyProblem(snap),
+		Layout: func(request layout.Order) layout.Verdict {
+			layoutInput := r.Layout(ctx, snap)
+			layoutInput.Order = &request
+			return layout.Judge(layoutInput)
+		},
+	}
+	for _, node := range snap.Nodes {
+		if node.Marked() || node.Name() == snap.Draining() {
+			in.Draining = append(in.Draining, node.Name())
+		}
+		if !node.External() {
+			in.Members = append(in.Members, Member{Name: node.Name(), Silent: snap.Processes.Own(node).Why()})
+		}
+	}
+	return in
+}
+
+// consistencyProblem explains why a node may not be running in the consistent mode, or returns "".
+func consistencyProblem(snap observe.Snapshot) string {
+	if mode := render.Consistency(snap.Cluster); mode != v1beta2.ConsistencyConsistent {
+		return fmt.Sprintf("spec.replication.consistencyMode is %s; set it to %s first",
+			mode, v1beta2.ConsistencyConsistent)
+	}
+	for _, node := range snap.Nodes {
+		if node.Pod != nil && !snap.HasDesiredConfig(node) {
+			return node.Name() + " still runs with an earlier configuration"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,217 @@
+package rollout
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// Step is the reconcile step that replaces outdated Pods.
+type Step struct {
+	Env     step.Env
+	Journal step.Journal[Plan]
+	// Rebuild builds the input for the re-read before an action.
+	Rebuild step.Builder[World]
+}
+
+// Run journals and takes at most one action on one node.
+func (s Step) Run(ctx context.Context, snap observe.Snapshot, in World) (Plan, step.Result) {
+	plan := Decide(in, s.Env.Clock.Now())
+	if plan.Action == nil {
+		return plan, step.Result{}
+	}
+	if err := s.Journal.Intend(ctx, plan); err != nil {
+		return plan, step.Abort(err)
+	}
+	actor := Actor{
+		Applier: s.Env.Applier, Now: s.Env.Clock.Now, Pause: observe.Pause,
+		Reread: func(ctx context.Context) (World, observe.Nodes) {
+			in, nodes, _ := step.Reread(ctx, s.Env, snap, s.Rebuild) // on error, the empty input allows no action
+			return in, nodes
+		},
+	}
+	switch out, err := actor.Act(ctx, snap.Cluster, snap.Rendered[plan.Action.Node], plan); {
+	case err != nil:
+		return plan, step.Fail(snap.Cluster, err)
+	case out.Stops():
+		return plan, step.Skip(out)
+	}
+	if plan.Over {
+		plan.Journal = nil
+	}
+	emitAction(s.Env.Events, snap, plan)
+	return plan, step.Requeue(step.WhenActed, "the rollout advanced")
+}
+
+// TimeNeeded estimates how long Run may take, given the duration of one observation. Replacing a Pod takes two
+// more observations, and a pause while the Pod leaves the S3 Service.
+func TimeNeeded(snap observe.Snapshot, observation time.Duration) time.Duration {
+	const writes = 2 * time.Second
+	pending := snap.RolloutJournal() != nil || slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
+		return node.Pod != nil && annotatedRevision(node.Pod.Annotations) != desiredRevision(snap.Rendered[node.Name()])
+	})
+	if !pending {
+		return writes
+	}
+	return 2*observation + Out + writes
+}
+
+func emitAction(recorder events.Recorder, snap observe.Snapshot, plan Plan) {
+	name := plan.Action.Node
+	node, _ := snap.Nodes.Get(name) // may no longer exist
+	related := runtime.Object(node.GarageNode)
+	if node.Pod != nil {
+		related = node.Pod
+	}
+	note := map[Kind]string{
+		Replace:  "Replacing the Pod of " + name,
+		TakeBack: "Cancelled the Pod replacement of " + name,
+		Release:  "Finished replacing the Pod of " + name,
+		Correct:  "Updated the Pod template of " + name + " without a restart",
+	}[plan.Action.Kind]
+	if plan.Ahead != "" {
+		note = "Postponed " + name + ": " + plan.Ahead + " is not ready, so its Pod is replaced first"
+	}
+	recorder.Action(snap.Cluster, related, "RolloutStep", string(plan.Action.Kind), note)
+}
+
+// BuildInput returns the input of Decide, except for the arbiter's verdict and state from earlier reconciles.
+func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) (World, error) {
+	in := World{
+		Members: health.Members(snap),
+		Journal: snap.RolloutJournal(),
+		Recover: fitStatusField(snap.Cluster.Annotations[v1beta2.AnnotationRecoverStorageRollout]),
+	}
+	for _, node := range snap.Nodes {
+		if _, managed := snap.Rendered[node.Name()]; !managed {
+			continue
+		}
+		built, err := buildNode(ctx, env, snap, node)
+		if err != nil {
+			return World{}, err
+		}
+		built.Held, built.Current = identities.Held[node.Name()], identities.Current[node.Name()]
+		in.Nodes = append(in.Nodes, built)
+	}
+	return in, nil
+}
+
+// fitStatusField returns the value, or its digest if it is too long for the journal.
+func fitStatusField(value string) string {
+	const maxLength = 253
+	if len(value) <= maxLength {
+		return value
+	}
+	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(value)))
+}
+
+func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) (Node, error) {
+	desired := snap.Rendered[node.Name()]
+	process, responds := snap.Processes.Of(node.Name()).Get()
+	built := Node{
+		Name: node.Name(), UID: node.GarageNode.UID, ID: observe.Recorded(node.GarageNode),
+		Rendered:  desiredRevision(desired),
+		Answers:   responds,
+		Suspended: node.Suspended(),
+		Seen:      snap.Processes.SeenByPeer(node),
+		Runs:      process.Info.Version,
+		Ran:       adminapi.ParseVersion(node.GarageNode.Status.NewestVersion),
+		Aside:     health.Ignored(snap, node),
+		Blameless: health.FailsLocally(snap, node),
+	}
+	built.Kept, built.Claims = checkVolumes(node, desired)
+	if w := node.Workload; w != nil {
+		matches, err := w.Matches(env.Applier, desired)
+		if err != nil {
+			return built, err
+		}
+		revision := annotatedRevision(w.Template().Annotations)
+		built.Workload = &Workload{UID: w.UID(), Revision: revision, Rendered: matches}
+	}
+	pod := node.Pod
+	if pod == nil {
+		return built, nil
+	}
+	built.Pod = &Pod{
+		UID: pod.UID, Revision: annotatedRevision(pod.Annotations), Ready: node.Ready(),
+		Leaving: pod.DeletionTimestamp != nil, Why: pods.Trouble(pod),
+	}
+	if owner := metav1.GetControllerOf(pod); owner != nil {
+		built.Pod.Owner = owner.UID
+	}
+	if built.Claims == "" && (snap.RolloutJournal() != nil || built.Pod.Revision != built.Rendered) {
+		built.Claims = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, desired)
+	}
+	return built, nil
+}
+
+func desiredRevision(desired render.Node) Revision {
+	return Revision{Config: desired.ConfigHash, PodSpec: desired.PodSpecHash}
+}
+
+func annotatedRevision(annotations map[string]string) Revision {
+	return Revision{
+		Config:  annotations[v1beta2.AnnotationConfigHash],
+		PodSpec: annotations[v1beta2.AnnotationPodSpecHash],
+	}
+}
+
+const pvcTerminating = "PVC %s is being deleted, so replacing the Pod would lose its data"
+
+// checkVolumes returns the node's operator-created PVCs, and explains why a volume would not survive the Pod.
+func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptClaim, problem string) {
+	for _, volume := range desired.Claims {
+		switch pvc := node.Claim(volume.Name); {
+		case volume.Existing:
+		case pvc == nil:
+			problem = "PVC " + volume.Name + " is missing or has lost its labels, so a new Pod could get an empty one"
+		case pvc.DeletionTimestamp != nil:
+			problem = fmt.Sprintf(pvcTerminating, volume.Name)
+		default:
+			pvcs = append(pvcs, v1beta2.KeptClaim{Name: volume.Name, UID: pvc.UID})
+		}
+	}
+	if node.Pod != nil {
+		if volume := render.Ephemeral(node.Pod.Spec); volume != "" {
+			problem = fmt.Sprintf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data; "+
+				"delete the Pod manually to accept that", volume, node.Pod.Name)
+		}
+	}
+	return pvcs, problem
+}
+
+// checkUserPVCs explains why an existingClaim PVC may not survive the Pod, or returns "".
+func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, desired render.Node) string {
+	for _, volume := range desired.Claims {
+		if !volume.Existing {
+			continue
+		}
+		var pvc corev1.PersistentVolumeClaim
+		switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: volume.Name}, &pvc); {
+		case apierrors.IsNotFound(err): // it is never recreated empty
+		case err != nil:
+			return fmt.Sprintf("cannot check whether PVC %s is being deleted: %v", volume.Name, err)
+		case pvc.DeletionTimestamp != nil:
+			return fmt.Sprintf(pvcTerminating, volume.Name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,151 @@
+// Package step defines what the steps of a GarageCluster reconcile have in common: their dependencies, their result,
+// journalling, and the re-read that precedes an irreversible action.
+//
+// A step is a function of an Env, an observe.Snapshot and the results of earlier steps. It returns its plan and a
+// Result, and has no access to the status that the reconcile is building.
+package step
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/backing"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// Requeue intervals. The operator has to poll, because Garage's state and referenced Secrets are not watched.
+const (
+	// WhenSettled applies in steady state.
+	WhenSettled = time.Minute
+	// WhenUnsettled applies while the cluster is degraded or blocked.
+	WhenUnsettled = 10 * time.Second
+	// WhenBusy applies while an operation is in progress.
+	WhenBusy = 2 * time.Second
+	// WhenActed applies after an action, to observe its effect.
+	WhenActed = 300 * time.Millisecond
+)
+
+// Env contains the clients that steps use for I/O.
+type Env struct {
+	// Client reads from the cache and writes to the API server.
+	Client client.Client
+	// Live reads from the API server.
+	Live    client.Reader
+	Applier *apply.Applier
+	Backing backing.Backing
+	Admin   observe.Admin
+	// Events emits and logs events.
+	Events events.Recorder
+	Clock  clock.PassiveClock
+}
+
+// A Result describes how a step ended. The zero Result lets the next step run.
+type Result struct {
+	// Outcome determines whether the reconcile continues.
+	outcome.Outcome
+	// Failure is the message for the Ready condition. It is empty for transient errors such as conflicts.
+	Failure string
+	// Warnings describe problems that do not stop the reconcile.
+	Warnings []string
+	// Skipped means that the re-read no longer supported the action, so a previously reported failure still applies.
+	Skipped bool
+	// Acted means that the step changed something whose effect should be observed promptly.
+	Acted bool
+	// Incomplete means that the step has work left to retry soon.
+	Incomplete bool
+}
+
+// Requeue ends the reconcile and schedules the next one.
+func Requeue(after time.Duration, reason string) Result {
+	return Result{Outcome: outcome.Retry(after, reason)}
+}
+
+// Block ends the reconcile with a problem that the user has to fix.
+func Block(message string) Result {
+	return Result{Outcome: outcome.Retry(WhenUnsettled, message), Failure: message}
+}
+
+// Skip ends the reconcile because the state changed between the decision and the action.
+func Skip(out outcome.Outcome) Result { return Result{Outcome: out, Skipped: true} }
+
+// Abort ends the reconcile with an error and without writing the status.
+func Abort(err error) Result { return Result{Outcome: outcome.Failed(err)} }
+
+// Fail ends the reconcile with an error, which is reported in the status unless it is a transient API server error.
+func Fail(cluster *v1beta2.GarageCluster, err error) Result {
+	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
+	message, out := apply.Stopped(err, *owner, WhenUnsettled)
+	if garageErr, ok := errors.AsType[*adminapi.Error](err); ok {
+		message = garageErr.Error() // includes timeouts, because a slow member may stay slow
+	}
+	return Result{Outcome: out, Failure: message}
+}
+
+// A Journal persists a step's plan in the status during a reconcile. Both functions fail with a conflict if the
+// GarageCluster has changed since it was read, which fences a stale leader.
+type Journal[Plan any] struct {
+	// Intend persists the plan before its action is attempted. A previously reported failure stays in the status.
+	Intend func(context.Context, Plan) error
+	// Record persists the plan and clears a previously reported failure.
+	Record func(context.Context, Plan) error
+}
+
+// A Builder derives the input of a decision from a snapshot.
+type Builder[Input any] func(context.Context, observe.Snapshot) (Input, error)
+
+// ErrClusterChanged is returned by Reread if the GarageCluster has changed or cannot be read.
+var ErrClusterChanged = errors.New("the GarageCluster changed during the reconcile")
+
+// Reread rebuilds the input of a decision from live state. A step acts only if this input leads to the same
+// action, and takes the preconditions for its write from the returned nodes. On error the input is the zero value.
+//
+// The objects are read before and after querying Garage, so a response from a process that has since restarted is
+// discarded. The GarageCluster is checked last: if it is unchanged, no other leader has journalled an operation.
+func Reread[Input any](
+	ctx context.Context, env Env, snap observe.Snapshot, build Builder[Input],
+) (Input, observe.Nodes, error) {
+	var zero Input
+	queried, err := observe.Read(ctx, env.Live, env.Backing, snap.Cluster)
+	if err != nil {
+		return zero, nil, err
+	}
+	processes := observe.Observe(ctx, env.Admin.Connect, queried)
+	if snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, snap.Cluster); err != nil {
+		return zero, nil, err
+	}
+	snap.Processes = processes.Still(snap.Nodes)
+	input, err := build(ctx, snap)
+	if err != nil {
+		return zero, nil, err
+	}
+	if !env.Unchanged(ctx, snap.Cluster) {
+		return zero, nil, ErrClusterChanged
+	}
+	return input, snap.Nodes, nil
+}
+
+// Unchanged reports whether the API server still has this version of the GarageCluster. It returns false on error.
+func (e Env) Unchanged(ctx context.Context, cluster *v1beta2.GarageCluster) bool {
+	var live v1beta2.GarageCluster
+	err := e.Live.Get(ctx, client.ObjectKeyFromObject(cluster), &live)
+	return err == nil && live.UID == cluster.UID && live.ResourceVersion == cluster.ResourceVersion
+}
+
+// Reserve returns a context that expires d before ctx does, leaving that time for later work. If ctx has no
+// deadline, neither does the result.
+func Reserve(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithDeadline(ctx, deadline.Add(-d))
+	}
+	return context.WithCancel(ctx)
+}

@@ -1,0 +1,98 @@
+// Package arbiter decides which topology operation may run: a layout change, a rollout or a drain.
+//
+// An operation that has written its journal finishes first. Otherwise a layout change precedes a rollout, and a
+// rollout precedes a drain. A layout change that cannot proceed for a long time yields to a rollout.
+//
+// Each verdict becomes one gate of its operation. The rollout skips that gate for a node that is already down,
+// because a new Pod may be what the other operation is waiting for.
+package arbiter
+
+import (
+	"cmp"
+)
+
+// State describes the operations that are in progress or pending. The verdict for an operation does not depend on
+// its own demand or on lower-priority demand, so the caller can fill in State as it plans each operation.
+type State struct {
+	// Draining and Replacing name the nodes in the persisted drain and rollout journals, if any.
+	Draining, Replacing string
+	Layout              LayoutDemand
+	Rollout             RolloutDemand
+	// Expanding is true while PVCs are being expanded, which leads to a layout change.
+	Expanding bool
+}
+
+// LayoutDemand summarizes the layout plan.
+type LayoutDemand struct {
+	// Pending means that the layout differs from the spec.
+	Pending bool
+	// Foreign means that Garage has staged changes that the operator did not make.
+	Foreign bool
+	// Rejected means that Garage rejected the pending change.
+	Rejected bool
+	// AwaitsBlocks means that the pending change is waiting for blocks to move, which can take hours.
+	AwaitsBlocks bool
+	// MixedVersions means that nodes run different Garage versions, which only a rollout can fix.
+	MixedVersions bool
+	// BlocksMoving explains why blocks may still be moving after the last change. It is empty if none are.
+	BlocksMoving string
+}
+
+// RolloutDemand summarizes the rollout plan.
+type RolloutDemand struct {
+	// Pending means that at least one Pod is outdated.
+	Pending bool
+	// Starting names the node whose Pod the rollout is ready to replace, if any.
+	Starting string
+}
+
+// A Verdict states what blocks each operation. A zero field means that no other operation blocks it.
+type Verdict struct {
+	Layout Blockers
+	// Rollout and Drain are explanations for a condition message.
+	Rollout, Drain string
+}
+
+// Blockers names the nodes whose drain or Pod replacement blocks a layout change.
+type Blockers struct{ Draining, Replacing string }
+
+const layoutFirst = "a pending layout change must be applied first"
+
+// Decide returns the verdict for every operation.
+func Decide(s State) Verdict {
+	return Verdict{
+		Layout:  Blockers{Draining: s.Draining, Replacing: s.Replacing},
+		Rollout: s.blocksRollout(),
+		Drain:   s.blocksDrain(),
+	}
+}
+
+func (s State) blocksRollout() string {
+	switch {
+	case s.Layout.Foreign && s.Draining == "": // a drain stages its own change
+		return "the layout has staged changes that the operator did not make"
+	case s.Replacing != "": // the other operations wait for this replacement
+		return ""
+	case s.Draining != "":
+		return s.Draining + " is draining"
+	case s.Layout.Pending && !s.Layout.Rejected && !s.Layout.AwaitsBlocks && !s.Layout.MixedVersions:
+		return layoutFirst
+	}
+	return ""
+}
+
+func (s State) blocksDrain() string {
+	switch replacing := cmp.Or(s.Replacing, s.Rollout.Starting); {
+	case replacing != "":
+		return "the Pod of " + replacing + " is being replaced"
+	case s.Draining != "":
+		return ""
+	case s.Rollout.Pending:
+		return "a pending rollout must finish first"
+	case s.Layout.Pending:
+		return layoutFirst
+	case s.Expanding:
+		return "PVC expansion must finish first"
+	}
+	return s.Layout.BlocksMoving
+}

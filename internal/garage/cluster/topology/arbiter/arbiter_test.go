@@ -1,0 +1,58 @@
+package arbiter
+
+import (
+	"testing"
+)
+
+func TestDecide(t *testing.T) {
+	const (
+		foreign   = "the layout has staged changes that the operator did not make"
+		replacing = "the Pod of r is being replaced"
+		draining  = "d is draining"
+	)
+	pending, outdated := LayoutDemand{Pending: true}, RolloutDemand{Pending: true}
+	staged := LayoutDemand{Foreign: true}
+	for name, c := range map[string]struct {
+		state          State
+		rollout, drain string
+	}{
+		"idle":                      {},
+		"layout precedes both":      {State{Layout: pending}, layoutFirst, layoutFirst},
+		"rollout precedes drain":    {State{Rollout: outdated}, "", "a pending rollout must finish first"},
+		"expansion precedes drain":  {State{Expanding: true}, "", "PVC expansion must finish first"},
+		"moving blocks delay drain": {State{Layout: LayoutDemand{BlocksMoving: "moving"}}, "", "moving"},
+		"rejected layout yields":    {State{Layout: LayoutDemand{Pending: true, Rejected: true}}, "", layoutFirst},
+		"waiting layout yields":     {State{Layout: LayoutDemand{Pending: true, AwaitsBlocks: true}}, "", layoutFirst},
+		"upgrade precedes layout":   {State{Layout: LayoutDemand{Pending: true, MixedVersions: true}}, "", layoutFirst},
+		"foreign staging":           {State{Layout: staged}, foreign, ""},
+		"staging pauses a rollout":  {State{Replacing: "r", Layout: staged}, foreign, replacing},
+		"replacement finishes":      {State{Replacing: "r", Layout: pending}, "", replacing},
+		"drain finishes": {
+			State{Draining: "d", Layout: pending, Rollout: outdated, Expanding: true}, draining, "",
+		},
+		"staging during a drain":   {State{Draining: "d", Layout: staged}, draining, ""},
+		"drain awaits replacement": {State{Draining: "d", Replacing: "r", Layout: staged}, "", replacing},
+		"drain awaits a down node": {State{Draining: "d", Rollout: RolloutDemand{Starting: "r"}}, draining, replacing},
+	} {
+		want := Verdict{Blockers{c.state.Draining, c.state.Replacing}, c.rollout, c.drain}
+		if got := Decide(c.state); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+// With every operation pending, the arbiter neither allows two nor deadlocks.
+func TestExactlyOneOperationMayRun(t *testing.T) {
+	for _, s := range []State{{}, {Draining: "d"}, {Replacing: "r"}, {Draining: "d", Replacing: "r"}} {
+		s.Layout.Pending, s.Rollout.Pending = true, true
+		verdict, allowed := Decide(s), 0
+		for _, free := range []bool{verdict.Layout == Blockers{}, verdict.Rollout == "", verdict.Drain == ""} {
+			if free {
+				allowed++
+			}
+		}
+		if allowed != 1 {
+			t.Errorf("%+v: %d operations may run: %+v", s, allowed, verdict)
+		}
+	}
+}

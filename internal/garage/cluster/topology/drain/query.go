@@ -1,0 +1,245 @@
+package drain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// WithSources completes the input with the disks and disk-scan results of the nodes to drain or restore. The input
+// must have a journal or a request.
+func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in World, scanImage string) World {
+	verdict := in.Busy
+	blocker := func(node observe.Node) fact.Fact[string] {
+		if in.Journal == nil && node.Suspended() != "" { // suspension must not leave a drain half done
+			return fact.Known(node.Suspended())
+		}
+		return verdict
+	}
+	for i := range in.Others {
+		node, _ := snap.Nodes.Get(in.Others[i].Name)
+		in.Others[i].Directories, in.Others[i].Busy = dataDirectories(ctx, env, snap, node, scanImage), blocker(node)
+	}
+	var name string
+	if in.Journal != nil {
+		name = in.Journal.Name
+	} else {
+		name = cmp.Or(in.Lost, in.Order).Name
+	}
+	node, exists := snap.Nodes.Get(name)
+	if !exists {
+		in.Directories = fact.Unknown[[]string]("GarageNode " + name + " does not exist")
+		in.Listing = fact.Unknown[Listing](noScanYet)
+		return in
+	}
+	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
+	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node, scanImage), blocker(node)
+	in.Listing, in.Looking = latestScan(node, in.Journal)
+	return in
+}
+
+// dataDirectories returns the node's data directories, or unknown if they cannot be scanned.
+func dataDirectories(
+	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, scanImage string,
+) fact.Fact[[]string] {
+	if scanImage == "" {
+		return fact.Unknown[[]string]("set --operator-image on the operator; drains need it for the disk-scan Pod")
+	}
+	userPVCs, err := readUserPVCs(ctx, env.Live, node.GarageNode)
+	if err != nil {
+		return fact.Unknown[[]string](err.Error())
+	}
+	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.Claims, userPVCs))
+	if err == nil && snap.Draining() == "" {
+		err = dryRunScanPod(ctx, env, snap.Cluster.Name, node, scanImage)
+	}
+	if err != nil {
+		return fact.Unknown[[]string](err.Error())
+	}
+	return fact.Known(paths)
+}
+
+// dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
+func dryRunScanPod(ctx context.Context, env step.Env, cluster string, node observe.Node, scanImage string) error {
+	pod, err := render.Listing(cluster, node.GarageNode, node.Pod, scanImage, "try")
+	if err != nil {
+		return err
+	}
+	if err := env.Applier.Try(ctx, node.GarageNode, pod); err != nil {
+		return fmt.Errorf("the API server would reject the disk-scan Pod: %w", err)
+	}
+	return nil
+}
+
+// readUserPVCs reads the node's existingClaim PVCs. They lack the operator's labels, so they are not cached.
+func readUserPVCs(
+	ctx context.Context, live client.Reader, node *v1beta1.GarageNode,
+) ([]corev1.PersistentVolumeClaim, error) {
+	volumes, err := render.Claims(node)
+	if err != nil {
+		return nil, err
+	}
+	var pvcs []corev1.PersistentVolumeClaim
+	for _, volume := range volumes {
+		if !volume.Existing {
+			continue
+		}
+		var pvc corev1.PersistentVolumeClaim
+		if err := live.Get(ctx, client.ObjectKey{Namespace: node.Namespace, Name: volume.Name}, &pvc); err != nil {
+			return nil, fmt.Errorf("reading PVC %s: %w", volume.Name, err)
+		}
+		pvcs = append(pvcs, pvc)
+	}
+	return pvcs, nil
+}
+
+const noScanYet = "no disk scan has run"
+
+// latestScan returns the result of the journal's most recent disk scan, or the scan's token while it is running.
+func latestScan(node observe.Node, journal *Journal) (result fact.Fact[Listing], running string) {
+	if journal == nil || journal.Listed == nil {
+		return fact.Unknown[Listing](noScanYet), ""
+	}
+	token := cmp.Or(journal.Last, journal.Listed).Token
+	for i := range node.Listings {
+		pod := &node.Listings[i]
+		if pod.Annotations[v1beta2.AnnotationListing] != token {
+			continue
+		}
+		output, failure := render.Listed(pod)
+		if failure == "" && output == "" {
+			failure = pods.Trouble(pod)
+		}
+		switch {
+		case failure != "":
+			return fact.Known(Listing{Token: token, Failed: failure}), ""
+		case output != "":
+			return fact.Known(Told(token, output)), ""
+		}
+		return fact.Unknown[Listing]("the disk scan is still running"), token
+	}
+	return fact.Unknown[Listing](noScanYet), ""
+}
+
+// QueryMembers returns every node with its workers, statistics and block errors. An external node is queried only
+// if it is, or may become, the source of the drain.
+func QueryMembers(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in World) []Member {
+	q := memberQuery{admin: admin, snap: snap, journal: in.Journal}
+	return observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
+		member := Member{
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.External(),
+			Serves: node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
+		}
+		if !node.External() {
+			member.RPCTimeout = snap.Plan.RPCTimeout()
+		}
+		if process, known := snap.Processes.Of(node.Name()).Get(); known {
+			member.Life = process.Incarnation()
+		}
+		query := q.direct
+		if node.External() && in.Concerns(member.ID) {
+			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
+			member.Life, query = "elsewhere", q.relayed
+		}
+		if report, err := query(ctx, node); err != nil {
+			member.Says = fact.Unknown[Says](err.Error())
+		} else {
+			member.Says = fact.Known(report)
+		}
+		return member
+	})
+}
+
+type memberQuery struct {
+	admin   observe.Admin
+	snap    observe.Snapshot
+	journal *Journal
+}
+
+func (q memberQuery) direct(ctx context.Context, node observe.Node) (Says, error) {
+	response := q.snap.Processes.Own(node)
+	process, known := response.Get()
+	if !known {
+		return Says{}, errors.New(response.Why())
+	}
+	api, err := q.admin.Client(ctx, node)
+	if err != nil {
+		return Says{}, err
+	}
+	return q.details(ctx, api, process)
+}
+
+// relayed queries an external node through a member. The node's own view of the cluster is not available.
+func (q memberQuery) relayed(ctx context.Context, node observe.Node) (Says, error) {
+	id := observe.Recorded(node.GarageNode)
+	api, relayView, err := q.admin.Relay(ctx, q.snap.Nodes, q.snap.Processes, id)
+	if err != nil {
+		return Says{}, err
+	}
+	info, err := api.GetNodeInfo(ctx)
+	if err := checkResponder(id, info.Node, err); err != nil {
+		return Says{}, err
+	}
+	return q.details(ctx, api, observe.Process{ID: id, Info: info.Value, Status: relayView})
+}
+
+// details must list the workers first: only counters read after a worker was idle include all of its work.
+func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observe.Process) (Says, error) {
+	workers, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
+		return q.journal.Awaits(p.ID, workers)
+	})
+	if err := checkResponder(p.ID, workers.Node, err); err != nil {
+		return Says{}, err
+	}
+	statistics, err := api.GetNodeStatistics(ctx)
+	if err := checkResponder(p.ID, statistics.Node, err); err != nil {
+		return Says{}, err
+	}
+	blocks, err := api.ListBlockErrors(ctx)
+	if err := checkResponder(p.ID, blocks.Node, err); err != nil {
+		return Says{}, err
+	}
+	return Says{
+		Info: p.Info, Status: p.Status, Layout: p.Layout, History: p.History,
+		Workers: workers.Value, Statistics: statistics.Value, BlockErrors: blocks.Value,
+		Tranquility: q.tranquility(ctx, api, p.ID),
+	}, nil
+}
+
+// tranquility reads the node's resync-tranquility, which is needed only once repairs have started.
+func (q memberQuery) tranquility(ctx context.Context, api *adminapi.Client, id adminapi.NodeID) fact.Fact[uint64] {
+	if j := q.journal; j == nil || len(j.Copies)+len(j.Checks)+len(j.Paced) == 0 {
+		return fact.Unknown[uint64]("no repair has started")
+	}
+	variable, err := api.GetWorkerVariable(ctx, adminapi.ResyncTranquility)
+	if err := checkResponder(id, variable.Node, err); err != nil {
+		return fact.Unknown[uint64](err.Error())
+	}
+	value, err := strconv.ParseUint(variable.Value, 10, 64)
+	if err != nil {
+		return fact.Unknown[uint64](err.Error())
+	}
+	return fact.Known(value)
+}
+
+func checkResponder(want, got adminapi.NodeID, err error) error {
+	if err == nil && got != want {
+		return fmt.Errorf("node %.16s responded instead of node %.16s", got, want)
+	}
+	return err
+}

@@ -1,0 +1,127 @@
+package drain
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+)
+
+// Requests returns the part of the drain input that needs no I/O: the settings, the journal, and the nodes to drain
+// or restore. lostRoles names the nodes that lost their role without a drain. See layout.DesiredRole for shares.
+func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float64) World {
+	policy := ptr.Deref(snap.Cluster.Spec.LayoutManagement.Drain, v1beta2.DrainSpec{}).UnverifiedPeersPolicy
+	in := World{
+		Mode:             string(render.Consistency(snap.Cluster)),
+		Factor:           int(render.Factor(snap.Cluster)),
+		BlockSize:        snap.Plan.BlockSize(),
+		AssumeConsistent: policy == v1beta2.UnverifiedPeersAssumeConsistent,
+		Journal:          JournalFromStatus(snap.Cluster.Status.StorageDrain),
+	}
+	in.Gone = isSourceGone(snap.Nodes, in.Journal)
+	for i, node := range nodesToDrain(snap, in.Journal) {
+		role, _ := layout.DesiredRole(snap, node, shares) // a drain does not start without a valid role
+		request := Order{Name: node.Name(), ID: observe.Recorded(node.GarageNode), Role: role}
+		if i == 0 {
+			in.Order = &request
+		} else {
+			in.Others = append(in.Others, Other{Order: request})
+		}
+	}
+	for _, name := range lostRoles {
+		node, _ := snap.Nodes.Get(name)
+		role, err := layout.DesiredRole(snap, node, shares)
+		if id := observe.Recorded(node.GarageNode); err == nil && id != "" {
+			in.Lost = &Order{Name: name, ID: id, Role: role}
+			break
+		}
+	}
+	return in
+}
+
+// nodesToDrain returns the annotated nodes, followed by the surplus nodes. During a drain it returns only that
+// drain's source, or nothing if the user has withdrawn the request.
+func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
+	nodes := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool { return !node.Marked() })
+	if ScaleDownBlocker(snap) == "" {
+		nodes = append(nodes, surplusNodes(snap)...)
+	}
+	return slices.DeleteFunc(nodes, func(node observe.Node) bool {
+		id := observe.Recorded(node.GarageNode)
+		return id == "" || observe.NeverInLayout(node.GarageNode.Status) || journal != nil && journal.ID != id
+	})
+}
+
+// surplusNodes returns the nodes that a scale-down removes, highest ordinal first.
+func surplusNodes(snap observe.Snapshot) observe.Nodes {
+	nodes := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
+		return !observe.IsSurplus(snap.Cluster, node.GarageNode)
+	})
+	slices.SortFunc(nodes, func(a, b observe.Node) int {
+		first, _ := render.Ordinal(a.GarageNode)
+		second, _ := render.Ordinal(b.GarageNode)
+		return second - first
+	})
+	return nodes
+}
+
+// ScaleDownBlocker returns a message if removing the surplus nodes would leave fewer layout members than the
+// replication factor, and "" otherwise.
+func ScaleDownBlocker(snap observe.Snapshot) string {
+	leaving, remaining := 0, 0
+	for _, node := range snap.Nodes {
+		switch {
+		case observe.NeverInLayout(node.GarageNode.Status):
+		case observe.IsSurplus(snap.Cluster, node.GarageNode):
+			leaving++
+		default:
+			remaining++
+		}
+	}
+	if factor := int(render.Factor(snap.Cluster)); leaving > 0 && remaining < factor {
+		return fmt.Sprintf("%d nodes would be left, fewer than the replication factor of %d. "+
+			"Restore spec.storage.replicas, or add nodes first.", remaining, factor)
+	}
+	return ""
+}
+
+// isSourceGone reports whether the journal's GarageNode was deleted, or replaced by one with a different node ID.
+func isSourceGone(nodes observe.Nodes, journal *Journal) bool {
+	if journal == nil {
+		return false
+	}
+	node, exists := nodes.Get(journal.Name)
+	if !exists {
+		return true
+	}
+	id := observe.Recorded(node.GarageNode)
+	return id != "" && id != journal.ID
+}
+
+// mayDelete reports whether the operator may delete a node for a scale-down. The node must never have had a role,
+// or have a drain proof that is both persisted and confirmed by plan.
+func mayDelete(cluster *v1beta2.GarageCluster, plan Plan, node observe.Node) bool {
+	if !observe.IsSurplus(cluster, node.GarageNode) || node.Suspended() != "" {
+		return false
+	}
+	recorded, id := node.GarageNode.Status, observe.Recorded(node.GarageNode)
+	if observe.NeverInLayout(recorded) {
+		return recorded.InLayout != nil || id == "" // a node without an ID cannot have been given a role
+	}
+	return plan.Proved && plan.Journal.Name == node.Name() && id != "" && ProvedNodeID(cluster, recorded) == id
+}
+
+// awaitsPersistedProof reports whether a node's deletion waits only for this reconcile to persist its proof.
+func awaitsPersistedProof(snap observe.Snapshot, plan Plan) bool {
+	if !plan.Proved {
+		return false
+	}
+	node, exists := snap.Nodes.Get(plan.Journal.Name)
+	return exists && (node.GarageNode.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, node.GarageNode)) &&
+		ProvedNodeID(snap.Cluster, node.GarageNode.Status) == ""
+}

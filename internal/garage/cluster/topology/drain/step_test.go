@@ -1,0 +1,249 @@
+package drain
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func annotatedNodeSnapshot(t *testing.T) (observe.Snapshot, observe.Node) {
+	t.Helper()
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "garage"}}
+	cluster.Spec.Replication.Factor = 3
+	snap := observe.Snapshot{Cluster: cluster}
+	var err error
+	if snap.Plan, err = render.NewPlan(render.Input{Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0", RPC: render.SecretKey{Name: "s", Key: "k"}, Admin: render.SecretKey{Name: "s", Key: "k"}}); err != nil {
+		t.Fatal(err)
+	}
+	size := resource.MustParse("1Gi")
+	node := observe.Node{GarageNode: &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n", Annotations: map[string]string{v1beta2.AnnotationDrain: "true"}},
+		Spec: v1beta1.GarageNodeSpec{
+			ClusterRef: v1beta1.ClusterReference{Name: "garage"}, Zone: "z", Capacity: &size, NodeID: "0a", External: &v1beta1.ExternalNode{Address: "n"},
+		},
+	}}
+	snap.Nodes = observe.Nodes{node}
+	return snap, node
+}
+
+func TestSuspensionBlocksOnlyNewDrains(t *testing.T) {
+	const why = "spec.maintenance.suspended of GarageNode n is true"
+	snap, node := annotatedNodeSnapshot(t)
+	node.GarageNode.Status = v1beta1.GarageNodeStatus{NodeID: "0a", EverInLayout: new(true)}
+	for _, suspended := range []bool{false, true} {
+		node.GarageNode.Spec.Maintenance.Suspended = &suspended
+		for _, stored := range []v1beta2.StorageDrain{{}, {GarageNodeName: "n", GarageNodeID: "0a"}} {
+			snap.Cluster.Status.StorageDrain = stored
+			in := Requests(snap, nil, nil)
+			in.Busy = fact.Known("")
+			in = WithSources(t.Context(), step.Env{}, snap, in, "")
+			busy, known := in.Busy.Get()
+			if want := suspended && stored.GarageNodeName == ""; in.Order == nil || !known || (busy == why) != want {
+				t.Errorf("suspended %t, journal %+v: blocked by %q, want blocked: %t", suspended, in.Journal, busy, want)
+			}
+		}
+	}
+}
+
+// scaledSnapshot returns five layout members with replication factor 3.
+func scaledSnapshot(replicas int32) observe.Snapshot {
+	snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "u"}}}
+	snap.Cluster.Spec.Storage.Replicas, snap.Cluster.Spec.Replication.Factor = &replicas, 3
+	for i := range 5 {
+		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{
+			Name: render.NodeName("g", i), Labels: map[string]string{v1beta2.LabelAutoNodeSlot: strconv.Itoa(i)},
+			OwnerReferences: []metav1.OwnerReference{{UID: "u", Controller: new(true)}},
+		}}
+		node.Spec.ClusterRef.Name, node.Status.NodeID, node.Status.EverInLayout = "g", strconv.Itoa(i), new(true)
+		snap.Nodes = append(snap.Nodes, observe.Node{GarageNode: node})
+	}
+	return snap
+}
+
+func TestNodesToDrain(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas  int32
+		annotated bool
+		journal   *Journal
+		want      []string
+	}{
+		"no scale-down":                {replicas: 5},
+		"highest ordinal first":        {replicas: 3, want: []string{"4", "3"}},
+		"annotated node first":         {replicas: 4, annotated: true, want: []string{"0", "4"}},
+		"below the replication factor": {replicas: 2},
+		"only the running drain":       {replicas: 3, journal: &Journal{ID: "3"}, want: []string{"3"}},
+		"request withdrawn":            {replicas: 4, journal: &Journal{ID: "3"}},
+	} {
+		snap := scaledSnapshot(c.replicas)
+		snap.Nodes[0].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: strconv.FormatBool(c.annotated)}
+		var got []string
+		for _, node := range nodesToDrain(snap, c.journal) {
+			got = append(got, node.GarageNode.Status.NodeID)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestMayDelete(t *testing.T) {
+	type object = v1beta1.GarageNode
+	completed := new(metav1.Unix(5, 0))
+	for name, c := range map[string]struct {
+		change func(*Plan, *object)
+		want   bool
+	}{
+		"proof persisted and confirmed": {func(*Plan, *object) {}, true},
+		"proof not confirmed":           {func(p *Plan, _ *object) { p.Proved = false }, false},
+		"proof not persisted":           {func(_ *Plan, n *object) { n.Status.DrainProof.NodeID = "" }, false},
+		"plan for another node":         {func(p *Plan, _ *object) { p.Journal.Name = "other" }, false},
+		"proof for another ID":          {func(_ *Plan, n *object) { n.Status.NodeID = "other" }, false},
+		"no ID and no proof":            {func(_ *Plan, n *object) { n.Status.NodeID, n.Status.DrainProof.NodeID = "", "" }, false},
+		"user-created":                  {func(_ *Plan, n *object) { n.OwnerReferences = nil }, false},
+		"suspended":                     {func(_ *Plan, n *object) { n.Spec.Maintenance.Suspended = new(true) }, false},
+		"never started":                 {func(_ *Plan, n *object) { n.Status = v1beta1.GarageNodeStatus{} }, true},
+		"membership unknown":            {func(_ *Plan, n *object) { n.Status.EverInLayout = nil }, false},
+		"never a member":                {func(_ *Plan, n *object) { n.Status.EverInLayout, n.Status.InLayout = nil, new(false) }, true},
+	} {
+		snap := scaledSnapshot(4)
+		node := snap.Nodes[4]
+		snap.Cluster.Status.StorageDrain = v1beta2.StorageDrain{GarageNodeID: "4", CompletedAt: completed}
+		node.GarageNode.Status.DrainProof = v1beta1.DrainProof{NodeID: "4", CompletedAt: completed}
+		plan := Plan{Proved: true, Journal: &Journal{Name: node.Name()}}
+		c.change(&plan, node.GarageNode)
+		if got := mayDelete(snap.Cluster, plan, node); got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestProvedNodeIsDeletedPromptly(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas int32
+		deleted  *metav1.Time
+		soon     bool
+	}{
+		"surplus":        {replicas: 3, soon: true},
+		"annotated only": {replicas: 4},
+		"deleted":        {4, &metav1.Time{Time: time.Unix(1, 0)}, true},
+	} {
+		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "u"}}
+		cluster.Spec.Storage.Replicas = &c.replicas
+		cluster.Status.Phase = v1beta2.PhaseRunning
+		source := render.NodeName("g", 3)
+		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{
+			Name: source, DeletionTimestamp: c.deleted, Labels: map[string]string{v1beta2.LabelAutoNodeSlot: "3"}, OwnerReferences: []metav1.OwnerReference{{UID: "u", Controller: new(true)}},
+		}}
+		node.Spec.ClusterRef.Name = "g"
+		node.Status.NodeID, node.Status.InLayout, node.Status.EverInLayout = "id", new(false), new(true)
+		snap := observe.Snapshot{Cluster: cluster}
+		snap.Nodes = observe.Nodes{{GarageNode: node}}
+		plan := Plan{Step: PhaseFinalCheck, Proved: true, Wake: step.WhenSettled, Journal: &Journal{Name: source}}
+		out := Runner{}.deleteSurplus(t.Context(), snap, plan)
+		if out.Stops() {
+			t.Fatalf("%s: %v", name, out)
+		}
+		if out.Acted != c.soon {
+			t.Errorf("%s: prompt requeue is %t, want %t", name, out.Acted, c.soon)
+		}
+	}
+}
+
+func TestBusyWorkersArePolledAgain(t *testing.T) {
+	const id = adminapi.NodeID("a")
+	done := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	broken := errors.New("no answer")
+	waits := &Journal{Copies: []Repair{{Node: id, DoneAt: done}}}
+	for name, c := range map[string]struct {
+		journal *Journal
+		states  []adminapi.WorkerState // one per poll; an error after that
+		polls   int
+		last    adminapi.WorkerState
+		err     error
+	}{
+		"idle":                     {waits, []adminapi.WorkerState{adminapi.WorkerIdle}, 1, adminapi.WorkerIdle, nil},
+		"idle on a later poll":     {waits, []adminapi.WorkerState{adminapi.WorkerBusy, adminapi.WorkerThrottled, adminapi.WorkerIdle}, 3, adminapi.WorkerIdle, nil},
+		"always busy":              {waits, slices.Repeat([]adminapi.WorkerState{adminapi.WorkerBusy}, 9), 4, adminapi.WorkerBusy, nil},
+		"second poll fails":        {waits, []adminapi.WorkerState{adminapi.WorkerBusy}, 2, "", broken},
+		"no drain":                 {nil, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
+		"repair still running":     {&Journal{Copies: []Repair{{Node: id}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
+		"already seen idle":        {&Journal{Checks: []Repair{{Node: id, DoneAt: done, Idle: []uint64{1}}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
+		"waiting for another node": {&Journal{Checks: []Repair{{Node: "b", DoneAt: done}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				polls := 0
+				found, err := observe.PollWorkers(t.Context(), func(context.Context) (adminapi.Answer[[]adminapi.Worker], error) {
+					polls++
+					if polls > len(c.states) {
+						return adminapi.Answer[[]adminapi.Worker]{}, broken
+					}
+					worker := adminapi.Worker{ID: 1, Name: adminapi.ResyncWorker + "1", State: c.states[polls-1], QueueLength: fact.Known(uint64(1))}
+					return adminapi.Answer[[]adminapi.Worker]{Node: id, Value: []adminapi.Worker{worker}}, nil
+				}, func(found []adminapi.Worker) bool { return c.journal.Awaits(id, found) })
+				var last adminapi.WorkerState
+				if len(found.Value) > 0 {
+					last = found.Value[0].State
+				}
+				if polls != c.polls || last != c.last || !errors.Is(err, c.err) {
+					t.Errorf("%d polls, then %q, %v; want %d, %q, %v", polls, last, err, c.polls, c.last, c.err)
+				}
+			})
+		})
+	}
+}
+
+func TestIsSourceGone(t *testing.T) {
+	named := func(name string, id adminapi.NodeID) observe.Nodes {
+		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		node.Status.NodeID = string(id)
+		return observe.Nodes{{GarageNode: node}}
+	}
+	journal := &Journal{Name: "g-3", ID: "a"}
+	for label, c := range map[string]struct {
+		nodes   observe.Nodes
+		journal *Journal
+		gone    bool
+	}{
+		"exists":                    {named("g-3", "a"), journal, false},
+		"deleted":                   {named("g-2", "b"), journal, true},
+		"recreated with another ID": {named("g-3", "b"), journal, true},
+		"recreated without an ID":   {named("g-3", ""), journal, false},
+		"no drain":                  {nil, nil, false},
+	} {
+		if got := isSourceGone(c.nodes, c.journal); got != c.gone {
+			t.Errorf("%s: gone %t", label, got)
+		}
+	}
+}
+
+func TestEventsUseGarageNodeNames(t *testing.T) {
+	const id = adminapi.NodeID("0123456789abcdef0123")
+	var nodes observe.Nodes
+	plan := Plan{Step: PhaseCopyingBlocks, Journal: &Journal{Name: "g-3"}}
+	launch := Action{Kind: Launch, Node: id}
+	if got, want := eventNote(nodes, "g-3", launch, plan), "Draining g-3 (CopyingBlocks): started a repair on node 0123456789abcdef"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "g-0"}}
+	node.Status.NodeID = string(id)
+	nodes = observe.Nodes{{GarageNode: node}}
+	if got, want := eventNote(nodes, "g-3", launch, plan), "Draining g-3 (CopyingBlocks): started a repair on g-0"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}

@@ -1,0 +1,171 @@
+package layout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/arbiter"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// Constraints are the results of other steps that restrict a layout change. The maps are keyed by GarageNode name.
+type Constraints struct {
+	// Blockers is the arbiter's verdict.
+	Blockers arbiter.Blockers
+	// Unverified explains why a node failed the identity check.
+	Unverified map[string]string
+	// Expanding is true while PVCs are being expanded.
+	Expanding bool
+	// Undersized explains why a node's PVCs are smaller than the spec requests.
+	Undersized map[string]string
+	// Shares is the available fraction of the requested capacity, for nodes whose PVCs cannot expand.
+	Shares map[string]float64
+	// Request is the layout operation that the user requested by annotation, if any.
+	Request *Order
+	// MayReturn explains why a node that is down could come back.
+	MayReturn map[string]string
+}
+
+// BuildInput returns the input of Decide, except for the state of block movement.
+func BuildInput(snap observe.Snapshot, c Constraints) World {
+	atLeast, _ := render.ZoneRedundancy(snap.Cluster)
+	in := World{
+		Redundancy: adminapi.ZoneRedundancy{AtLeast: uint64(atLeast)},
+		Factor:     int(render.Factor(snap.Cluster)),
+		Mixed:      snap.MixedVersions(),
+		Journal:    JournalFromStatus(snap.Cluster.Status.LayoutChange),
+		Drained:    c.Blockers.Draining,
+		Replaced:   c.Blockers.Replacing,
+		Patient:    c.Expanding,
+		Order:      c.Request,
+	}
+	for _, node := range snap.Nodes {
+		in.Nodes = append(in.Nodes, buildNode(snap, node, c))
+	}
+	for _, name := range snap.DesiredNodes() { // the first layout must wait for nodes that are not created yet
+		if _, exists := snap.Nodes.Get(name); !exists {
+			missing := fact.Unknown[View]("GarageNode " + name + " does not exist yet")
+			in.Nodes = append(in.Nodes, Node{Name: name, View: missing})
+		}
+	}
+	return in
+}
+
+func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
+	name, response := node.Name(), snap.Processes.Own(node)
+	role, err := DesiredRole(snap, node, c.Shares)
+	built := Node{
+		Name: name, ID: observe.Recorded(node.GarageNode), External: node.External(), Role: role,
+		Held:    cmp.Or(c.Unverified[name], roleBlocker(snap, node, err)),
+		Goes:    isBeingRemoved(snap, node),
+		Since:   uint64(max(observe.RoleVersion(snap.Cluster, node), 0)),
+		Returns: c.MayReturn[name],
+		View:    fact.Unknown[View](response.Why()),
+	}
+	if !joinsUndersized(node, c.Shares) {
+		built.Cramped = c.Undersized[name]
+	}
+	if process, known := response.Get(); known {
+		built.View = fact.Known(View{Layout: process.Layout, History: process.History, Status: process.Status})
+	}
+	return built
+}
+
+func isBeingRemoved(snap observe.Snapshot, node observe.Node) bool {
+	if node.Marked() || observe.IsSurplus(snap.Cluster, node.GarageNode) {
+		return true
+	}
+	if node.GarageNode.DeletionTimestamp == nil {
+		return false
+	}
+	recreated := slices.Contains(snap.DesiredNodes(), node.Name()) && observe.NeverInLayout(node.GarageNode.Status)
+	return !recreated
+}
+
+// roleBlocker explains why the node's role must not be assigned or changed now, or returns "".
+func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string {
+	switch {
+	case roleErr != nil:
+		return roleErr.Error()
+	case node.GarageNode.DeletionTimestamp != nil:
+		return "the GarageNode is being deleted"
+	case node.Suspended() != "":
+		return node.Suspended()
+	case node.Name() == snap.Draining():
+		return "the node is draining"
+	case observe.IsSurplus(snap.Cluster, node.GarageNode):
+		return "spec.storage.replicas no longer includes the node"
+	}
+	return ""
+}
+
+// DesiredRole returns the role that the spec requests for the node. If the node has no role yet and its PVCs cannot
+// reach the requested size, the capacity is multiplied by its entry in shares.
+func DesiredRole(snap observe.Snapshot, node observe.Node, shares map[string]float64) (adminapi.Role, error) {
+	role, err := snap.Plan.Role(node.GarageNode)
+	if joinsUndersized(node, shares) {
+		role.Capacity = int64(float64(role.Capacity) * shares[node.Name()])
+	}
+	return adminapi.Role{Zone: role.Zone, Tags: role.Tags, Capacity: adminapi.Bytes(uint64(role.Capacity))}, err
+}
+
+func joinsUndersized(node observe.Node, shares map[string]float64) bool {
+	_, limited := shares[node.Name()]
+	return limited && !ptr.Deref(node.GarageNode.Status.InLayout, false)
+}
+
+// Step is the reconcile step that changes the layout.
+type Step struct {
+	Env     step.Env
+	Journal step.Journal[Plan]
+	// Rebuild builds the input for the re-read before an action.
+	Rebuild func(context.Context, observe.Snapshot) World
+}
+
+// Run journals the plan and applies at most one layout version. The returned plan includes a rejection by Garage.
+func (s Step) Run(ctx context.Context, snap observe.Snapshot, plan Plan) (Plan, step.Result) {
+	if plan.Action == nil {
+		return plan, step.Result{}
+	}
+	if err := s.Journal.Intend(ctx, plan); err != nil {
+		return plan, step.Abort(err)
+	}
+	out, err := s.act(ctx, snap, *plan.Action)
+	rejection, isRejected := errors.AsType[*RefusedError](err)
+	switch {
+	case isRejected:
+		plan.Journal.Refused, plan.Refused = rejection.Message, rejection.Message
+		return plan, step.Result{Acted: true}
+	case err != nil:
+		return plan, step.Fail(snap.Cluster, err)
+	case out.Stops():
+		return plan, step.Skip(out)
+	}
+	s.Env.Events.Action(snap.Cluster, nil, "LayoutChanged", string(plan.Action.Kind),
+		fmt.Sprintf("Layout version %d: %s", plan.Action.Version, plan.Action.For))
+	return plan, step.Requeue(step.WhenActed, "the layout was changed")
+}
+
+func (s Step) act(ctx context.Context, snap observe.Snapshot, action Action) (outcome.Outcome, error) {
+	in, nodes, err := step.Reread(ctx, s.Env, snap, func(ctx context.Context, live observe.Snapshot) (World, error) {
+		return s.Rebuild(ctx, live), nil
+	})
+	if err != nil {
+		return outcome.Moved(err.Error()), nil //nolint:nilerr // the next reconcile decides again
+	}
+	actor := Actor{
+		Reread: func(context.Context) World { return in },
+		Of:     func(id adminapi.NodeID) (API, error) { return s.Env.Admin.ByID(ctx, nodes, id) },
+	}
+	return actor.Act(ctx, action)
+}

@@ -1,0 +1,81 @@
+package removal
+
+import (
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// Input is the state that Decide evaluates.
+type Input struct {
+	// Cluster is nil if the GarageCluster does not exist.
+	Cluster *Cluster
+	// Nodes are the GarageNodes that reference the cluster, sorted by name.
+	Nodes []Node
+}
+
+// Cluster is the state of the GarageCluster.
+type Cluster struct {
+	UID string
+	// Engine is the database engine in the spec.
+	Engine string
+	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
+	Guarded, Deleting bool
+}
+
+// A Node is the state of a GarageNode, its workload and its PVCs.
+type Node struct {
+	Name, Namespace string
+	// Owned is true if this GarageCluster controls the GarageNode.
+	Ours bool
+	// Orphaned is true if the controlling GarageCluster no longer exists.
+	Left bool
+	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
+	Guarded, Deleting bool
+	// Marked is true if status.teardownSince is set.
+	Marked bool
+	// External is true if the process runs outside the operator's control.
+	External bool
+	// ID is the recorded node ID, or empty.
+	ID adminapi.NodeID
+	// EverInLayout is true if the node may ever have been given a role.
+	EverInLayout bool
+	// Proof is the node ID that both the node's status and the drain journal show as drained, or empty.
+	Proof adminapi.NodeID
+	// LossAccepted is true if the node has the allow-missing-data annotation. Unreachable is true if no member has seen
+	// the node for ten minutes.
+	GivenUp, Away bool
+	// Layout is the layout that the node reports. It is unknown if the reported node ID differs from ID.
+	Says fact.Fact[adminapi.Layout]
+	// HasWorkload and HasPod are true while those objects exist.
+	HasWorkload, HasPod bool
+	// UserMetadata is true if the metadata volume is a user-supplied PVC.
+	Brought bool
+	// PVCs are the operator-created PVCs, sorted by name.
+	Claims []Claim
+	// DeletePVCs is true if the retention policy deletes the PVCs with the node.
+	DropClaims bool
+}
+
+// Proved reports whether a drain has verified that the node's data is on the other nodes.
+func (n Node) Proved() bool { return n.ID != "" && n.Proof == n.ID }
+
+// lost reports whether a managed node does not respond, and has been unreachable for long or never had an ID.
+func (n Node) lost() bool {
+	_, answers := n.Says.Get()
+	return !answers && (n.Away || n.ID == "") && !n.External
+}
+
+// A PVC is the state of an operator-created PersistentVolumeClaim.
+type Claim struct {
+	Name string
+	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
+	Guarded, Deleting bool
+	// Recorded is true if the node's status lists this PVC's name and UID.
+	Recorded bool
+	// Older is true if the PVC predates the GarageNode, so it may contain another node's data.
+	Older bool
+	// ClusterUID is the annotation that identifies the GarageCluster whose data is on the PVC, or empty.
+	Store string
+	// Engine is the annotation that names the database engine of that data, or empty.
+	Engine string
+}

@@ -1,0 +1,246 @@
+package removal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// Report is the result of the removal step.
+type Report struct {
+	Plan Plan
+	// KeepRunning is the set of deleted nodes that must run until they are drained.
+	KeepRunning map[string]bool
+	// Removing names the node that the step acted on. It may no longer exist, so its status must not be written.
+	Removing string
+}
+
+// Run adds missing finalizers and takes at most one action to finalize a deleted node.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Report, step.Result) {
+	build := func(ctx context.Context, snap observe.Snapshot) (observed, error) { return collect(ctx, env, snap) }
+	current, err := build(ctx, snap)
+	if err != nil {
+		return Report{}, step.Fail(snap.Cluster, err)
+	}
+	actor := newActor(env, func(ctx context.Context) (observed, error) {
+		live, _, err := step.Reread(ctx, env, snap, build)
+		if errors.Is(err, step.ErrClusterChanged) {
+			return observed{}, nil // the empty input allows no action
+		}
+		return live, err
+	})
+	plan := Decide(current.input)
+	if err := actor.Guard(ctx, current.objects, plan.Guards); err != nil {
+		return Report{}, step.Fail(snap.Cluster, err)
+	}
+	report := Report{Plan: plan, KeepRunning: current.input.Stay()}
+	if plan.Action == nil {
+		return report, step.Result{}
+	}
+	if err := actAndEmit(ctx, env, actor, current.objects, *plan.Action); err != nil {
+		return report, step.Fail(snap.Cluster, err)
+	}
+	report.Removing = plan.Action.Node
+	return report, step.Requeue(step.WhenActed, "a node is being finalized")
+}
+
+// maxTeardownActions bounds the work of one reconcile.
+const maxTeardownActions = 64
+
+// TearDown finalizes a GarageCluster that is being deleted, or the nodes of one that no longer exists. It returns
+// what the deletion is waiting for, if anything. It reads only live objects and never queries Garage.
+func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingFor string, out outcome.Outcome) {
+	actor := teardownActor(env, key)
+	for range maxTeardownActions {
+		in, objects, err := actor.Reread(ctx)
+		if err != nil {
+			return "", outcome.Failed(err)
+		}
+		if in.Cluster != nil && !in.Cluster.Deleting {
+			return "", outcome.Retry(step.WhenBusy, "the GarageCluster exists and is not being deleted")
+		}
+		plan := Decide(in)
+		switch {
+		case plan.Action == nil && in.Cluster == nil && len(plan.Waits) == 0:
+			return "", outcome.Continue() // watches report any later change to the nodes
+		case plan.Action == nil:
+			return plan.Waiting(), outcome.Retry(step.WhenUnsettled, plan.Waiting())
+		}
+		if err := actAndEmit(ctx, env, actor, objects, *plan.Action); err != nil {
+			return "", outcome.Failed(err)
+		}
+		if plan.Action.Kind == FreeCluster {
+			return "", outcome.Continue()
+		}
+	}
+	return "", outcome.Retry(step.WhenActed, "the cluster is being deleted")
+}
+
+func teardownActor(env step.Env, key client.ObjectKey) *Actor {
+	return newActor(env, func(ctx context.Context) (observed, error) {
+		var (
+			snap    observe.Snapshot
+			cluster v1beta2.GarageCluster
+		)
+		err := env.Live.Get(ctx, key, &cluster)
+		switch {
+		case err == nil:
+			snap.Cluster = &cluster
+		case !apierrors.IsNotFound(err):
+			return observed{}, fmt.Errorf("reading GarageCluster %s: %w", key, err)
+		}
+		cluster.Namespace, cluster.Name = key.Namespace, key.Name
+		if snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, &cluster); err != nil {
+			return observed{}, err
+		}
+		return collect(ctx, env, snap)
+	})
+}
+
+func newActor(env step.Env, read func(context.Context) (observed, error)) *Actor {
+	return &Actor{
+		Applier: env.Applier,
+		Now:     metav1.NewTime(env.Clock.Now()),
+		Reread: func(ctx context.Context) (Input, Objects, error) {
+			live, err := read(ctx)
+			return live.input, live.objects, err
+		},
+	}
+}
+
+func actAndEmit(ctx context.Context, env step.Env, actor *Actor, objects Objects, action Action) error {
+	if done, err := actor.Act(ctx, action); err != nil || !done {
+		return err
+	}
+	if action.Kind == FreeCluster {
+		env.Events.Action(objects.Cluster, nil, "ClusterRemoval", string(action.Kind),
+			"Removed the finalizer from the GarageCluster")
+		return nil
+	}
+	note := map[Kind]string{
+		Mark:       "Marked the node for teardown because its GarageCluster was deleted",
+		DeleteNode: "Deleted the GarageNode together with its GarageCluster",
+		Stop:       "Stopped the node's workload",
+		DropClaim:  "Deleted PVC " + action.Claim + " according to spec.storage.pvcRetentionPolicy",
+		FreeClaim:  "Removed the finalizers from PVC " + action.Claim,
+		FreeNode:   "Removed the finalizer from the GarageNode",
+	}[action.Kind]
+	node, _ := objects.Nodes.Get(action.Node)
+	env.Events.Action(node.GarageNode, node.Claim(action.Claim), "NodeRemoval", string(action.Kind), note)
+	return nil
+}
+
+// observed is a decision input together with the objects that it was built from.
+type observed struct {
+	input   Input
+	objects Objects
+}
+
+// collect builds the input. snap.Cluster is nil if the GarageCluster no longer exists.
+func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed, error) {
+	var in Input
+	if cluster := snap.Cluster; cluster != nil {
+		in.Cluster = &Cluster{
+			UID: string(cluster.UID), Engine: string(render.Engine(cluster)),
+			Guarded:  controllerutil.ContainsFinalizer(cluster, v1beta2.FinalizerGarageCluster),
+			Deleting: cluster.DeletionTimestamp != nil,
+		}
+	}
+	nodes := slices.Clone(snap.Nodes)
+	for i := range nodes {
+		if err := addUnlabelled(ctx, env, &nodes[i]); err != nil {
+			return observed{}, err
+		}
+		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Own(nodes[i]))
+		built.Away = snap.Processes.Away(built.ID, env.Clock.Now())
+		in.Nodes = append(in.Nodes, built)
+	}
+	return observed{in, Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
+}
+
+// addUnlabelled finds a workload or PVCs that have lost their labels, and would otherwise never be finalized.
+func addUnlabelled(ctx context.Context, env step.Env, node *observe.Node) error {
+	if node.Workload == nil && !node.External() {
+		var err error
+		if node.Workload, err = env.Backing.Find(ctx, env.Live, node.GarageNode); err != nil {
+			return err
+		}
+	}
+	for _, name := range render.OwnClaims(node.GarageNode) {
+		if node.Claim(name) != nil {
+			continue
+		}
+		var pvc corev1.PersistentVolumeClaim
+		switch err := env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: name}, &pvc); {
+		case client.IgnoreNotFound(err) != nil:
+			return fmt.Errorf("reading PVC %s: %w", name, err)
+		case slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
+			node.Claims = append(slices.Clip(node.Claims), pvc)
+		}
+	}
+	return nil
+}
+
+func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.Fact[observe.Process]) Node {
+	object := node.GarageNode
+	built := Node{
+		Name: object.Name, Namespace: object.Namespace, External: node.External(), ID: observe.Recorded(object),
+		Guarded:      controllerutil.ContainsFinalizer(object, v1beta2.FinalizerGarageNode),
+		Deleting:     object.DeletionTimestamp != nil,
+		Marked:       object.Status.TeardownSince != nil,
+		EverInLayout: !observe.NeverInLayout(object.Status),
+		HasPod:       node.Pod != nil,
+		HasWorkload:  node.Workload != nil,
+		Proof:        drain.ProvedNodeID(cluster, object.Status),
+		Brought:      object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
+		GivenUp:      object.Annotations[v1beta2.AnnotationAllowMissingData] == "true",
+		Says:         fact.Unknown[adminapi.Layout](response.Why()),
+	}
+	if owner := metav1.GetControllerOf(object); owner != nil && owner.Kind == v1beta2.KindGarageCluster {
+		built.Ours = cluster != nil && owner.UID == cluster.UID
+		built.Left = !built.Ours
+	}
+	if cluster != nil && (built.Proved() || !built.GivenUp) { // the PVCs of a lost node are always retained
+		built.DropClaims = render.DropsClaims(cluster, isScaledDown(cluster, object, built.Proved()))
+	}
+	if process, known := response.Get(); known {
+		built.Says = fact.Known(process.Layout)
+	}
+	for _, pvc := range node.OwnClaims() {
+		built.Claims = append(built.Claims, Claim{
+			Name:     pvc.Name,
+			Deleting: pvc.DeletionTimestamp != nil,
+			Store:    pvc.Annotations[v1beta2.AnnotationClusterUID],
+			Engine:   pvc.Annotations[v1beta2.AnnotationDatabaseEngine],
+			Guarded:  slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim),
+			Recorded: slices.Contains(object.Status.ManagedPVCs, v1beta1.ManagedPVC{Name: pvc.Name, UID: pvc.UID}),
+			Older:    pvc.CreationTimestamp.Before(&object.CreationTimestamp),
+		})
+	}
+	return built
+}
+
+// isScaledDown reports whether whenScaled, rather than whenDeleted, applies to the node's PVCs. Deleting the
+// cluster requires no drain proof, and a partly drained node may have the only replica of some data. So whenScaled
+// then applies only to a node that was already drained and deleted.
+func isScaledDown(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode, drained bool) bool {
+	deletedFirst := drained && node.DeletionTimestamp.Before(cluster.DeletionTimestamp)
+	return observe.IsSurplus(cluster, node) && (cluster.DeletionTimestamp == nil || deletedFirst)
+}

@@ -1,0 +1,128 @@
+// Package topology builds the inputs of the layout, rollout and drain decisions from a snapshot. It plans the
+// operations in priority order and passes each one the arbiter's verdict, so they need not know about each other.
+package topology
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/catchup"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/arbiter"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// Memory contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
+type Memory struct {
+	Health  health.Memory
+	CatchUp catchup.Memory
+	Resync  resync.Memory
+}
+
+// Inputs builds decision inputs. It changes nothing in Kubernetes or Garage.
+type Inputs struct {
+	Env    step.Env
+	Memory *Memory
+	// Volumes is the result of the PVC expansion step.
+	Volumes expansion.State
+	// ScanImage is the image of the disk-scan Pod.
+	ScanImage string
+}
+
+// Layout returns the input of the layout decision.
+func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.World {
+	volumes := b.Volumes.Replan(snap)
+	constraints := layout.Constraints{
+		Blockers:   arbiter.Decide(journals(snap)).Layout,
+		Unverified: identity.Check(ctx, b.Env, snap).Held,
+		Expanding:  len(volumes.Growing) > 0,
+		Undersized: volumes.Cramped,
+		Shares:     b.Volumes.Plan.Share,
+		Request:    operations.OfLayout(snap.Cluster.Annotations, snap.Cluster.Status.LastOperation),
+		MayReturn:  map[string]string{},
+	}
+	for _, node := range snap.Nodes {
+		constraints.MayReturn[node.Name()] = operations.Returns(node, snap.Processes.Of(node.Name()))
+	}
+	in := layout.BuildInput(snap, constraints)
+	// Track block movement even when no change is pending, so that a later change does not wait needlessly.
+	in.Unmoved = resync.Check(ctx, b.Env, snap, &b.Memory.Resync, layout.Decide(in))
+	return in
+}
+
+// Rollout returns the input of the rollout decision. layoutPlan must be derived from the same snapshot.
+func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.World, error) {
+	in, err := rollout.BuildInput(ctx, b.Env, snap, identity.Check(ctx, b.Env, snap))
+	if err != nil {
+		return rollout.World{}, err
+	}
+	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
+	in.WholeSince = b.Memory.Health.Look(snap.Cluster.UID, incarnations, healthy, b.Env.Clock.Now())
+	in.Missed = catchup.Missing(b.Memory.CatchUp.Look(snap.Cluster.UID, incarnations, healthy))
+	in.Blocked = arbiter.Decide(b.demand(snap, layoutPlan)).Rollout
+	return in, nil
+}
+
+// Drain returns the input of the drain decision. layoutPlan must be derived from the same snapshot.
+func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (drain.World, error) {
+	in := drain.Requests(snap, layoutPlan.Lost, b.Volumes.Plan.Share)
+	if in.Order == nil && in.Lost == nil && in.Journal == nil {
+		return in, nil // avoid the additional Admin API calls
+	}
+	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in)
+	in.Lacks = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
+	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
+	return drain.WithSources(ctx, b.Env, snap, in, b.ScanImage), nil
+}
+
+// Replanned turns Inputs.Rollout or Inputs.Drain into a step.Builder that first plans the layout again.
+func Replanned[Input any](
+	b Inputs, build func(context.Context, observe.Snapshot, layout.Plan) (Input, error),
+) step.Builder[Input] {
+	return func(ctx context.Context, snap observe.Snapshot) (Input, error) {
+		return build(ctx, snap, layout.Decide(b.Layout(ctx, snap)))
+	}
+}
+
+func (b Inputs) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) fact.Fact[string] {
+	in, err := b.Rollout(ctx, snap, layoutPlan)
+	if err != nil {
+		return fact.Unknown[string](err.Error())
+	}
+	plan, state := rollout.Decide(in, b.Env.Clock.Now()), b.demand(snap, layoutPlan)
+	state.Rollout.Pending = len(plan.Behind) > 0
+	if plan.Journal != nil {
+		state.Rollout.Starting = plan.Journal.GarageNodeName
+	}
+	return fact.Known(arbiter.Decide(state).Drain)
+}
+
+func journals(snap observe.Snapshot) arbiter.State {
+	state := arbiter.State{Draining: snap.Draining()}
+	if journal := snap.RolloutJournal(); journal != nil {
+		state.Replacing = journal.GarageNodeName
+	}
+	return state
+}
+
+func (b Inputs) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
+	state := journals(snap)
+	state.Expanding = len(b.Volumes.Plan.Growing) > 0
+	state.Layout = arbiter.LayoutDemand{
+		Pending:       plan.Wanted,
+		Foreign:       len(plan.Foreign) > 0,
+		Rejected:      plan.Refused != "",
+		AwaitsBlocks:  plan.WaitsForBlocks(),
+		MixedVersions: snap.MixedVersions() != "",
+		BlocksMoving:  plan.Unmoved,
+	}
+	return state
+}

@@ -1,0 +1,123 @@
+package expansion
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// State is the result of the expansion step.
+type State struct {
+	Plan Plan
+
+	classes  map[string]fact.Fact[bool]
+	rejected map[string]string
+}
+
+// Replan decides again on another snapshot, reusing the StorageClasses and rejections that Run observed.
+func (s State) Replan(snap observe.Snapshot) Plan { return Decide(s.input(snap)) }
+
+func (s State) input(snap observe.Snapshot) Input {
+	return Input{Nodes: buildNodes(snap), Classes: s.classes, Refused: s.rejected}
+}
+
+// Run raises the storage requests of at most one node's PVCs to the size in the spec.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (State, step.Result) {
+	var result step.Result
+	state := State{classes: readClasses(ctx, env.Live, Classes(buildNodes(snap))), rejected: map[string]string{}}
+	in, actor := state.input(snap), Actor{Client: env.Client, Live: env.Live}
+	for _, resize := range Decide(in).Grow {
+		pvc, err := actor.Act(ctx, in, resize, snap.Cluster.Namespace)
+		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
+			state.rejected[resize.Claim.Name] = err.Error() // a quota, for example, must not stop the other steps
+			continue
+		}
+		if err != nil {
+			return State{}, step.Fail(snap.Cluster, err)
+		}
+		result.Acted = true
+		node, _ := snap.Nodes.Get(resize.Node)
+		env.Events.Action(node.GarageNode, pvc, "PVCExpanding", "Expand",
+			fmt.Sprintf("Expanding PVC %s from %s to %s", resize.Claim.Name, &resize.From, &resize.Claim.Size))
+	}
+	state.Plan = state.Replan(snap)
+	return state, result
+}
+
+// Rerender returns snap.Rendered, adjusted for multi-disk nodes whose PVCs cannot expand: each disk is configured
+// with its actual size. Otherwise Garage would fill the small disk and fail writes while the others have space.
+func (s State) Rerender(snap observe.Snapshot) (map[string]render.Node, error) {
+	rendered := maps.Clone(snap.Rendered)
+	for name := range s.Plan.Share {
+		node, _ := snap.Nodes.Get(name)
+		if _, managed := rendered[name]; !managed || len(node.GarageNode.Spec.Storage.DataPaths) == 0 {
+			continue
+		}
+		var err error
+		if rendered[name], err = snap.Plan.Node(withActualCapacity(node)); err != nil {
+			return nil, err
+		}
+	}
+	return rendered, nil
+}
+
+func withActualCapacity(node observe.Node) *v1beta1.GarageNode {
+	capped := node.GarageNode.DeepCopy()
+	for i := range capped.Spec.Storage.DataPaths {
+		disk := &capped.Spec.Storage.DataPaths[i]
+		if disk.Size == nil {
+			continue
+		}
+		actual := render.Has(node.Claims, node.Name(), i)
+		if actual != nil && actual.Cmp(*cmp.Or(disk.Capacity, disk.Size)) < 0 {
+			disk.Capacity = actual
+		}
+	}
+	return capped
+}
+
+func buildNodes(snap observe.Snapshot) []Node {
+	var nodes []Node
+	for _, node := range snap.Nodes {
+		desired, err := render.Claims(node.GarageNode)
+		built := Node{Name: node.Name(), Claims: desired, Live: node.Claims}
+		switch {
+		case err != nil:
+			built.Leave = err.Error()
+		case node.GarageNode.DeletionTimestamp != nil:
+			built.Leave = "the GarageNode is being deleted"
+		case snap.Draining() != "":
+			built.Leave = snap.Draining() + " is draining"
+		default:
+			built.Leave = node.Suspended()
+		}
+		nodes = append(nodes, built)
+	}
+	return nodes
+}
+
+// readClasses returns allowVolumeExpansion for each named StorageClass.
+func readClasses(ctx context.Context, live client.Reader, names map[string]bool) map[string]fact.Fact[bool] {
+	expandable := map[string]fact.Fact[bool]{}
+	for name := range names {
+		var class storagev1.StorageClass
+		if err := live.Get(ctx, client.ObjectKey{Name: name}, &class); err != nil {
+			expandable[name] = fact.Unknown[bool](err.Error())
+			continue
+		}
+		expandable[name] = fact.Known(ptr.Deref(class.AllowVolumeExpansion, false))
+	}
+	return expandable
+}

@@ -1,0 +1,92 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+)
+
+// rejectForeignPVCs returns an error for each existing PVC that the workload would adopt by name although it lacks the
+// labels of this cluster and node.
+func refuseForeignClaims(ctx context.Context, live client.Reader, node observe.Node, claims []render.Claim) error {
+	var errs []error
+	for _, claim := range claims {
+		if claim.Existing {
+			continue
+		}
+		var there corev1.PersistentVolumeClaim
+		err := live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: claim.Name}, &there)
+		switch {
+		case apierrors.IsNotFound(err):
+		case err != nil:
+			errs = append(errs, fmt.Errorf("reading PVC %s: %w", claim.Name, err))
+		case there.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name || there.Labels[v1beta2.LabelNode] != node.Name():
+			errs = append(errs, &apply.ForeignError{Kind: "PersistentVolumeClaim", Namespace: there.Namespace, Name: there.Name})
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// rejectSharedPVCs returns an error for each existingClaim PVC that another node or a running Pod uses. Garage does not
+// detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
+func refuseUsedClaims(ctx context.Context, reader client.Reader, node observe.Node, claims []render.Claim) error {
+	var (
+		others v1beta1.GarageNodeList
+		pods   corev1.PodList
+		errs   []error
+	)
+	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.Claim) bool { return !claim.Existing })
+	if len(claims) == 0 {
+		return nil
+	}
+	for _, list := range []client.ObjectList{&others, &pods} {
+		if err := reader.List(ctx, list, client.InNamespace(node.GarageNode.Namespace)); err != nil {
+			return fmt.Errorf("listing other users of the PVCs of %s: %w", node.Name(), err)
+		}
+	}
+	for _, claim := range claims {
+		if user := userOf(claim.Name, node, others.Items, pods.Items); user != "" {
+			errs = append(errs, fmt.Errorf("PVC %s of GarageNode %s is also used by %s: two processes would corrupt its data; choose another PVC, or delete the other user first", claim.Name, node.Name(), user))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// userOf returns the kind and name of another user of the PVC, or "".
+func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, pods []corev1.Pod) string {
+	for i := range others {
+		if has(&others[i], claim) && others[i].Name != node.Name() && (node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
+			return "GarageNode " + others[i].Name // a node that has run takes precedence over one that has not
+		}
+	}
+	for i := range pods {
+		if pods[i].Labels[v1beta2.LabelNode] != node.Name() && runsOn(&pods[i], claim) {
+			return "Pod " + pods[i].Name
+		}
+	}
+	return ""
+}
+
+func has(node *v1beta1.GarageNode, claim string) bool {
+	claims, _ := render.Claims(node) // Render reports invalid volumes
+	return slices.ContainsFunc(claims, func(one render.Claim) bool { return one.Name == claim })
+}
+
+func runsOn(pod *corev1.Pod, claim string) bool {
+	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+	looks := pod.Annotations[v1beta2.AnnotationListing] != "" // disk-scan Pods only read
+	return !ended && !looks && slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
+		return volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim
+	})
+}

@@ -1,0 +1,64 @@
+package workload
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+func TestUsedClaims(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := clientgoscheme.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	if err := v1beta1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	garageNode := func(name, claim string) *v1beta1.GarageNode {
+		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}, Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}}}
+		node.Spec.Storage.Metadata.ExistingClaim = claim
+		return node
+	}
+	pod := func(node, claim string, change func(*corev1.Pod)) *corev1.Pod {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{v1beta2.LabelNode: node}, Annotations: map[string]string{}}}
+		pod.Spec.Volumes = []corev1.Volume{{Name: "config"}, {Name: "metadata", VolumeSource: corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
+		}}}
+		change(pod)
+		return pod
+	}
+	as := func(*corev1.Pod) {}
+	for name, c := range map[string]struct {
+		others []client.Object
+		want   string
+	}{
+		"own Pod":              {[]client.Object{garageNode("a", "disk"), pod("a", "disk", as)}, ""},
+		"different PVC":        {[]client.Object{garageNode("b", "other"), pod("b", "other", as)}, ""},
+		"used by another node": {[]client.Object{garageNode("b", "disk")}, "GarageNode b"},
+		"other node never ran": {[]client.Object{garageNode("b", "disk")}, ""},
+		"running Pod":          {[]client.Object{pod("b", "disk", as)}, "Pod p"},
+		"completed Pod":        {[]client.Object{pod("b", "disk", func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded })}, ""},
+		"disk-scan Pod":        {[]client.Object{pod("", "disk", func(p *corev1.Pod) { p.Annotations[v1beta2.AnnotationListing] = "t" })}, ""},
+	} {
+		there := fake.NewClientBuilder().WithScheme(scheme).WithObjects(c.others...).Build()
+		node := garageNode("a", "disk")
+		if name == "other node never ran" {
+			node.Status.NodeID = "a"
+		}
+		err := refuseUsedClaims(t.Context(), there, observe.Node{GarageNode: node}, []render.Claim{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
+		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), "PVC disk of GarageNode a is also used by "+c.want+":") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// CheckRetained explains why the spec is incompatible with retained PVCs or GarageNodes, or returns "". marked lists
+// the PVCs that may contain data.
+//
+// A recreated GarageCluster adopts the PVCs of its predecessor, and admission cannot compare the two specs. Omitting a
+// disk on every node, or changing the database engine, would lose all replicas at once.
+func Refusal(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes, marked []corev1.PersistentVolumeClaim) string {
+	if left := ejected(cluster, wanted, nodes); len(left) > 0 {
+		return fmt.Sprintf("GarageNodes %s already exist and are user-managed. Set spec.layoutPolicy to Manual, "+
+			"or delete this GarageCluster, then those GarageNodes, and recreate the GarageCluster.", msgfmt.Names(left))
+	}
+	specs := map[string]*v1beta1.GarageNode{}
+	for _, node := range wanted {
+		specs[node.Name] = node
+	}
+	for _, node := range nodes {
+		specs[node.Name()] = node.GarageNode
+	}
+	marked = slices.DeleteFunc(slices.Clone(marked), func(claim corev1.PersistentVolumeClaim) bool {
+		return specs[claim.Labels[v1beta2.LabelNode]] == nil || claim.DeletionTimestamp != nil
+	})
+	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if their data is not needed."
+	if left := leftOut(specs, marked); len(left) > 0 {
+		return "Retained PVCs " + msgfmt.Names(left) + " may contain data, but spec.storage would not mount them" + remedy
+	}
+	engine := render.Engine(cluster)
+	if unreadable := ofAnother(engine, marked); len(unreadable) > 0 {
+		return fmt.Sprintf("spec.database.engine is %s, which cannot read the metadata on %s", engine, msgfmt.Names(unreadable)) + remedy
+	}
+	return ""
+}
+
+// ejected returns the desired nodes that already exist without an owner. It returns nil if the cluster owns any desired
+// node: the cluster was then not just recreated, and a name collision blocks only that node.
+func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes) []string {
+	var found []string
+	for _, node := range wanted {
+		there, exists := nodes.Get(node.Name)
+		switch {
+		case !exists:
+		case metav1.IsControlledBy(there.GarageNode, cluster):
+			return nil
+		case metav1.GetControllerOf(there.GarageNode) == nil:
+			found = append(found, node.Name)
+		}
+	}
+	return found
+}
+
+func leftOut(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
+	mounted := map[string]bool{}
+	for _, node := range specs {
+		claims, _ := render.Claims(node) // Render reports invalid volumes
+		for _, claim := range claims {
+			mounted[claim.Name] = true
+		}
+	}
+	var left []string
+	for _, claim := range marked {
+		if !mounted[claim.Name] {
+			left = append(left, claim.Name)
+		}
+	}
+	return left
+}
+
+func ofAnother(engine v1beta2.DatabaseEngine, marked []corev1.PersistentVolumeClaim) []string {
+	var found []string
+	for _, claim := range marked {
+		if had := claim.Annotations[v1beta2.AnnotationDatabaseEngine]; had != "" && had != string(engine) {
+			found = append(found, fmt.Sprintf("%s (%s)", claim.Name, had))
+		}
+	}
+	return found
+}

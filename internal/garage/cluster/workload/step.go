@@ -1,0 +1,167 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+)
+
+// Retained describes the PVCs that may contain data of this GarageCluster or of a previous one with the same name.
+type Retained struct {
+	// PVCs are all such PVCs.
+	PVCs []corev1.PersistentVolumeClaim
+	// Adoptable is the set of desired nodes that do not exist yet and will adopt such a PVC.
+	Adoptable map[string]bool
+	// Orphaned names the PVCs that belong to no existing or desired node.
+	Orphaned []string
+}
+
+// FindRetained lists the PVCs that carry a cluster annotation, which means that they were never drained.
+func FindRetained(ctx context.Context, reader client.Reader, snap observe.Snapshot) (Retained, error) {
+	var list corev1.PersistentVolumeClaimList
+	if err := observe.ListLabelled(ctx, reader, snap.Cluster, &list); err != nil {
+		return Retained{}, fmt.Errorf("listing PVCs: %w", err)
+	}
+	retained, desired := Retained{Adoptable: map[string]bool{}}, snap.DesiredNodes()
+	for _, pvc := range list.Items {
+		if pvc.Annotations[v1beta2.AnnotationClusterUID] == "" {
+			continue
+		}
+		retained.PVCs = append(retained.PVCs, pvc)
+		node := pvc.Labels[v1beta2.LabelNode]
+		switch _, exists := snap.Nodes.Get(node); {
+		case exists:
+		case slices.Contains(desired, node):
+			retained.Adoptable[node] = true
+		default:
+			retained.Orphaned = append(retained.Orphaned, pvc.Name)
+		}
+	}
+	slices.Sort(retained.Orphaned)
+	return retained, nil
+}
+
+// Render builds the desired objects. It blocks the reconcile if the spec is unsupported or would lose retained
+// data. The plan is returned even then, provided that the cluster-wide settings are valid.
+func Render(
+	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
+) (*render.Plan, Objects, step.Result) {
+	in := render.Input{
+		Cluster: snap.Cluster, DefaultImage: defaultImage,
+		RPC:   render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
+		Admin: render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
+	}
+	if secrets.Metrics {
+		in.Metrics = render.SecretKey{Name: secrets.Static, Key: render.KeyMetricsToken}
+	}
+	var objects Objects
+	plan, err := render.NewPlan(in)
+	if err == nil {
+		objects, err = renderObjects(plan, snap)
+	}
+	if unsupported, ok := errors.AsType[*render.UnsupportedError](err); ok {
+		return plan, objects, step.Block(unsupported.Error())
+	}
+	if err != nil {
+		return plan, objects, step.Fail(snap.Cluster, err)
+	}
+	if problem := Refusal(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem != "" {
+		return plan, objects, step.Block(problem)
+	}
+	return plan, objects, step.Result{}
+}
+
+func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
+	nodes, err := plan.AutoNodes()
+	if err != nil {
+		return Objects{}, err
+	}
+	objects := Objects{Nodes: nodes, Rendered: map[string]render.Node{}}
+	managed, allServe := int32(0), snap.Draining() == ""
+	for _, node := range snap.Nodes {
+		if node.External() {
+			continue
+		}
+		managed++
+		allServe = allServe && ptr.Deref(node.GarageNode.Status.InLayout, false)
+		switch rendered, err := plan.Node(node.GarageNode); {
+		case err == nil:
+			objects.Rendered[node.Name()] = rendered
+		case node.GarageNode.DeletionTimestamp == nil: // an invalid spec must not block the node's own deletion
+			return Objects{}, err
+		}
+	}
+	objects.Shared = plan.Shared(managed, allServe)
+	return objects, nil
+}
+
+// Step is the reconcile step that creates missing GarageNodes, workloads and shared objects.
+type Step struct {
+	Env      step.Env
+	Objects  Objects
+	Retained Retained
+	// LayoutSettled is true if no layout change is pending or syncing.
+	LayoutSettled bool
+	// KeepRunning is the set of deleted nodes that must run until they are drained.
+	KeepRunning map[string]bool
+}
+
+// Run applies the shared objects and creates the nodes and workloads that may be created now.
+func (s Step) Run(ctx context.Context, snap observe.Snapshot) (Plan, step.Result) {
+	plan := Decide(Input{
+		Wanted:   snap.DesiredNodes(),
+		Nodes:    snap.Nodes,
+		InLayout: nodesInLayout(snap),
+		Manual:   render.Policy(snap.Cluster) == v1beta2.LayoutPolicyManual,
+		Settled:  s.LayoutSettled,
+		Kept:     s.Retained.Adoptable,
+		Stay:     s.KeepRunning,
+		Rendered: startable(snap),
+	})
+	if err := s.act(ctx, snap, plan); err != nil {
+		return plan, step.Fail(snap.Cluster, err)
+	}
+	return plan, step.Result{Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0}
+}
+
+// startable returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately.
+func startable(snap observe.Snapshot) map[string]render.Node {
+	rendered := maps.Clone(snap.Rendered)
+	for _, node := range snap.Nodes {
+		if node.Suspended() != "" {
+			delete(rendered, node.Name())
+		}
+	}
+	return rendered
+}
+
+// nodesInLayout returns the set of nodes that report a role for themselves. It returns nil only if no member and
+// no status shows that a layout exists.
+func nodesInLayout(snap observe.Snapshot) map[string]bool {
+	members := map[string]bool{}
+	exists := ptr.Deref(snap.Cluster.Status.LayoutVersion, 0) > 0
+	for _, node := range snap.Nodes {
+		process, _ := snap.Processes.Of(node.Name()).Get()
+		exists = exists || ptr.Deref(node.GarageNode.Status.InLayout, false) || process.Layout.Version > 0
+		if adminapi.HasRole(process.Layout.Roles, observe.Recorded(node.GarageNode)) {
+			members[node.Name()] = true
+		}
+	}
+	if !exists {
+		return nil
+	}
+	return members
+}
