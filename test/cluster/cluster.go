@@ -19,38 +19,38 @@ import (
 )
 
 // KubernetesVersion returns the version of the cluster's components, such as "1.34.3".
-func (c *Cluster) KubernetesVersion() string { return c.made.Version }
+func (c *Cluster) KubernetesVersion() string { return c.state.Version }
 
-// DefaultName is the cluster's name where none is given.
+// DefaultName is the default cluster name.
 const DefaultName = "holdfast"
 
-// DefaultNodes is the number of nodes where none is given.
+// DefaultNodes is the default number of nodes.
 const DefaultNodes = 3
 
 func init() { initd.Main() }
 
-// Config is what a cluster is brought up with. The zero value is good.
+// Config configures a new cluster. The zero value is valid.
 type Config struct {
 	// Name is at most 30 lower-case letters, digits and dashes; by default DefaultName.
 	Name string
 	// Nodes is 1 to 50, by default DefaultNodes. They are called node-0, node-1 and so on.
 	Nodes int
-	// NodeMonitorGrace is how long a node may be silent before Kubernetes takes it for not ready; by default
-	// Kubernetes' own 50 s. At least 4 s.
+	// NodeMonitorGrace is how long a node may miss heartbeats before it becomes NotReady. The minimum is 4s. Zero
+	// selects the Kubernetes default of 50s.
 	NodeMonitorGrace time.Duration
-	// Progress gets a line as each phase begins; by default nothing is said.
+	// Progress, if set, receives a line at the start of each phase.
 	Progress io.Writer
 	// Images are OCI archives that are loaded into every node before Up returns.
 	Images []string
 }
 
-// Cluster is one that was brought up.
-type Cluster struct{ made *layout.Cluster }
+// Cluster is a running local cluster.
+type Cluster struct{ state *layout.Cluster }
 
-// ErrNone is the error of everything that wants a cluster that is not there.
-var ErrNone = errors.New("no such cluster: bring it up with holdfast-cluster up")
+// ErrNotFound is returned when the named cluster is not running.
+var ErrNotFound = errors.New("no such cluster: start it with make up or holdfast-cluster up")
 
-// Open finds a cluster that is up.
+// Open returns the running cluster with the given name.
 func Open(name string) (*Cluster, error) {
 	wanted, err := layout.New(name, 1)
 	if err != nil {
@@ -58,31 +58,30 @@ func Open(name string) (*Cluster, error) {
 	}
 	c, err := layout.Load(wanted.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cluster %s: %w", name, ErrNone)
+		return nil, fmt.Errorf("cluster %s: %w", name, ErrNotFound)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if !sameProcess(c.HubPID, c.HubStart) {
-		return nil, fmt.Errorf("cluster %s does not run any more: %w, which cleans up first", name, ErrNone)
+		return nil, fmt.Errorf("cluster %s has stopped: %w", name, ErrNotFound)
 	}
 	return &Cluster{c}, nil
 }
 
-// CameUp says that it did so to the end, and was not left half made.
-func (c *Cluster) CameUp() bool { return c.made.CameUp }
+// Started reports whether Up ran to completion.
+func (c *Cluster) Started() bool { return c.state.Started }
 
-// Kubeconfig is the path of a file with which kubectl and client-go reach the cluster from the host, with
-// every right.
-func (c *Cluster) Kubeconfig() string { return c.made.Path("kubeconfig") }
+// Kubeconfig returns the path of an administrator kubeconfig for use on the host.
+func (c *Cluster) Kubeconfig() string { return c.state.Path("kubeconfig") }
 
-// Kubectl is the path of a kubectl of the cluster's version.
-func (c *Cluster) Kubectl() string { return c.made.Program(toolbox.Kubernetes, "kubectl") }
+// Kubectl returns the path of a kubectl that matches the cluster's version.
+func (c *Cluster) Kubectl() string { return c.state.Program(toolbox.Kubernetes, "kubectl") }
 
-// Logs is the folder with the output of every component.
-func (c *Cluster) Logs() string { return c.made.Path("logs") }
+// Logs returns the directory of the component logs.
+func (c *Cluster) Logs() string { return c.state.Path("logs") }
 
-// LoadImage loads an OCI archive into every node that runs.
+// LoadImage loads an OCI archive into every running node.
 func (c *Cluster) LoadImage(ctx context.Context, archive string) error {
 	archive, err := filepath.Abs(archive)
 	if err != nil {
@@ -95,15 +94,15 @@ func (c *Cluster) LoadImage(ctx context.Context, archive string) error {
 	if err != nil {
 		return err
 	}
-	return eachNode(c.made, func(n layout.Node) error {
+	return eachNode(c.state, func(n layout.Node) error {
 		if !nodes[n.Name].Running {
 			return nil
 		}
-		return c.order(ctx, "Import", initd.ImportOrder{Node: n.Name, Archive: archive}, &initd.None{})
+		return c.callHub(ctx, "Import", initd.ImportRequest{Node: n.Name, Archive: archive}, &initd.None{})
 	})
 }
 
-// eachNode does something for all nodes at once.
+// eachNode calls do for all nodes concurrently.
 func eachNode(c *layout.Cluster, do func(n layout.Node) error) error {
 	results := make(chan error)
 	nodes := c.AllNodes()
@@ -117,16 +116,16 @@ func eachNode(c *layout.Cluster, do func(n layout.Node) error) error {
 	return all
 }
 
-// order has the hub do something and waits for its reply.
-func (c *Cluster) order(ctx context.Context, method string, argument, reply any) error {
-	folder, err := os.Open(c.made.Dir)
+// callHub makes an RPC to the hub process.
+func (c *Cluster) callHub(ctx context.Context, method string, argument, reply any) error {
+	folder, err := os.Open(c.state.Dir)
 	if err != nil {
 		return err
 	}
 	defer folder.Close()
 	client, err := rpc.Dial("unix", initd.ControlSocket(folder))
 	if err != nil {
-		return fmt.Errorf("the hub of cluster %s does not answer: %w; see %s/hub.log", c.made.Name, err, c.Logs())
+		return fmt.Errorf("connecting to the hub of cluster %s: %w; see %s/hub.log", c.state.Name, err, c.Logs())
 	}
 	defer client.Close()
 	select {
@@ -139,6 +138,6 @@ func (c *Cluster) order(ctx context.Context, method string, argument, reply any)
 
 func (c *Cluster) nodes(ctx context.Context) (map[string]initd.NodeState, error) {
 	var nodes map[string]initd.NodeState
-	err := c.order(ctx, "Nodes", initd.None{}, &nodes)
+	err := c.callHub(ctx, "Nodes", initd.None{}, &nodes)
 	return nodes, err
 }

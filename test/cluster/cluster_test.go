@@ -25,11 +25,11 @@ import (
 
 const (
 	natsImage = "docker.io/library/nats:2.15.3"
-	// grace is how long a node may be silent in these tests.
+	// grace is the node monitor grace period.
 	grace = 6 * time.Second
 )
 
-// tool is the path of the command, built once.
+// tool is the path of the holdfast-cluster binary.
 var tool string
 
 func TestMain(m *testing.M) {
@@ -51,24 +51,23 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// staysAgainst has another cluster of that name refused.
-func staysAgainst(t *testing.T, name string) {
+func expectNameInUse(t *testing.T, name string) {
 	t.Helper()
 	if out, err := exec.Command(tool, "up", "--name", name).CombinedOutput(); err == nil || !strings.Contains(string(out), "--replace") {
-		t.Fatalf("another one takes its place: %v, %s", err, out)
+		t.Fatalf("up did not refuse to replace a running cluster: %v, %s", err, out)
 	}
 }
 
-// TestTwoClusters brings up two clusters of three nodes and one, uses both, and takes them down one by one.
+// TestTwoClusters checks that two clusters work independently and that removing them restores the host.
 func TestTwoClusters(t *testing.T) {
 	tier.FullOnly(t)
 	before := capture(t)
 	archive := natsArchive(t)
 	big := up(t, cluster.Config{Name: "test-a", NodeMonitorGrace: grace, Images: []string{archive}})
-	// Brought up by the command, so that it lives on without the one that made it.
+	// Use the CLI, to check that a cluster outlives the process that started it.
 	t.Cleanup(func() { down(t, "test-b") })
 	run(t, "up", "--name", "test-b", "--nodes", "1")
-	staysAgainst(t, "test-b")
+	expectNameInUse(t, "test-b")
 	small, err := cluster.Open("test-b")
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +89,7 @@ func TestTwoClusters(t *testing.T) {
 	})
 	t.Run("kubectl logs and exec reach the node", func(t *testing.T) {
 		if logs := kubectl(t, big, "", "logs", "daemonset/nats"); !strings.Contains(logs, "Server is ready") {
-			t.Errorf("logs do not say that the server is ready:\n%s", logs)
+			t.Errorf("the logs lack the ready message:\n%s", logs)
 		}
 		if out := kubectl(t, big, "", "exec", "daemonset/nats", "--", "/nats-server", "--version"); !strings.Contains(out, "2.15.3") {
 			t.Errorf("exec printed %q", out)
@@ -104,12 +103,12 @@ func TestTwoClusters(t *testing.T) {
 			})
 		}
 	})
-	t.Run("the third node saw nothing of it", func(t *testing.T) {
+	t.Run("the third node is unaffected", func(t *testing.T) {
 		if status, err := statusOf(t, big, "node-0"); err != nil || status.Ready != "True" {
 			t.Errorf("node-0 is %+v (%v): want it ready", status, err)
 		}
 	})
-	t.Run("one goes and the other stays", func(t *testing.T) {
+	t.Run("removing one cluster keeps the other", func(t *testing.T) {
 		down(t, "test-a")
 		if _, err := cluster.Open("test-a"); err == nil {
 			t.Error("the cluster can be opened after down")
@@ -122,13 +121,13 @@ func TestTwoClusters(t *testing.T) {
 	})
 }
 
-// A step is something done to a node, and what Kubernetes then shows.
+// step is a node operation and the expected state afterwards.
 type step struct {
 	name    string
 	do      func(*cluster.Cluster, context.Context, string) error
 	running bool
 	ready   string
-	// restarts is how often the container on the node has been started again by then.
+	// restarts is the cumulative restart count of the node's container.
 	restarts string
 }
 
@@ -176,11 +175,11 @@ func TestErrors(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no such cluster":           {[]string{"status", "--name", "test-none"}, "bring it up with holdfast-cluster up"},
+		"no such cluster":           {[]string{"status", "--name", "test-none"}, "start it with make up or holdfast-cluster up"},
 		"name":                      {[]string{"up", "--name", "No"}, "lower-case letters"},
 		"nodes":                     {[]string{"up", "--name", "test-none", "--nodes", "51"}, "1 to 50"},
 		"grace":                     {[]string{"up", "--name", "test-none", "--node-monitor-grace", "1s"}, "4s or more"},
-		"down of what is not there": {[]string{"down", "--name", "test-none"}, ""},
+		"down of a missing cluster": {[]string{"down", "--name", "test-none"}, ""},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -205,7 +204,7 @@ func up(t *testing.T, config cluster.Config) *cluster.Cluster {
 
 func down(t *testing.T, name string) {
 	t.Helper()
-	// Not the test's context: that has ended when the clean-up runs.
+	// The test's context is already canceled during cleanup.
 	if err := cluster.Down(context.Background(), name); err != nil {
 		t.Error(err)
 	}
@@ -240,8 +239,7 @@ func statusOf(t *testing.T, c *cluster.Cluster, node string) (cluster.NodeStatus
 	return cluster.NodeStatus{}, fmt.Errorf("%s is not in %v: %w", node, all, err)
 }
 
-// serverName connects to the Service by its name in DNS and reads which server greets. A Service takes a
-// moment to know its pods.
+// serverName connects to the Service by DNS name and returns the server's ID. It polls until the Service has endpoints.
 func serverName(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
 	var info struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/pki"
 )
 
-// writeCredentials makes everyone's certificate and the kubeconfigs.
+// writeCredentials writes the certificates and kubeconfigs of all components.
 func writeCredentials(c *layout.Cluster) error {
 	authority, err := pki.NewAuthority("holdfast-" + c.Name)
 	if err != nil {

@@ -14,25 +14,25 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
-// Dial connects, from the host, to an address of the cluster's network: that of a pod, a Service or a node,
-// or a Service's full name, as in "nats.default.svc.cluster.local:4222". Networks are those of net.Dial.
+// Dial connects from the host to a Pod, Service or node in the cluster. The address is an IP or a fully qualified
+// Service name, such as "nats.default.svc.cluster.local:4222".
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
 	if net.ParseIP(host) == nil {
-		found, err := resolver(c.made.HubPID, layout.HubIP).LookupHost(ctx, host)
+		found, err := resolver(c.state.HubPID, layout.HubIP).LookupHost(ctx, host)
 		if err != nil {
 			return nil, err
 		}
 		host = found[0]
 	}
-	return dialIn(ctx, c.made.HubPID, network, net.JoinHostPort(host, port))
+	return dialIn(ctx, c.state.HubPID, network, net.JoinHostPort(host, port))
 }
 
-// dialIn connects from the network of the process. The address must be numeric: names are looked up by other
-// threads. A socket stays in the network in which it was made.
+// dialIn connects from the network namespace of a process. The address must be numeric, because name resolution runs on
+// other threads. A socket stays in the namespace in which it was created.
 func dialIn(ctx context.Context, pid int, network, address string) (net.Conn, error) {
 	type result struct {
 		conn net.Conn
@@ -40,7 +40,7 @@ func dialIn(ctx context.Context, pid int, network, address string) (net.Conn, er
 	}
 	results := make(chan result, 1)
 	go func() {
-		// Never unlocked: the thread is in the wrong network now, and ends with the goroutine.
+		// The thread stays locked, so it exits with the goroutine and is not reused in the wrong namespace.
 		runtime.LockOSThread()
 		conn, err := dialHere(ctx, pid, network, address)
 		results <- result{conn, err}

@@ -1,11 +1,10 @@
-// Package cluster brings up a real Kubernetes with several nodes on one Linux machine, without a container
-// engine and without a registry: etcd, the control plane, and for each node a containerd, a kubelet and a
-// kube-proxy in namespaces of its own. The host's links, routes, firewall and sysctls stay as they are.
+// Package cluster runs a multi-node Kubernetes cluster on one Linux host, without a container engine or registry. Each
+// node has its own namespaces, containerd, kubelet and kube-proxy. The host's links, routes, firewall and sysctls are
+// not modified.
 //
-// A cluster is known by its name; several live side by side. It outlives the program that brought it up.
-// Its processes hang below one process, the hub (see internal/initd), so that Down, and an Up after a run
-// that was killed, need nothing but the name.
+// Clusters are identified by name and outlive the program that starts them. All processes of a cluster descend from one
+// process, the hub (see internal/initd), so Down needs only the name, even after a crash.
 //
-// A program that imports this package is itself what the hub and the nodes run: it is started again under
-// another name, and then does not reach its own main function.
+// The hub and the nodes re-execute the importing program with a different argv[0]. This package's init function detects
+// that and never returns to main.
 package cluster

@@ -18,8 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/preflight"
 )
 
-// Down ends a cluster and leaves nothing of it, whatever state it is in and however it came into it. A
-// cluster that is not there is no error.
+// Down removes a cluster in any state, including its data. It returns nil if the cluster does not exist.
 func Down(ctx context.Context, name string) error {
 	c, err := layout.New(name, 1)
 	if err != nil {
@@ -28,7 +27,7 @@ func Down(ctx context.Context, name string) error {
 	if err := preflight.CheckRoot(); err != nil {
 		return err
 	}
-	unlock, err := lockFolder(c.Dir, false)
+	unlock, err := lockDir(c.Dir, false)
 	if err != nil {
 		return err
 	}
@@ -36,11 +35,11 @@ func Down(ctx context.Context, name string) error {
 	if err := clean(ctx, c); err != nil {
 		return err
 	}
-	return removeFolder(c)
+	return removeDir(c)
 }
 
-// clean removes what there is of a cluster, but for its folder, which is left empty. It goes by the cgroup's
-// name, and by the record of the hub if it can be read: the one is enough where the other is missing.
+// clean removes a cluster's processes, cgroups and files, leaving an empty directory. It finds the processes by cgroup
+// and by the recorded hub PID; either is sufficient.
 func clean(ctx context.Context, c *layout.Cluster) error {
 	if err := killAll(ctx, c); err != nil {
 		return err
@@ -49,9 +48,9 @@ func clean(ctx context.Context, c *layout.Cluster) error {
 		return fmt.Errorf("removing the cgroups of cluster %s: %w", c.Name, err)
 	}
 	var opened []string
-	if content, err := os.ReadFile(c.Path(openedFile)); err == nil && json.Unmarshal(content, &opened) == nil {
+	if content, err := os.ReadFile(c.Path(controllersFile)); err == nil && json.Unmarshal(content, &opened) == nil {
 		if err := cgroups.Close(opened); err != nil {
-			return fmt.Errorf("turning cgroup controllers off again: %w", err)
+			return fmt.Errorf("disabling cgroup controllers: %w", err)
 		}
 	}
 	entries, err := os.ReadDir(c.Dir)
@@ -62,23 +61,23 @@ func clean(ctx context.Context, c *layout.Cluster) error {
 		err = errors.Join(err, os.RemoveAll(c.Path(entry.Name())))
 	}
 	if err != nil {
-		return fmt.Errorf("removing what cluster %s had on the disk: %w", c.Name, err)
+		return fmt.Errorf("removing the files of cluster %s: %w", c.Name, err)
 	}
 	return nil
 }
 
-func removeFolder(c *layout.Cluster) error {
+func removeDir(c *layout.Cluster) error {
 	if err := os.Remove(c.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if os.Getenv(layout.StateVariable) != "" {
-		return nil // the folder above is the user's
+		return nil // the parent directory belongs to the user
 	}
 	clusters := filepath.Dir(c.Dir)
 	for _, dir := range []string{clusters, filepath.Dir(clusters)} {
 		err := syscall.Rmdir(dir)
 		if errors.Is(err, syscall.ENOTEMPTY) || errors.Is(err, syscall.ENOENT) {
-			return nil // another cluster is in it, or was and took it along
+			return nil // in use by another cluster, or already removed
 		}
 		if err != nil {
 			return err
@@ -87,8 +86,8 @@ func removeFolder(c *layout.Cluster) error {
 	return nil
 }
 
-// openedFile lists the cgroup controllers that the cluster had to turn on.
-const openedFile = "cgroup-controllers.json"
+// controllersFile lists the cgroup controllers that Up enabled.
+const controllersFile = "cgroup-controllers.json"
 
 func killAll(ctx context.Context, c *layout.Cluster) error {
 	deadline := time.Now().Add(30 * time.Second)
@@ -98,7 +97,7 @@ func killAll(ctx context.Context, c *layout.Cluster) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%d processes of cluster %s do not end, though they were killed: they may wait for a disk; try again", left, c.Name)
+			return fmt.Errorf("%d processes of cluster %s survived SIGKILL and may be blocked on I/O; try again", left, c.Name)
 		}
 		select {
 		case <-ctx.Done():
@@ -108,14 +107,14 @@ func killAll(ctx context.Context, c *layout.Cluster) error {
 	}
 }
 
-// killOnce kills what there is and tells how much that was. The hub's death takes all others along, but they
-// are looked for too, should the hub have been killed by someone halfway.
+// killOnce kills the cluster's processes and returns their number. Killing the hub normally suffices; the cgroup scan
+// covers a hub that is already partly gone.
 func killOnce(c *layout.Cluster) (int, error) {
 	left := 0
 	if record, err := layout.Load(c.Dir); err == nil && sameProcess(record.HubPID, record.HubStart) {
 		left++
 		if err := kill(record.HubPID, record.HubStart); err != nil && !errors.Is(err, os.ErrProcessDone) {
-			return left, fmt.Errorf("ending the hub: %w", err)
+			return left, fmt.Errorf("killing the hub: %w", err)
 		}
 	}
 	pids, err := cgroups.Processes(c.Cgroup())
@@ -125,29 +124,29 @@ func killOnce(c *layout.Cluster) (int, error) {
 	for _, pid := range pids {
 		start, err := startOf(pid)
 		if err != nil {
-			continue // ended
+			continue // already exited
 		}
 		left++
 		if err := kill(pid, start); err != nil && !errors.Is(err, os.ErrProcessDone) {
-			return left, fmt.Errorf("ending process %d: %w", pid, err)
+			return left, fmt.Errorf("killing process %d: %w", pid, err)
 		}
 	}
 	return left, nil
 }
 
-// lockFolder keeps other runs of the tool away from the cluster while one is at work. The lock ends with the
-// process that holds it. A folder that is not there is made if make is set, and otherwise needs no lock.
-func lockFolder(dir string, create bool) (func(), error) {
+// lockDir excludes concurrent Up and Down calls for a cluster. The kernel releases the lock if the process exits. A
+// missing directory is created if create is set, and otherwise needs no lock.
+func lockDir(dir string, create bool) (func(), error) {
 	for {
 		if create {
 			if err := os.MkdirAll(dir, 0o755); err != nil {
-				return nil, fmt.Errorf("making the cluster's folder: %w; HOLDFAST_STATE names another place", err)
+				return nil, fmt.Errorf("creating the cluster directory: %w; set HOLDFAST_STATE to use another location", err)
 			}
 		}
 		f, err := os.Open(dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			if create {
-				continue // removed meanwhile by another run
+				continue // removed concurrently
 			}
 			return func() {}, nil
 		}
@@ -155,12 +154,12 @@ func lockFolder(dir string, create bool) (func(), error) {
 			return nil, err
 		}
 		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-			return nil, errors.Join(fmt.Errorf("another run of the tool is at work on the cluster in %s: wait for it or end it", dir), f.Close())
+			return nil, errors.Join(fmt.Errorf("another process is starting or removing the cluster in %s: wait for it to finish", dir), f.Close())
 		}
 		if sameFile(f, dir) {
 			return func() { _ = f.Close() }, nil
 		}
-		_ = f.Close() // it was removed, and perhaps made anew, before the lock was had
+		_ = f.Close() // removed or recreated before the lock was acquired
 	}
 }
 

@@ -22,20 +22,20 @@ import (
 )
 
 var (
-	killAfter  = flag.String("kill-after", "", `phases of up after which the tool is killed, separated by commas, or "all"`)
-	killRandom = flag.Int("kill-random", 0, "how many times the tool is killed at a random moment of up")
-	killSeed   = flag.Uint64("kill-seed", uint64(time.Now().UnixNano()), "what the random moments follow from")
+	killAfter  = flag.String("kill-after", "", `comma-separated phases after which to kill up, or "all"`)
+	killRandom = flag.Int("kill-random", 0, "number of times to kill up at a random moment")
+	killSeed   = flag.Uint64("kill-seed", uint64(time.Now().UnixNano()), "seed for -kill-random")
 )
 
 const (
 	killed = "test-killed"
-	// marker is an environment variable by which processes below the tool are known, whoever their parent is now.
+	// marker is an environment variable that identifies the command's descendants, even if orphaned.
 	marker = "HOLDFAST_TEST_MARKER=" + killed
-	// longestUp bounds the random moments: those after the end of up kill nothing, and are seen to.
+	// longestUp bounds the random kill times. If up finishes first, it must have succeeded.
 	longestUp = 16 * time.Second
 )
 
-// TestKilledTwice kills up with everything running, then the up after it, and takes down the wreck.
+// TestKilledTwice kills two consecutive runs of up and checks that down still cleans up.
 func TestKilledTwice(t *testing.T) {
 	tier.FullOnly(t)
 	before := capture(t)
@@ -45,9 +45,8 @@ func TestKilledTwice(t *testing.T) {
 	noneLeft(t, before)
 }
 
-// TestKilled kills up after each of the phases named on the command line, and at so many random moments, and
-// each time compares the host before with the host after another up and a down. It takes half a minute for
-// each, so without flags it does nothing.
+// TestKilled kills up as selected by -kill-after and -kill-random, runs up and down again, and checks that the host is
+// unchanged. Each case takes about 30 seconds, so none runs by default.
 func TestKilled(t *testing.T) {
 	tier.FullOnly(t)
 	phases := strings.FieldsFunc(*killAfter, func(r rune) bool { return r == ',' })
@@ -65,7 +64,7 @@ func TestKilled(t *testing.T) {
 			noneLeft(t, before)
 		})
 	}
-	t.Logf("random moments follow from -kill-seed=%d", *killSeed)
+	t.Logf("reproduce with -kill-seed=%d", *killSeed)
 	for i := range *killRandom {
 		moment := randomMoment(i)
 		t.Run(fmt.Sprintf("%d at %s", i, moment), func(t *testing.T) {
@@ -77,14 +76,13 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// randomMoment follows from the seed, so that a failure can be had again.
 func randomMoment(i int) time.Duration {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, *killSeed, i)
 	return time.Duration(hash.Sum64() % uint64(longestUp))
 }
 
-// killUp runs the tool until it kills itself, or kills it at the moment.
+// killUp runs up and kills it after the given time. With zero, up must kill itself.
 func killUp(t *testing.T, moment time.Duration, environment string) {
 	t.Helper()
 	t.Cleanup(func() { down(t, killed) })
@@ -106,7 +104,7 @@ func killUp(t *testing.T, moment time.Duration, environment string) {
 		t.Fatalf("up did not kill itself: %s", cmd.ProcessState)
 	}
 	if moment > 0 && status.Signal() != syscall.SIGKILL && !cmd.ProcessState.Success() {
-		t.Fatalf("up failed by itself: %s", cmd.ProcessState)
+		t.Fatalf("up failed before it was killed: %s", cmd.ProcessState)
 	}
 }
 
@@ -127,16 +125,15 @@ func noneLeft(t *testing.T, before hoststate.State) {
 	}
 }
 
-// leftBehind compares the host with what it was, for what these clusters can have to do with: another
-// program's processes and another cluster are left out. A compiler that a killed tool had started ends by
-// itself, and is waited for.
+// leftBehind returns the host changes attributable to the named clusters. It waits up to 30 seconds, because a compiler
+// started by a killed up may still be running.
 func leftBehind(t *testing.T, before hoststate.State, names ...string) []string {
 	t.Helper()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
 	end := time.After(30 * time.Second)
 	for {
-		lines := slices.DeleteFunc(hoststate.Diff(before, capture(t)), func(line string) bool { return !concerns(line, names) })
+		lines := slices.DeleteFunc(hoststate.Diff(before, capture(t)), func(line string) bool { return !belongsTo(line, names) })
 		if len(lines) == 0 {
 			return nil
 		}
@@ -148,10 +145,10 @@ func leftBehind(t *testing.T, before hoststate.State, names ...string) []string 
 	}
 }
 
-func concerns(line string, names []string) bool {
+func belongsTo(line string, names []string) bool {
 	fields := strings.Fields(line)
 	if fields[1] == "file" && strings.HasPrefix(fields[2], "/var/lib/holdfast") {
-		// The folder of folders is left behind if there is nothing in it.
+		// The shared parent directory counts as a leak only if it is empty.
 		clusters, _ := os.ReadDir("/var/lib/holdfast/clusters")
 		return fields[0] == "+" && len(clusters) == 0 || slices.Contains(names, filepath.Base(fields[2]))
 	}

@@ -11,54 +11,51 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/provisioner"
 )
 
-// Direction is what of a node's traffic is cut, as the node sees it.
+// Direction selects the traffic to drop, from the node's point of view.
 type Direction = initd.Direction
 
-// The ways to cut a node off: nothing reaches it, nothing comes from it, or both.
+// Directions of a network partition: inbound, outbound or both.
 const (
 	CutIn   = initd.CutIn
 	CutOut  = initd.CutOut
 	CutBoth = initd.CutBoth
 )
 
-// StopNode shuts a node down as systemd would: the kubelet ends, every container is asked to end and has up to
-// 30 s, then the rest is ended. It returns when nothing of the node runs. Its disk stays.
+// StopNode shuts a node down cleanly and waits for it. Containers get SIGTERM and 30 seconds. The disk is kept.
 func (c *Cluster) StopNode(ctx context.Context, node string) error {
-	return c.order(ctx, "Stop", node, &initd.None{})
+	return c.callHub(ctx, "Stop", node, &initd.None{})
 }
 
-// KillNode ends everything in a node at once, pods included, as a power loss does: no connection is closed. What a
-// program had written is on its disk all the same, since the host's kernel lives on. It returns when nothing of the
-// node runs.
+// KillNode simulates a power loss: all processes die and no connection is closed. Unlike in a real power loss, unsynced
+// writes survive in the host's page cache. It returns once the processes have exited.
 func (c *Cluster) KillNode(ctx context.Context, node string) error {
-	return c.order(ctx, "Kill", node, &initd.None{})
+	return c.callHub(ctx, "Kill", node, &initd.None{})
 }
 
-// StartNode starts a node that was stopped or killed, with the disk that it had. It returns when the node's
-// processes are being started, not when the node is ready.
+// StartNode boots a stopped or killed node with its existing disk. It does not wait for the node to be Ready.
 func (c *Cluster) StartNode(ctx context.Context, node string) error {
-	return c.order(ctx, "Boot", node, &initd.None{})
+	return c.callHub(ctx, "Boot", node, &initd.None{})
 }
 
-// CutNode drops the node's traffic with everything outside it; an earlier cut of the node is replaced. What
-// runs in the node goes on. Starting the node again undoes it.
+// CutNode drops a node's traffic while its processes keep running. It replaces any earlier cut, and lasts until
+// JoinNode or a reboot.
 func (c *Cluster) CutNode(ctx context.Context, node string, direction Direction) error {
-	return c.order(ctx, "Cut", initd.CutOrder{Node: node, Direction: direction}, &initd.None{})
+	return c.callHub(ctx, "Cut", initd.CutRequest{Node: node, Direction: direction}, &initd.None{})
 }
 
 // JoinNode undoes CutNode.
 func (c *Cluster) JoinNode(ctx context.Context, node string) error {
-	return c.order(ctx, "Join", node, &initd.None{})
+	return c.callHub(ctx, "Join", node, &initd.None{})
 }
 
-// SwapVolume puts an empty folder into the place of a node's volume, as somebody does who changes a disk; done again, it puts back
-// what was there first. Whatever uses the volume keeps what it has open, so stop the node before.
+// SwapVolume replaces a volume with an empty directory, simulating a disk replacement. A second call restores the
+// original. Stop the node first, because open files are unaffected.
 func (c *Cluster) SwapVolume(node, volume string) error {
-	n, err := c.made.Node(node)
+	n, err := c.state.Node(node)
 	if err != nil {
 		return err
 	}
-	place := n.Dir("var-lib", provisioner.Folder, volume)
+	place := n.Dir("var-lib", provisioner.VolumesDir, volume)
 	aside := place + ".aside"
 	about, err := os.Stat(place)
 	if err != nil {

@@ -19,13 +19,12 @@ import (
 const (
 	dnsUser = "system:coredns"
 	dnsName = "kube-dns"
-	// storageClass is the default class of volumes; the provisioner makes it.
+	// storageClass is the default StorageClass, which the provisioner creates.
 	storageClass = "local"
 )
 
-// firstObjects are what a cluster has beside what Kubernetes makes itself. The nodes are among them since
-// their ranges of pods are ours to give.
-func firstObjects(c *layout.Cluster) []runtime.Object {
+// bootstrapObjects returns the DNS resources, and the Nodes with their preassigned Pod CIDRs.
+func bootstrapObjects(c *layout.Cluster) []runtime.Object {
 	objects := []runtime.Object{
 		&rbacv1.ClusterRole{
 			ObjectMeta: metav1.ObjectMeta{Name: dnsUser},
@@ -64,10 +63,10 @@ func firstObjects(c *layout.Cluster) []runtime.Object {
 	return objects
 }
 
-// createAll creates them, waiting for the namespaces that the API server makes after it is ready.
+// createAll retries, because the API server creates the system namespaces only after it becomes ready.
 func (u *upRun) createAll(ctx context.Context, objects []runtime.Object) error {
 	for _, object := range objects {
-		err := poll(ctx, "an object of the cluster's own to be created", func(ctx context.Context) error {
+		err := poll(ctx, "a bootstrap object to be created", func(ctx context.Context) error {
 			err := u.create(ctx, object)
 			if apierrors.IsAlreadyExists(err) {
 				return nil
@@ -96,7 +95,7 @@ func (u *upRun) create(ctx context.Context, object runtime.Object) error {
 	case *corev1.Node:
 		_, err = u.client.CoreV1().Nodes().Create(ctx, o, options)
 	default:
-		err = fmt.Errorf("no way to create a %T", object)
+		err = fmt.Errorf("unsupported object type %T", object)
 	}
 	return err
 }

@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// DieAfter is the environment variable that names a phase of Up after which the program kills itself, as a
-// user's kill -9 or a lack of memory would: that is how the clean-up is tested.
+// DieAfter is the environment variable that makes Up kill its own process after the named phase, to test cleanup.
 const DieAfter = "HOLDFAST_DIE_AFTER"
 
 type phase struct {
@@ -20,7 +19,7 @@ type phase struct {
 	run  func(context.Context) error
 }
 
-// Phases are the names of Up's phases, in order.
+// Phases returns the names of Up's phases, in order.
 func Phases() []string {
 	var names []string
 	for _, p := range (&upRun{}).phases() {
@@ -30,9 +29,9 @@ func Phases() []string {
 }
 
 func runPhases(ctx context.Context, phases []phase, progress io.Writer) error {
-	begun := time.Now()
+	started := time.Now()
 	for _, p := range phases {
-		fmt.Fprintf(progress, "%5.1fs  %s\n", time.Since(begun).Seconds(), p.name)
+		fmt.Fprintf(progress, "%5.1fs  %s\n", time.Since(started).Seconds(), p.name)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -43,6 +42,6 @@ func runPhases(ctx context.Context, phases []phase, progress io.Writer) error {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 		}
 	}
-	fmt.Fprintf(progress, "%5.1fs  up\n", time.Since(begun).Seconds())
+	fmt.Fprintf(progress, "%5.1fs  up\n", time.Since(started).Seconds())
 	return nil
 }

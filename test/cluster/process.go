@@ -12,13 +12,13 @@ import (
 	"syscall"
 )
 
-// startOf tells when a process started, in ticks since the machine did: with its number, that names it for good.
+// startOf returns a process's start time in ticks since boot. Together with the PID, it identifies the process.
 func startOf(pid int) (uint64, error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
-	// The second field is the program's name and may hold anything, a parenthesis too.
+	// The command name in the second field may contain parentheses.
 	fields := bytes.Fields(content[bytes.LastIndexByte(content, ')')+1:])
 	if len(fields) < 20 {
 		return 0, fmt.Errorf("/proc/%d/stat is too short", pid)
@@ -37,8 +37,7 @@ func sameProcess(pid int, start uint64) bool {
 	return err == nil && now == start
 }
 
-// kill ends the process with that number and start. The descriptor holds on to the process between the look
-// and the signal.
+// kill kills the process if its start time matches. The pidfd prevents PID reuse between the check and the signal.
 func kill(pid int, start uint64) error {
 	p, err := os.FindProcess(pid)
 	if err != nil {
@@ -51,7 +50,7 @@ func kill(pid int, start uint64) error {
 	return p.Signal(syscall.SIGKILL)
 }
 
-// hostPID is the number that the host knows a child of the hub by, given the one that the hub knows.
+// hostPID translates the PID of a child of the hub from the hub's namespace to the host's.
 func hostPID(hub, inner int) (int, error) {
 	statuses, err := filepath.Glob("/proc/[0-9]*/status")
 	if err != nil {
@@ -60,15 +59,15 @@ func hostPID(hub, inner int) (int, error) {
 	for _, path := range statuses {
 		content, err := os.ReadFile(path)
 		if err != nil {
-			continue // ended meanwhile
+			continue // already exited
 		}
 		fields := statusFields(string(content))
-		numbers := strings.Fields(fields["NSpid"]) // the host's, the hub's, the node's own
+		numbers := strings.Fields(fields["NSpid"]) // PIDs in the host, hub and node namespaces
 		if fields["PPid"] == strconv.Itoa(hub) && len(numbers) > 2 && numbers[len(numbers)-2] == strconv.Itoa(inner) {
 			return strconv.Atoi(filepath.Base(filepath.Dir(path)))
 		}
 	}
-	return 0, fmt.Errorf("no process of the hub is its number %d", inner)
+	return 0, fmt.Errorf("the hub has no child with PID %d", inner)
 }
 
 func statusFields(content string) map[string]string {

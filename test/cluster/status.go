@@ -17,20 +17,20 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
-// NodeStatus is what is known of one node.
+// NodeStatus is a node's power, network and readiness state.
 type NodeStatus struct {
 	Name string
 	// Running is false while the node is off.
 	Running bool
-	// Cut is what of its traffic is cut, empty for nothing.
+	// Cut is the direction of dropped traffic, or empty if the node is connected.
 	Cut Direction
-	// PID is the node's first process on the host, 0 while it is off: nsenter -a -t PID looks around in it.
+	// PID is the host PID of the node's init process, or 0 if it is off. "nsenter -a -t PID" enters the node.
 	PID int
 	// Ready is the status of the Node's Ready condition: True, False or Unknown.
 	Ready string
 }
 
-// Status tells what the hub and the API server know of each node, in order.
+// Status returns the state of each node, in order.
 func (c *Cluster) Status(ctx context.Context) ([]NodeStatus, error) {
 	states, err := c.nodes(ctx)
 	if err != nil {
@@ -42,13 +42,13 @@ func (c *Cluster) Status(ctx context.Context) ([]NodeStatus, error) {
 	}
 	objects, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("asking the API server of cluster %s: %w", c.made.Name, err)
+		return nil, fmt.Errorf("listing the nodes of cluster %s: %w", c.state.Name, err)
 	}
 	var out []NodeStatus
-	for _, n := range c.made.AllNodes() {
+	for _, n := range c.state.AllNodes() {
 		status := NodeStatus{Name: n.Name, Running: states[n.Name].Running, Cut: states[n.Name].Cut, Ready: readyOf(objects.Items, n.Name)}
 		if status.Running {
-			if status.PID, err = hostPID(c.made.HubPID, states[n.Name].PID); err != nil {
+			if status.PID, err = hostPID(c.state.HubPID, states[n.Name].PID); err != nil {
 				return nil, err
 			}
 		}
@@ -76,13 +76,13 @@ func readyOf(nodes []corev1.Node, name string) string {
 	return string(corev1.ConditionUnknown)
 }
 
-// complete says what is still missing for pods to be made.
-func (c *Cluster) complete(ctx context.Context, client kubernetes.Interface) error {
+// checkReady returns an error until the cluster can run Pods.
+func (c *Cluster) checkReady(ctx context.Context, client kubernetes.Interface) error {
 	objects, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return err
 	}
-	for _, n := range c.made.AllNodes() {
+	for _, n := range c.state.AllNodes() {
 		if ready := readyOf(objects.Items, n.Name); ready != string(corev1.ConditionTrue) {
 			return fmt.Errorf("%s is not ready (see %s/kubelet.log)", n.Name, n.Name)
 		}
@@ -96,7 +96,7 @@ func (c *Cluster) complete(ctx context.Context, client kubernetes.Interface) err
 	return nil
 }
 
-// checkDNS asks the cluster's DNS for the API server from inside a node, through the DNS Service.
+// checkDNS resolves the kubernetes Service from inside a node, through the DNS Service.
 func (c *Cluster) checkDNS(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -104,7 +104,7 @@ func (c *Cluster) checkDNS(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	pid, err := hostPID(c.made.HubPID, states[node].PID)
+	pid, err := hostPID(c.state.HubPID, states[node].PID)
 	if err != nil {
 		return err
 	}
@@ -113,12 +113,12 @@ func (c *Cluster) checkDNS(ctx context.Context, node string) error {
 		return fmt.Errorf("%w (see coredns.log and %s/kube-proxy.log)", err, node)
 	}
 	if !slices.Contains(addresses, layout.FirstSvcIP) {
-		return errors.New("DNS gives the API server another address than " + layout.FirstSvcIP)
+		return errors.New("the kubernetes Service does not resolve to " + layout.FirstSvcIP)
 	}
 	return nil
 }
 
-// resolver asks the DNS server at the address, from the network of the process.
+// resolver returns a resolver that queries server from the process's network namespace.
 func resolver(pid int, server string) *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dialIn(ctx, pid, network, net.JoinHostPort(server, "53"))

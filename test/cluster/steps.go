@@ -29,10 +29,10 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// patience bounds each wait of Up. A warm machine needs a tenth of it.
-const patience = 5 * time.Minute
+// timeout bounds each wait in Up.
+const timeout = 5 * time.Minute
 
-func (u *upRun) clean(ctx context.Context) error { return clean(ctx, u.made) }
+func (u *upRun) clean(ctx context.Context) error { return clean(ctx, u.state) }
 
 func (u *upRun) tools(ctx context.Context) error {
 	box, err := toolbox.New(".", u.config.Progress)
@@ -42,10 +42,10 @@ func (u *upRun) tools(ctx context.Context) error {
 	if err := box.Check(ctx, preflight.Tools()...); err != nil {
 		return err
 	}
-	u.made.Version = box.KubernetesVersion()
-	u.made.Tools = map[string]string{}
+	u.state.Version = box.KubernetesVersion()
+	u.state.Tools = map[string]string{}
 	for _, tool := range preflight.Tools() {
-		if u.made.Tools[tool], err = box.Bin(ctx, tool); err != nil {
+		if u.state.Tools[tool], err = box.Bin(ctx, tool); err != nil {
 			return err
 		}
 	}
@@ -53,12 +53,12 @@ func (u *upRun) tools(ctx context.Context) error {
 	return err
 }
 
-// hub starts the process that everything else of the cluster is below.
+// hub starts the ancestor of all the cluster's processes.
 func (u *upRun) hub(ctx context.Context) error {
-	if err := u.makeFolders(); err != nil {
+	if err := u.createDirs(); err != nil {
 		return err
 	}
-	if err := u.makeCgroups(); err != nil {
+	if err := u.createCgroups(); err != nil {
 		return err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -66,7 +66,7 @@ func (u *upRun) hub(ctx context.Context) error {
 		return err
 	}
 	defer listener.Close()
-	u.made.APIPort = listener.Addr().(*net.TCPAddr).Port
+	u.state.APIPort = listener.Addr().(*net.TCPAddr).Port
 	socket, err := listener.(*net.TCPListener).File()
 	if err != nil {
 		return err
@@ -81,14 +81,14 @@ func (u *upRun) hub(ctx context.Context) error {
 	})
 }
 
-func (u *upRun) makeFolders() error {
-	dirs := []string{u.made.Path("pki"), u.c.Logs()}
-	for _, n := range u.made.AllNodes() {
+func (u *upRun) createDirs() error {
+	dirs := []string{u.state.Path("pki"), u.c.Logs()}
+	for _, n := range u.state.AllNodes() {
 		dirs = append(dirs, n.Dir("var-lib"), n.Dir("var-log"), n.Dir("etc"), filepath.Join(u.c.Logs(), n.Name))
 		if err := os.MkdirAll(n.Dir("tmp"), 0o777|os.ModeSticky); err != nil {
 			return err
 		}
-		if err := os.Chmod(n.Dir("tmp"), 0o777|os.ModeSticky); err != nil { // whatever the umask
+		if err := os.Chmod(n.Dir("tmp"), 0o777|os.ModeSticky); err != nil { // override the umask
 			return err
 		}
 	}
@@ -100,8 +100,8 @@ func (u *upRun) makeFolders() error {
 	return nil
 }
 
-func (u *upRun) makeCgroups() error {
-	opened, err := cgroups.Make(hubCgroup(u.made))
+func (u *upRun) createCgroups() error {
+	opened, err := cgroups.Create(hubCgroup(u.state))
 	if err != nil {
 		return err
 	}
@@ -109,11 +109,11 @@ func (u *upRun) makeCgroups() error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(u.made.Path(openedFile), content, 0o600); err != nil {
+	if err := os.WriteFile(u.state.Path(controllersFile), content, 0o600); err != nil {
 		return err
 	}
-	for _, n := range u.made.AllNodes() {
-		if _, err := cgroups.Make(n.Cgroup()); err != nil {
+	for _, n := range u.state.AllNodes() {
+		if _, err := cgroups.Create(n.Cgroup()); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (u *upRun) makeCgroups() error {
 
 func hubCgroup(c *layout.Cluster) string { return c.Cgroup() + "/hub" }
 
-// startHub starts it and lets it go on only once it can be found by its cgroup and by the record.
+// startHub starts the hub, which stays paused until it is in its cgroup and its PID is saved.
 func (u *upRun) startHub(socket *os.File) error {
 	output, err := os.OpenFile(filepath.Join(u.c.Logs(), "hub.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -135,7 +135,7 @@ func (u *upRun) startHub(socket *os.File) error {
 	}
 	defer write.Close()
 	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{initd.HubName, u.made.Dir}, Dir: "/", Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
+		Path: "/proc/self/exe", Args: []string{initd.HubName, u.state.Dir}, Dir: "/", Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
 		Stdout: output, Stderr: output, ExtraFiles: []*os.File{socket, read},
 		SysProcAttr: &syscall.SysProcAttr{
 			Setsid:     true,
@@ -145,33 +145,33 @@ func (u *upRun) startHub(socket *os.File) error {
 	err = cmd.Start()
 	_ = read.Close()
 	if err != nil {
-		return fmt.Errorf("starting the hub in namespaces of its own: %w", err)
+		return fmt.Errorf("starting the hub in new namespaces: %w", err)
 	}
 	go func() {
-		err := cmd.Wait() // whoever waits for something of the hub need not wait any more
-		u.hubEnded(fmt.Errorf("the hub has ended (%w): %s", err, lastLine(output.Name())))
+		err := cmd.Wait()
+		u.hubExited(fmt.Errorf("the hub exited (%w): %s", err, lastLine(output.Name())))
 	}()
-	if err := cgroups.Enter(hubCgroup(u.made), cmd.Process.Pid); err != nil {
+	if err := cgroups.Enter(hubCgroup(u.state), cmd.Process.Pid); err != nil {
 		return err
 	}
-	if u.made.HubStart, err = startOf(cmd.Process.Pid); err != nil {
-		return fmt.Errorf("the hub has ended already: %w", err)
+	if u.state.HubStart, err = startOf(cmd.Process.Pid); err != nil {
+		return fmt.Errorf("the hub exited during startup: %w", err)
 	}
-	u.made.HubPID = cmd.Process.Pid
-	if err := u.made.Save(); err != nil {
+	u.state.HubPID = cmd.Process.Pid
+	if err := u.state.Save(); err != nil {
 		return err
 	}
 	_, err = write.Write([]byte{1})
 	return err
 }
 
-// credentials also starts the machines: their containerd and the loading of images need no API server.
+// credentials also boots the nodes, because loading images does not need the API server.
 func (u *upRun) credentials(ctx context.Context) error {
-	if err := writeCredentials(u.made); err != nil {
+	if err := writeCredentials(u.state); err != nil {
 		return err
 	}
-	for _, n := range u.made.AllNodes() {
-		files, err := components.NodeFiles(u.made, n)
+	for _, n := range u.state.AllNodes() {
+		files, err := components.NodeFiles(u.state, n)
 		if err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func (u *upRun) credentials(ctx context.Context) error {
 		}
 	}
 	go func() {
-		u.machines <- eachNode(u.made, func(n layout.Node) error {
+		u.nodesBooted <- eachNode(u.state, func(n layout.Node) error {
 			if err := u.c.StartNode(ctx, n.Name); err != nil {
 				return err
 			}
@@ -191,7 +191,7 @@ func (u *upRun) credentials(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				if err := u.c.order(ctx, "Import", initd.ImportOrder{Node: n.Name, Archive: archive}, &initd.None{}); err != nil {
+				if err := u.c.callHub(ctx, "Import", initd.ImportRequest{Node: n.Name, Archive: archive}, &initd.None{}); err != nil {
 					return err
 				}
 			}
@@ -202,7 +202,7 @@ func (u *upRun) credentials(ctx context.Context) error {
 }
 
 func (u *upRun) etcd(ctx context.Context) error {
-	if err := u.start(ctx, components.Etcd(u.made)); err != nil {
+	if err := u.start(ctx, components.Etcd(u.state)); err != nil {
 		return err
 	}
 	inHub := http.Client{Transport: &http.Transport{DialContext: u.c.Dial, DisableKeepAlives: true}}
@@ -224,7 +224,7 @@ func (u *upRun) etcd(ctx context.Context) error {
 }
 
 func (u *upRun) apiserver(ctx context.Context) error {
-	if err := u.start(ctx, components.APIServer(u.made)); err != nil {
+	if err := u.start(ctx, components.APIServer(u.state)); err != nil {
 		return err
 	}
 	config, err := u.c.RESTConfig()
@@ -239,8 +239,7 @@ func (u *upRun) apiserver(ctx context.Context) error {
 	})
 }
 
-// RESTConfig is a client's configuration that reaches the cluster from the host, with every right and no
-// limit on its requests.
+// RESTConfig returns an administrator client configuration for use on the host, without rate limiting.
 func (c *Cluster) RESTConfig() (*rest.Config, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
 	if err != nil {
@@ -252,31 +251,31 @@ func (c *Cluster) RESTConfig() (*rest.Config, error) {
 
 func (u *upRun) controlPlane(ctx context.Context) error {
 	return u.start(ctx,
-		components.ControllerManager(u.made), components.Scheduler(u.made),
-		components.HubProxy(u.made), components.Provisioner(u.made, initd.ProvisionerName))
+		components.ControllerManager(u.state), components.Scheduler(u.state),
+		components.HubProxy(u.state), components.Provisioner(u.state, initd.ProvisionerName))
 }
 
 func (u *upRun) dns(ctx context.Context) error {
-	if err := writeFile(u.made.Path("Corefile"), []byte(components.Corefile(u.made))); err != nil {
+	if err := writeFile(u.state.Path("Corefile"), []byte(components.Corefile(u.state))); err != nil {
 		return err
 	}
-	if err := u.createAll(ctx, firstObjects(u.made)); err != nil {
+	if err := u.createAll(ctx, bootstrapObjects(u.state)); err != nil {
 		return err
 	}
-	return u.start(ctx, components.CoreDNS(u.made))
+	return u.start(ctx, components.CoreDNS(u.state))
 }
 
 func (u *upRun) nodes(ctx context.Context) error {
 	select {
-	case err := <-u.machines:
+	case err := <-u.nodesBooted:
 		if err != nil {
 			return err
 		}
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	for _, n := range u.made.AllNodes() {
-		content, err := os.ReadFile(u.made.KubeconfigOf(n.Name))
+	for _, n := range u.state.AllNodes() {
+		content, err := os.ReadFile(u.state.KubeconfigOf(n.Name))
 		if err != nil {
 			return err
 		}
@@ -288,26 +287,26 @@ func (u *upRun) nodes(ctx context.Context) error {
 }
 
 func (u *upRun) ready(ctx context.Context) error {
-	if err := poll(ctx, "nodes and service accounts", func(ctx context.Context) error { return u.c.complete(ctx, u.client) }); err != nil {
+	if err := poll(ctx, "nodes and service accounts", func(ctx context.Context) error { return u.c.checkReady(ctx, u.client) }); err != nil {
 		return err
 	}
-	return eachNode(u.made, func(n layout.Node) error {
+	return eachNode(u.state, func(n layout.Node) error {
 		return poll(ctx, "DNS to answer on "+n.Name, func(ctx context.Context) error { return u.c.checkDNS(ctx, n.Name) })
 	})
 }
 
 func (u *upRun) start(ctx context.Context, processes ...components.Process) error {
 	for _, p := range processes {
-		if err := u.c.order(ctx, "Run", p, &initd.None{}); err != nil {
+		if err := u.c.callHub(ctx, "Run", p, &initd.None{}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// poll tries until it works; the error of the last try says what was still missing.
+// poll retries until try succeeds. On timeout it returns the last error.
 func poll(ctx context.Context, what string, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		err := try(ctx)
@@ -335,7 +334,7 @@ func writeFile(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	// Renamed into place: the kubelet starts as soon as its kubeconfig is there.
+	// Write atomically, because the kubelet starts as soon as its kubeconfig exists.
 	if err := os.WriteFile(path+".part", content, 0o600); err != nil {
 		return err
 	}

@@ -18,25 +18,23 @@ import (
 // upRun is one run of Up.
 type upRun struct {
 	config Config
-	made   *layout.Cluster
-	// c is the same, for what a user may do with it.
-	c *Cluster
-	// pause is the archive of the sandboxes' image.
+	state  *layout.Cluster
+	c      *Cluster
+	// pause is the path of the sandbox image archive.
 	pause  string
 	client kubernetes.Interface
-	// hubEnded ends the run.
-	hubEnded context.CancelCauseFunc
-	// machines is done when every node has its containerd and its images.
-	machines chan error
+	// hubExited cancels the run.
+	hubExited context.CancelCauseFunc
+	// nodesBooted receives the result of booting all nodes and loading their images.
+	nodesBooted chan error
 }
 
-// Up brings a cluster up and returns when its nodes are ready and its DNS answers. What there is of a cluster
-// of the same name, running or not, is removed first. A cluster that does not come up is left as it is, with
-// its logs; Down removes it.
+// Up starts a cluster and waits until its nodes are Ready and DNS works. It first removes any cluster of the same name.
+// If it fails, the cluster and its logs remain until Down is called.
 func Up(ctx context.Context, config Config) (*Cluster, error) {
-	config = config.whole()
+	config = config.withDefaults()
 	if g := config.NodeMonitorGrace; g != 0 && g < 4*time.Second {
-		return nil, fmt.Errorf("a grace of %s for silent nodes is shorter than a kubelet can keep: use 4s or more", g)
+		return nil, fmt.Errorf("node monitor grace period %s is too short: use 4s or more", g)
 	}
 	wanted, err := layout.New(config.Name, config.Nodes)
 	if err != nil {
@@ -46,23 +44,22 @@ func Up(ctx context.Context, config Config) (*Cluster, error) {
 	if err := preflight.Check(ctx, wanted.Dir, config.Nodes, config.Progress); err != nil {
 		return nil, err
 	}
-	unlock, err := lockFolder(wanted.Dir, true)
+	unlock, err := lockDir(wanted.Dir, true)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	ctx, hubEnded := context.WithCancelCause(ctx)
-	defer hubEnded(nil)
-	run := &upRun{config: config, made: wanted, c: &Cluster{wanted}, hubEnded: hubEnded, machines: make(chan error, 1)}
+	ctx, hubExited := context.WithCancelCause(ctx)
+	defer hubExited(nil)
+	run := &upRun{config: config, state: wanted, c: &Cluster{wanted}, hubExited: hubExited, nodesBooted: make(chan error, 1)}
 	if err := runPhases(ctx, run.phases(), config.Progress); err != nil {
-		return nil, fmt.Errorf("bringing up cluster %s: %w (logs are in %s)", config.Name, err, wanted.Path("logs"))
+		return nil, fmt.Errorf("starting cluster %s: %w (logs are in %s)", config.Name, err, wanted.Path("logs"))
 	}
-	wanted.CameUp = true
+	wanted.Started = true
 	return run.c, wanted.Save()
 }
 
-// whole is the configuration with its defaults.
-func (c Config) whole() Config {
+func (c Config) withDefaults() Config {
 	c.Name = cmp.Or(c.Name, DefaultName)
 	c.Nodes = cmp.Or(c.Nodes, DefaultNodes)
 	if c.Progress == nil {
@@ -88,7 +85,7 @@ func (u *upRun) phases() []phase {
 
 // Check verifies the host prerequisites, as Up does. Call it before any long preparation that precedes Up.
 func Check(ctx context.Context, config Config) error {
-	config = config.whole()
+	config = config.withDefaults()
 	wanted, err := layout.New(config.Name, config.Nodes)
 	if err != nil {
 		return err

@@ -23,8 +23,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each kind of leftover is made for real, must be found, and must be gone from the comparison once it is
-// removed. The thread that does it has network and mount namespaces of its own, with an empty /run.
+// Each kind of resource must appear in the diff when created and disappear when removed. The test runs in private
+// network and mount namespaces with an empty /run.
 func TestCaptureFindsEachKind(t *testing.T) {
 	isolate(t)
 	at := fmt.Sprintf("hs%d", os.Getpid())
@@ -46,7 +46,7 @@ func TestCaptureFindsEachKind(t *testing.T) {
 		}},
 		{"mount", func() (func() error, error) { return makeMount(t.TempDir()) }, []string{"+ mount /tmp", "tmpfs / of " + mountSource}},
 		{"netns", func() (func() error, error) { return makeNamespace(at) }, []string{"+ netns /run/netns/" + at, "+ mount /run/netns/" + at + " nsfs"}},
-		{"cgroup", func() (func() error, error) { return makeCgroups(at) }, []string{"/" + at + " "}},
+		{"cgroup", func() (func() error, error) { return createCgroups(at) }, []string{"/" + at + " "}},
 		{"file", func() (func() error, error) { return makeFile("/run/" + at) }, []string{"+ file /run/" + at}},
 	}
 	for _, c := range cases {
@@ -55,7 +55,7 @@ func TestCaptureFindsEachKind(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		found := quiet(Diff(before, capture(t)))
+		found := withoutNoise(Diff(before, capture(t)))
 		if err := undo(); err != nil {
 			t.Fatalf("undoing %s: %v", c.name, err)
 		}
@@ -64,15 +64,15 @@ func TestCaptureFindsEachKind(t *testing.T) {
 				t.Errorf("%s: no %q among\n%s", c.name, want, strings.Join(found, "\n"))
 			}
 		}
-		if left := quiet(Diff(before, capture(t))); len(left) > 0 {
+		if left := withoutNoise(Diff(before, capture(t))); len(left) > 0 {
 			t.Errorf("%s: still there after it was undone:\n%s", c.name, strings.Join(left, "\n"))
 		}
 	}
 }
 
-func TestCaptureFindsAProcessThatLostItsParent(t *testing.T) {
+func TestCaptureFindsOrphanedProcess(t *testing.T) {
 	before := capture(t)
-	// The shell ends at once, so that the process is no child of the test any more.
+	// The shell exits immediately, which orphans the process.
 	out, err := exec.Command("sh", "-c", "sleep 600 >/dev/null 2>&1 & echo $!").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -99,8 +99,7 @@ func TestCaptureFindsAProcessThatLostItsParent(t *testing.T) {
 	}
 }
 
-// isolate gives the test's thread namespaces of its own. The thread ends with the test's goroutine, since
-// nothing unlocks it, and its namespaces with it.
+// isolate moves the test's thread into new namespaces. The thread stays locked, so it exits with the test.
 func isolate(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()
@@ -112,7 +111,7 @@ func isolate(t *testing.T) {
 		err = unix.Mount("tmpfs", "/run", "tmpfs", 0, "")
 	}
 	if err != nil {
-		t.Fatalf("making namespaces, run this test as root: %v", err)
+		t.Fatalf("creating namespaces (requires root): %v", err)
 	}
 }
 
@@ -125,8 +124,8 @@ func capture(t *testing.T) State {
 	return state
 }
 
-// quiet leaves out what others on this machine may do meanwhile.
-func quiet(lines []string) []string {
+// withoutNoise drops changes that unrelated processes can cause.
+func withoutNoise(lines []string) []string {
 	return slices.DeleteFunc(lines, func(line string) bool {
 		foreignCgroup := strings.Contains(line, " cgroup ") && !strings.Contains(line, fmt.Sprintf("hs%d", os.Getpid()))
 		return foreignCgroup || strings.HasPrefix(line, "+ process") || strings.HasPrefix(line, "~ sysctl") && !strings.Contains(line, " net.")
@@ -207,30 +206,30 @@ func makeNamespace(name string) (func() error, error) {
 		return nil, err
 	}
 	defer home.Close()
-	made, err := netns.NewNamed(name) // and enters it
+	created, err := netns.NewNamed(name) // and enters it
 	if err != nil {
 		return nil, err
 	}
 	undo := func() error { return errors.Join(netns.DeleteNamed(name), os.Remove("/run/netns")) }
-	return undo, errors.Join(netns.Set(home), made.Close())
+	return undo, errors.Join(netns.Set(home), created.Close())
 }
 
-func makeCgroups(name string) (func() error, error) {
+func createCgroups(name string) (func() error, error) {
 	list, err := readMounts()
 	if err != nil {
 		return nil, err
 	}
-	var made []string
+	var created []string
 	for _, m := range list {
 		if m.fstype == "cgroup" || m.fstype == "cgroup2" {
 			dir := filepath.Join(m.point, name)
 			err = errors.Join(err, os.Mkdir(dir, 0o755))
-			made = append(made, dir)
+			created = append(created, dir)
 		}
 	}
 	undo := func() error {
 		var err error
-		for _, dir := range made {
+		for _, dir := range created {
 			err = errors.Join(err, os.Remove(dir))
 		}
 		return err

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Package hoststate writes down what a program may have left behind on a Linux host and compares two such
-// notes: links, addresses, routes and rules; kernel settings; the nftables and iptables rule sets; mounts,
-// network namespaces, cgroups; processes; files at the places that container software uses.
+// Package hoststate captures and compares snapshots of a Linux host: network configuration, sysctls, firewall rules,
+// mounts, namespaces, cgroups, processes and the directories that container runtimes use.
 //
-// It is how the local cluster proves that it changed nothing. It reads only, and it reads the kernel itself,
-// so that no command need be installed and a comparison does not depend on one that was installed between.
+// Tests use it to check that the local cluster leaves nothing behind. It queries the kernel directly where possible, so
+// results do not depend on which commands are installed.
 package hoststate

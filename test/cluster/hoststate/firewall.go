@@ -17,21 +17,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nftRules reads every table with its chains, rules, sets and their elements. Figures that packets change are
-// left out.
-func nftRules() (things, error) {
+// nftRules reads all tables, chains, rules and sets, without packet counters.
+func nftRules() (resources, error) {
 	conn, err := nftables.New()
 	if err != nil {
 		return nil, err
 	}
 	tables, err := conn.ListTables()
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EPROTONOSUPPORT) {
-		return things{}, nil // a kernel without nftables has no rules
+		return resources{}, nil // a kernel without nftables has no rules
 	}
 	if err != nil {
 		return nil, err
 	}
-	found := things{}
+	found := resources{}
 	for _, table := range tables {
 		found.add("table "+tableName(table), fmt.Sprintf("flags %d", table.Flags))
 		if err := nftSets(conn, table, found); err != nil {
@@ -58,7 +57,7 @@ func tableName(table *nftables.Table) string {
 	return families[table.Family] + " " + table.Name
 }
 
-func nftChain(conn *nftables.Conn, chain *nftables.Chain, found things) error {
+func nftChain(conn *nftables.Conn, chain *nftables.Chain, found resources) error {
 	name := "chain " + tableName(chain.Table) + " " + chain.Name
 	found.add(name, fmt.Sprintf("type %q hook %s priority %s policy %s device %q",
 		chain.Type, show(chain.Hooknum), show(chain.Priority), show(chain.Policy), chain.Device))
@@ -78,7 +77,7 @@ func nftChain(conn *nftables.Conn, chain *nftables.Chain, found things) error {
 	return nil
 }
 
-func nftSets(conn *nftables.Conn, table *nftables.Table, found things) error {
+func nftSets(conn *nftables.Conn, table *nftables.Table, found resources) error {
 	sets, err := conn.GetSets(table)
 	if err != nil {
 		return fmt.Errorf("sets of table %s: %w", tableName(table), err)
@@ -86,7 +85,7 @@ func nftSets(conn *nftables.Conn, table *nftables.Table, found things) error {
 	for _, set := range sets {
 		name := "set " + tableName(table) + " " + set.Name
 		found.add(name, fmt.Sprintf("key %s value %s", set.KeyType.Name, set.DataType.Name))
-		if set.Dynamic || set.HasTimeout { // packets and time change its elements
+		if set.Dynamic || set.HasTimeout { // elements change with traffic and time
 			continue
 		}
 		elements, err := conn.GetSetElements(set)
@@ -100,7 +99,7 @@ func nftSets(conn *nftables.Conn, table *nftables.Table, found things) error {
 	return nil
 }
 
-// show prints what a pointer points at: an address would make equal states differ.
+// show formats the value behind a pointer, because addresses would make equal states differ.
 func show[T any](value *T) string {
 	if value == nil {
 		return "none"
@@ -110,10 +109,9 @@ func show[T any](value *T) string {
 
 var counters = regexp.MustCompile(`\[\d+:\d+\]`)
 
-// xtRules reads the rules of the older iptables where the kernel has any of its tables. Rules that a newer
-// iptables made are nftables rules.
-func xtRules() (things, error) {
-	found := things{}
+// xtRules reads legacy iptables rules. nftRules covers those created by iptables-nft.
+func xtRules() (resources, error) {
+	found := resources{}
 	for list, commands := range map[string][]string{
 		"/proc/thread-self/net/ip_tables_names":  {"iptables-legacy-save", "iptables-save"},
 		"/proc/thread-self/net/ip6_tables_names": {"ip6tables-legacy-save", "ip6tables-save"},
@@ -128,15 +126,15 @@ func xtRules() (things, error) {
 		for table := range strings.FieldsSeq(string(tables)) {
 			found.add(list+" "+table, "")
 		}
-		if err := saved(commands, found); err != nil {
+		if err := addSavedRules(commands, found); err != nil {
 			return nil, err
 		}
 	}
 	return found, nil
 }
 
-// saved adds the rules that the first of the commands prints that is installed.
-func saved(commands []string, found things) error {
+// addSavedRules adds the output of the first installed command.
+func addSavedRules(commands []string, found resources) error {
 	for _, command := range commands {
 		path, err := exec.LookPath(command)
 		if err != nil {

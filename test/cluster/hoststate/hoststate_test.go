@@ -36,12 +36,12 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-func TestThingsOfEqualNamesAreCounted(t *testing.T) {
-	got := things{}
+func TestDuplicateNamesAreNumbered(t *testing.T) {
+	got := resources{}
 	got.add("/mnt", "a")
 	got.add("/mnt", "b")
 	got.add("/mnt", "c")
-	if diff := cmp.Diff(things{"/mnt": "a", "/mnt (2)": "b", "/mnt (3)": "c"}, got); diff != "" {
+	if diff := cmp.Diff(resources{"/mnt": "a", "/mnt (2)": "b", "/mnt (3)": "c"}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
@@ -53,7 +53,7 @@ func TestParseStat(t *testing.T) {
 		t.Errorf("parseStat = %+v, %v; want %+v", got, err, want)
 	}
 	if _, err := parseStat("42 (short) S 7"); err == nil {
-		t.Error("half a line was taken")
+		t.Error("a truncated line was accepted")
 	}
 }
 
@@ -66,8 +66,8 @@ func TestOwnTree(t *testing.T) {
 		self int
 		want map[int]bool
 	}{
-		"with a sibling":               {self: 20, want: map[int]bool{1: true, 10: true, 20: true, 21: true, 30: true, 40: true}},
-		"beside what the first adopts": {self: 50, want: map[int]bool{1: true, 50: true}},
+		"with a sibling": {self: 20, want: map[int]bool{1: true, 10: true, 20: true, 21: true, 30: true, 40: true}},
+		"child of init":  {self: 50, want: map[int]bool{1: true, 50: true}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

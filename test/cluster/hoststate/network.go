@@ -14,17 +14,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func links() (things, error) {
+func links() (resources, error) {
 	list, err := netlink.LinkList()
 	if err != nil {
 		return nil, err
 	}
 	names := linkNames(list)
-	found := things{}
+	found := resources{}
 	for _, link := range list {
 		a := link.Attrs()
-		// The index tells a link from one that was made anew under its name. Whether the peer is there is left
-		// out: it changes with a cable.
+		// The index reveals a recreated link. Carrier state is omitted because it changes externally.
 		found.add(a.Name, fmt.Sprintf("%s index %d address %s mtu %d flags %s master %s",
 			link.Type(), a.Index, a.HardwareAddr, a.MTU, a.Flags, names[a.MasterIndex]))
 	}
@@ -39,19 +38,19 @@ func linkNames(list []netlink.Link) map[int]string {
 	return names
 }
 
-func addresses() (things, error) {
+func addresses() (resources, error) {
 	list, err := netlink.LinkList()
 	if err != nil {
 		return nil, err
 	}
-	found := things{}
+	found := resources{}
 	for _, link := range list {
 		addrs, err := netlink.AddrList(link, netlink.FAMILY_ALL)
 		if err != nil {
 			return nil, err
 		}
 		for _, addr := range addrs {
-			if addr.Flags&unix.IFA_F_TEMPORARY == 0 { // a privacy address is replaced every day
+			if addr.Flags&unix.IFA_F_TEMPORARY == 0 { // privacy addresses rotate daily
 				found.add(fmt.Sprintf("%s on %s", addr.IPNet, link.Attrs().Name), fmt.Sprintf("scope %d peer %v", addr.Scope, addr.Peer))
 			}
 		}
@@ -59,20 +58,20 @@ func addresses() (things, error) {
 	return found, nil
 }
 
-func routes() (things, error) {
+func routes() (resources, error) {
 	list, err := netlink.LinkList()
 	if err != nil {
 		return nil, err
 	}
 	names := linkNames(list)
-	found := things{}
+	found := resources{}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		all, err := netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
 		if err != nil {
 			return nil, err
 		}
 		for _, r := range all {
-			if r.Protocol == unix.RTPROT_RA { // routers announce these, and withdraw them
+			if r.Protocol == unix.RTPROT_RA { // managed by router advertisements
 				continue
 			}
 			found.add(fmt.Sprintf("%v on %s table %d metric %d", r.Dst, names[r.LinkIndex], r.Table, r.Priority),
@@ -82,8 +81,8 @@ func routes() (things, error) {
 	return found, nil
 }
 
-func rules() (things, error) {
-	found := things{}
+func rules() (resources, error) {
+	found := resources{}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		list, err := netlink.RuleList(family)
 		if err != nil {
@@ -96,14 +95,13 @@ func rules() (things, error) {
 	return found, nil
 }
 
-// namespaces lists the names that `ip netns` keeps. Namespaces without a name live in their processes and
-// mounts, which are kinds of their own.
-func namespaces() (things, error) {
-	found := things{}
+// namespaces lists named network namespaces. Unnamed ones show up as processes or mounts.
+func namespaces() (resources, error) {
+	found := resources{}
 	for _, dir := range []string{"/run/netns", "/var/run/netns"} {
 		target, err := filepath.EvalSymlinks(dir)
 		if errors.Is(err, fs.ErrNotExist) || (err == nil && target != dir) {
-			continue // most often the second is the first under another name
+			continue // /var/run is usually a symlink to /run
 		}
 		if err != nil {
 			return nil, err
@@ -119,9 +117,9 @@ func namespaces() (things, error) {
 	return found, nil
 }
 
-// unsettled are settings that are no settings: counters, random figures, and figures that the kernel tunes by
-// itself. A folder ends with a slash. Keys of the host are left out too: a State is a file that people pass on.
-var unsettled = []string{
+// ignoredSysctls lists counters, random and auto-tuned values, and secret keys, since snapshots may be shared.
+// Directories end with a slash.
+var ignoredSysctls = []string{
 	"/proc/sys/fs/aio-nr", "/proc/sys/fs/binfmt_misc/", "/proc/sys/fs/dentry-state", "/proc/sys/fs/file-nr",
 	"/proc/sys/fs/inode-nr", "/proc/sys/fs/inode-state", "/proc/sys/fs/quota/",
 	"/proc/sys/kernel/ns_last_pid", "/proc/sys/kernel/perf_event_max_sample_rate", "/proc/sys/kernel/pty/nr",
@@ -130,13 +128,12 @@ var unsettled = []string{
 	"/proc/sys/vm/stat_refresh",
 }
 
-// sysctls reads all of the kernel's settings, not the network's alone: a kubelet changes some of the others,
-// which no namespace keeps apart.
-func sysctls() (things, error) {
-	found := things{}
+// sysctls reads all sysctls, because the kubelet changes some that are not namespaced.
+func sysctls() (resources, error) {
+	found := resources{}
 	err := filepath.WalkDir("/proc/sys", func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // gone with its link
+			return nil // its link was removed
 		}
 		if err != nil {
 			return err
@@ -144,7 +141,7 @@ func sysctls() (things, error) {
 		if e.IsDir() {
 			path += "/"
 		}
-		for _, skip := range unsettled {
+		for _, skip := range ignoredSysctls {
 			if path == skip && e.IsDir() {
 				return fs.SkipDir
 			} else if path == skip {
@@ -154,7 +151,7 @@ func sysctls() (things, error) {
 		if e.IsDir() {
 			return nil
 		}
-		// Some settings can only be written, some have no value yet: neither is an error here.
+		// Write-only and unset sysctls cannot be read.
 		if value, err := os.ReadFile(path); err == nil {
 			name := strings.ReplaceAll(strings.TrimPrefix(path, "/proc/sys/"), "/", ".")
 			found.add(name, strings.Join(strings.Fields(string(value)), " "))

@@ -8,22 +8,20 @@ import (
 	"slices"
 )
 
-// State is what was found: per kind of thing, each thing by its name with a description. Kinds and names are
-// made for people; a State is kept as JSON.
+// State maps a resource kind and name to a human-readable description. It can be stored as JSON.
 type State map[string]map[string]string
 
-// The kinds whose comparison has rules of its own.
+// Kinds that Diff treats specially.
 const (
 	kindSysctl  = "sysctl"
 	kindProcess = "process"
 )
 
-// Capture reads the state of the host. It reads the network and mount namespaces of the calling thread, and
-// leaves out what comes and goes by itself, kernel threads, and the caller with its ancestors, siblings and
-// children. Some of it can only be read by root: as another user it reports an error, not a part.
+// Capture returns a snapshot of the host, as seen from the calling thread's namespaces. It omits volatile values,
+// kernel threads, and the caller's ancestors, siblings and descendants. It requires root.
 func Capture() (State, error) {
 	state := State{}
-	for kind, read := range map[string]func() (things, error){
+	for kind, read := range map[string]func() (resources, error){
 		"link": links, "address": addresses, "route": routes, "rule": rules,
 		kindSysctl: sysctls, "nftables": nftRules, "iptables": xtRules,
 		"mount": mounts, "netns": namespaces, "cgroup": cgroups,
@@ -38,9 +36,8 @@ func Capture() (State, error) {
 	return state, nil
 }
 
-// Diff lists the differences, one line each, by kind and name: "+" for what is new, "-" for what is gone, "~"
-// for what changed. A process that ended is no difference, and a kernel setting is one only when its value
-// changed: settings appear and vanish with links and modules.
+// Diff returns one sorted line per difference: "+" added, "-" removed, "~" changed. It ignores exited processes, and
+// sysctls that appear or disappear with links and modules.
 func Diff(before, after State) []string {
 	kinds := map[string]bool{}
 	for kind := range before {
@@ -57,7 +54,7 @@ func Diff(before, after State) []string {
 }
 
 func diffKind(kind string, before, after map[string]string) []string {
-	names := things{}
+	names := resources{}
 	maps.Copy(names, before)
 	maps.Copy(names, after)
 	var lines []string
@@ -73,15 +70,15 @@ func diffKind(kind string, before, after map[string]string) []string {
 		case was != is:
 			line = fmt.Sprintf("~ %s %s: %s, was %s", kind, name, is, was)
 		}
-		if line != "" && counts(kind, line[0]) {
+		if line != "" && isReported(kind, line[0]) {
 			lines = append(lines, line)
 		}
 	}
 	return lines
 }
 
-// counts tells whether a thing of that kind that is new (+), gone (-) or changed (~) is a difference.
-func counts(kind string, change byte) bool {
+// isReported reports whether Diff includes this type of change for the kind.
+func isReported(kind string, change byte) bool {
 	switch kind {
 	case kindProcess:
 		return change == '+'
@@ -92,11 +89,11 @@ func counts(kind string, change byte) bool {
 	}
 }
 
-// things are the findings of one kind.
-type things map[string]string
+// resources maps the names of one kind to descriptions.
+type resources map[string]string
 
-// add keeps things of equal names apart: the second mount on a folder hides the first, but is one more.
-func (t things) add(name, description string) {
+// add numbers duplicate names, such as two mounts on one directory.
+func (t resources) add(name, description string) {
 	unique := name
 	for n := 2; ; n++ {
 		if _, taken := t[unique]; !taken {

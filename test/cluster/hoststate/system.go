@@ -32,7 +32,7 @@ func readMounts() ([]mount, error) {
 		}
 		m := mount{root: l[3], point: l[4], options: l[5], fstype: r[0], source: r[1], super: r[2]}
 		for _, field := range l[6:] {
-			kind, _, _ := strings.Cut(field, ":") // the group's number is any free one
+			kind, _, _ := strings.Cut(field, ":") // peer group IDs are arbitrary
 			m.propagation += " " + kind
 		}
 		list = append(list, m)
@@ -40,21 +40,21 @@ func readMounts() ([]mount, error) {
 	return list, nil
 }
 
-func mounts() (things, error) {
+func mounts() (resources, error) {
 	list, err := readMounts()
 	if err != nil {
 		return nil, err
 	}
-	found := things{}
+	found := resources{}
 	for _, m := range list {
 		found.add(m.point, fmt.Sprintf("%s %s of %s (%s; %s)%s", m.fstype, m.root, m.source, m.options, m.super, m.propagation))
 	}
 	return found, nil
 }
 
-// cgroups lists the folders of every mounted hierarchy. Those beside the caller's own group, unless that is
-// at the top, belong to what started the caller, such as a session manager that makes one for each command.
-func cgroups() (things, error) {
+// cgroups lists the cgroups of every hierarchy. It skips the siblings of a nested caller, because a login manager may
+// create one per command.
+func cgroups() (resources, error) {
 	list, err := readMounts()
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func cgroups() (things, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := things{}
+	found := resources{}
 	for _, m := range list {
 		if m.fstype != "cgroup" && m.fstype != "cgroup2" {
 			continue
@@ -89,15 +89,15 @@ func cgroups() (things, error) {
 	return found, nil
 }
 
-// managed are the folders of a hierarchy whose content belongs to what started the caller.
+// managed returns the parents of the caller's cgroups, except the root.
 func managed(point string, own []string) []string {
-	var folders []string
+	var dirs []string
 	for _, group := range own {
 		if above := filepath.Dir(group); above != "/" {
-			folders = append(folders, filepath.Join(point, above))
+			dirs = append(dirs, filepath.Join(point, above))
 		}
 	}
-	return folders
+	return dirs
 }
 
 func ownCgroups() ([]string, error) {
@@ -127,12 +127,12 @@ const kernelThread = 0x00200000
 func parseStat(line string) (process, error) {
 	open, end := strings.IndexByte(line, '('), strings.LastIndexByte(line, ')')
 	if open < 0 || end < open {
-		return process{}, fmt.Errorf("cannot read this line of a process: %q", line)
+		return process{}, fmt.Errorf("malformed process stat line: %q", line)
 	}
-	// The name stands in brackets because it may hold spaces and brackets itself.
+	// The command name may itself contain spaces and parentheses.
 	rest := strings.Fields(line[end+1:])
 	if len(rest) < 20 {
-		return process{}, fmt.Errorf("cannot read this line of a process: %q", line)
+		return process{}, fmt.Errorf("malformed process stat line: %q", line)
 	}
 	pid, err1 := strconv.Atoi(strings.TrimSpace(line[:open]))
 	parent, err2 := strconv.Atoi(rest[1])
@@ -142,9 +142,8 @@ func parseStat(line string) (process, error) {
 	}, errors.Join(err1, err2, err3)
 }
 
-// processes lists those that run. One is known by its number and start time; its name can change. One that
-// has ended and waits for its parent runs no more.
-func processes() (things, error) {
+// processes lists running processes by PID and start time, omitting zombies.
+func processes() (resources, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return nil, err
@@ -156,7 +155,7 @@ func processes() (things, error) {
 		}
 		line, err := os.ReadFile(filepath.Join("/proc", entry.Name(), "stat"))
 		if err != nil {
-			continue // it ended while we were looking
+			continue // already exited
 		}
 		p, err := parseStat(string(line))
 		if err != nil {
@@ -165,7 +164,7 @@ func processes() (things, error) {
 		all[p.pid] = p
 	}
 	ours := ownTree(all, os.Getpid())
-	found := things{}
+	found := resources{}
 	for pid, p := range all {
 		if !p.isKernel && p.state != "Z" && p.state != "X" && !ours[pid] {
 			found.add(fmt.Sprintf("%d started %s", pid, p.start), fmt.Sprintf("%s, child of %d", p.comm, p.parent))
@@ -174,8 +173,8 @@ func processes() (things, error) {
 	return found, nil
 }
 
-// ownTree is the process, its ancestors and its descendants, and its siblings: the other commands of a pipe.
-// What a program leaves behind is no sibling; the first process adopts it.
+// ownTree returns the process and its ancestors, descendants and siblings, such as the other commands of a pipeline.
+// Leaked processes are reparented to init, so they do not count as siblings.
 func ownTree(all map[int]process, self int) map[int]bool {
 	tree := map[int]bool{}
 	for pid := self; pid != 0 && !tree[pid]; pid = all[pid].parent {
@@ -195,16 +194,16 @@ func ownTree(all map[int]process, self int) map[int]bool {
 	return tree
 }
 
-// places are where container software keeps its files, each with the number of levels below it to list.
-var places = map[string]int{
+// runtimeDirs maps the directories of container runtimes to the depth to list.
+var runtimeDirs = map[string]int{
 	"/run": 1, "/var/lib/holdfast": 2, "/var/lib/kubelet": 1, "/var/lib/cni": 1, "/var/lib/containerd": 1, "/var/lib/etcd": 1,
 	"/var/lib/holdfast-volumes": 1, "/var/log/pods": 1, "/var/log/containers": 1,
 	"/etc/cni": 2, "/etc/kubernetes": 1, "/opt/cni": 2, "/usr/libexec/kubernetes": 2,
 }
 
-func files() (things, error) {
-	found := things{}
-	for place, depth := range places {
+func files() (resources, error) {
+	found := resources{}
+	for place, depth := range runtimeDirs {
 		err := filepath.WalkDir(place, func(path string, e fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil

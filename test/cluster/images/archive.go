@@ -20,22 +20,22 @@ import (
 )
 
 const (
-	// layoutVersion is part of every image's inputs: change it when the way archives are written changes.
+	// layoutVersion invalidates cached archives. Increment it when the archive format changes.
 	layoutVersion = "1"
-	// annotationName is where containerd looks for the full name of an imported image.
+	// annotationName is the annotation from which containerd reads the image reference.
 	annotationName = "io.containerd.image.name"
-	// annotationTag is the specification's place for a name; other tools read the tag from it.
+	// annotationTag is the OCI annotation from which other tools read the tag.
 	annotationTag    = "org.opencontainers.image.ref.name"
 	annotationInputs = "dev.holdfast.image.inputs"
 
 	indexFile = "index.json"
 )
 
-// Name is the reference of the image in an archive that this package wrote.
+// Name returns the image reference of an archive written by this package.
 func Name(archive string) (string, error) {
 	annotations, err := annotationsOf(archive)
 	if err == nil && annotations[annotationName] == "" {
-		err = errors.New("its index names no image")
+		err = errors.New("the index has no image name")
 	}
 	if err != nil {
 		return "", fmt.Errorf("image archive %s: %w", archive, err)
@@ -43,19 +43,18 @@ func Name(archive string) (string, error) {
 	return annotations[annotationName], nil
 }
 
-// fileName is the archive's name: the last part of the reference, with the tag.
 func fileName(ref string) string {
 	return strings.ReplaceAll(path.Base(ref), ":", "-") + ".tar"
 }
 
-// write makes the image's archive in dir unless an equal one is there, and returns its path.
+// write creates the archive in dir unless it is up to date, and returns its path.
 func (i image) write(dir string) (string, error) {
 	target := filepath.Join(dir, fileName(i.Ref))
 	inputs, err := i.inputs()
 	if err != nil {
 		return "", fmt.Errorf("image %s: %w", i.Ref, err)
 	}
-	// Whatever keeps the old archive from being read, the remedy is a new one.
+	// An unreadable archive is rewritten.
 	if annotations, err := annotationsOf(target); err == nil && annotations[annotationInputs] == inputs {
 		return target, nil
 	}
@@ -105,7 +104,7 @@ func (i image) archive(w io.Writer, inputs string) error {
 	return pack(w, dir)
 }
 
-// pack writes the layout's files, the index first so that a reader finds it without passing the blobs.
+// pack writes the OCI layout as a tar stream, with the index first so that it is quick to read.
 func pack(w io.Writer, dir string) error {
 	out := tar.NewWriter(w)
 	if err := packFile(out, dir, indexFile); err != nil {
@@ -137,7 +136,7 @@ func packFile(out *tar.Writer, dir, name string) error {
 	return err
 }
 
-// annotationsOf reads those of the only image in an archive.
+// annotationsOf returns the annotations of an archive's only image.
 func annotationsOf(archive string) (map[string]string, error) {
 	f, err := os.Open(archive)
 	if err != nil {
@@ -148,7 +147,7 @@ func annotationsOf(archive string) (map[string]string, error) {
 	for {
 		header, err := in.Next()
 		if errors.Is(err, io.EOF) {
-			return nil, errors.New("it has no " + indexFile)
+			return nil, errors.New("missing " + indexFile)
 		}
 		if err != nil {
 			return nil, err
@@ -161,7 +160,7 @@ func annotationsOf(archive string) (map[string]string, error) {
 			return nil, err
 		}
 		if len(index.Manifests) != 1 {
-			return nil, fmt.Errorf("it holds %d images, not one", len(index.Manifests))
+			return nil, fmt.Errorf("found %d images, want 1", len(index.Manifests))
 		}
 		return index.Manifests[0].Annotations, nil
 	}

@@ -16,11 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// binary builds the source's program and returns its path. The error is fs.ErrNotExist when the checkout has
-// no such main package.
+// binary builds the program and returns its path. The error is fs.ErrNotExist if the main package is missing.
 func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 	if s.tool != "" && cmp.Or(s.arch, runtime.GOARCH) != runtime.GOARCH {
-		return "", fmt.Errorf("it is no program of this repository, and is built for %s alone", runtime.GOARCH)
+		return "", fmt.Errorf("third-party programs can only be built for %s", runtime.GOARCH)
 	}
 	if s.tool != "" {
 		return box.Program(ctx, s.tool, s.program)
@@ -29,8 +28,7 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 	if _, err := os.Stat(filepath.Join(module, s.pkg)); err != nil {
 		return "", fmt.Errorf("this checkout has no %s: %w", filepath.Join(s.module, s.pkg), errors.Unwrap(err))
 	}
-	// Go links again only what has changed if the last program still lies there, so each checkout keeps its
-	// own: two of them would undo each other's work.
+	// Go skips linking if the output is up to date. A directory per checkout keeps checkouts from overwriting it.
 	checkout := sha256.Sum256([]byte(box.Root))
 	dir := filepath.Join(box.Cache, "images", "bin", hex.EncodeToString(checkout[:8]))
 	unlock, err := lock(dir)
@@ -38,7 +36,7 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 		return "", err
 	}
 	defer unlock()
-	target := filepath.Join(dir, filepath.Base(s.pkg)+s.arch) // two packages may make programs of one name
+	target := filepath.Join(dir, filepath.Base(s.pkg)+s.arch) // s.program is not unique
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", target, "./"+s.pkg)
 	cmd.Dir = module
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false", "GOARCH="+cmp.Or(s.arch, runtime.GOARCH))
@@ -48,7 +46,7 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 	return target, nil
 }
 
-// lock makes the folder and waits until no other process builds in it.
+// lock creates the directory and acquires an exclusive lock on it.
 func lock(dir string) (func(), error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err

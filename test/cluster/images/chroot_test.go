@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// An image of a dynamic program must hold all that the program needs: it is run here with the image's files
-// as its root, by a user who owns none of them.
+// The image must contain every shared library: the test runs the program in a chroot, as an unprivileged user.
 func TestDynamicProgramRunsInItsImage(t *testing.T) {
 	program, err := exec.LookPath("ls")
 	if err != nil {
@@ -35,6 +34,6 @@ func TestDynamicProgramRunsInItsImage(t *testing.T) {
 		t.Fatalf("run in the image (this test needs root for chroot): %v\n%s", err, out)
 	}
 	if !strings.Contains(string(out), "ls\n") {
-		t.Errorf("the root of the image holds %q, not the program", out)
+		t.Errorf("the image root lacks the program: %q", out)
 	}
 }

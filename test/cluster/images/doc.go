@@ -1,7 +1,5 @@
-// Package images makes OCI image archives from binaries, without a registry and without a container engine:
-// the images that the local cluster runs, and those of the product that a user would push.
+// Package images builds OCI image archives for the local cluster, without a registry or container engine.
 //
-// An archive is the tar of an OCI image layout, which `ctr images import`, skopeo and crane read. Its index
-// names the image and the digest of everything it was made from, so an archive that is up to date is
-// recognised and left alone, and equal inputs give equal bytes.
+// An archive is a tar of an OCI image layout, readable by ctr, skopeo and crane. Builds are reproducible. The index
+// records a digest of the inputs, so up-to-date archives are not rebuilt.
 package images

@@ -21,20 +21,18 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// An image is what one archive holds: files in one layer on an empty root, and how to start them.
+// image is a single-layer image without a base.
 type image struct {
 	// Ref is the full reference, with registry and tag.
 	Ref string
-	// Files are the host's files by absolute path in the image. All are owned by root and can be read and
-	// executed by everybody, so that any user of a read-only root file system can run them.
-	Files map[string]string
-	// Config is the image's part of the container's configuration.
+	// Files maps absolute image paths to host paths. Files are owned by root with mode 0755, so any user can run them.
+	Files  map[string]string
 	Config v1.Config
-	// Arch is the architecture of the machines that run it, as Go calls it.
+	// Arch is the target GOARCH.
 	Arch string
 }
 
-// inputs is the digest of all that the archive is made from.
+// inputs returns a digest of everything that determines the archive.
 func (i image) inputs() (string, error) {
 	sum := sha256.New()
 	config, err := json.Marshal(i.Config)
@@ -52,14 +50,13 @@ func (i image) inputs() (string, error) {
 	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// build is the image in the form that the registry libraries work with.
 func (i image) build() (v1.Image, error) {
 	var files bytes.Buffer
 	if err := writeFiles(&files, i.Files); err != nil {
 		return nil, err
 	}
 	opener := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files.Bytes())), nil }
-	// Without caching the layer is compressed anew for its digest, its size and its content.
+	// Without caching, the layer is compressed three times.
 	layer, err := tarball.LayerFromOpener(opener, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
 	if err != nil {
 		return nil, fmt.Errorf("layer of %s: %w", i.Ref, err)
@@ -78,17 +75,16 @@ func (i image) build() (v1.Image, error) {
 	return mutate.ConfigFile(img, config)
 }
 
-// writeFiles writes the layer: every folder above a file before the file, and no time stamps, which would
-// make equal images differ.
+// writeFiles writes the layer, with parent directories first. It omits timestamps for reproducibility.
 func writeFiles(w io.Writer, files map[string]string) error {
 	out := tar.NewWriter(w)
-	made := map[string]bool{}
+	created := map[string]bool{}
 	for _, name := range sortedKeys(files) {
-		for _, dir := range foldersAbove(name) {
-			if made[dir] {
+		for _, dir := range parentDirs(name) {
+			if created[dir] {
 				continue
 			}
-			made[dir] = true
+			created[dir] = true
 			if err := out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: dir + "/", Mode: 0o755}); err != nil {
 				return err
 			}
@@ -108,8 +104,8 @@ func writeFiles(w io.Writer, files map[string]string) error {
 	return out.Close()
 }
 
-// foldersAbove lists the folders that hold the file, outermost first, relative to the root.
-func foldersAbove(name string) []string {
+// parentDirs returns a file's parent directories, outermost first and without the leading slash.
+func parentDirs(name string) []string {
 	var dirs []string
 	for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
 		dirs = append(dirs, strings.TrimPrefix(dir, "/"))

@@ -17,49 +17,45 @@ import (
 	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// PauseImage is the sandbox image that containerd 2.4.2 pins when its configuration names no other.
+// PauseImage is the default sandbox image of containerd 2.4.2.
 const PauseImage = "registry.k8s.io/pause:3.10.2"
 
-// searchPath is what an image inherits from a build without a base, with the root itself at its end: the
-// programs lie there, and a probe or a preStop hook names them without a folder.
+// searchPath is the default PATH plus "/", where the binaries are. Probes and preStop hooks call them by name.
 const searchPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/"
 
-// The systems that images are of. GarageSooner is what a drain is hurried with: a Garage that deletes blocks sooner, and a
-// controller with a clock that runs as much faster.
+// Image groups. GarageFastClock holds the short-delay Garage build and the operator with an accelerated clock.
 const (
-	NATS         = "nats"
-	Garage       = "garage"
-	GarageSooner = "garage-sooner"
+	NATS            = "nats"
+	Garage          = "garage"
+	GarageFastClock = "garage-fast-clock"
 )
 
-// A source is an image and where its only program comes from: a tool, or a package of this repository.
+// source describes a single-binary image, built from a tool or from a package of this repository.
 type source struct {
 	ref string
-	// tool is the toolbox's name of the tool that has the program; empty for a program of our own.
+	// tool is the toolbox name, or empty for a package of this repository.
 	tool string
-	// module is the folder of the Go module below the repository, pkg the folder of the main package below
-	// the module.
+	// module is the module directory relative to the repository, and pkg the main package relative to the module.
 	module, pkg string
-	// program is the file's name in the image's root, and its entrypoint.
+	// program is the binary's name in the image root. It is the entrypoint unless command is set.
 	program string
-	// command is started in its place where the real image has a command and no entrypoint.
+	// command is set if the upstream image has a CMD and no ENTRYPOINT.
 	command []string
 	user    string
 	ports   []string
-	// system is what the image is for; empty for any.
+	// system is the image's group, or empty if every group needs it.
 	system string
-	// arch is the architecture of the machines that run it, as Go calls it; empty for this machine's.
+	// arch is the target GOARCH. It defaults to the host's.
 	arch string
 }
 
-// sources lists every image of the repository. One whose main package is not in this checkout is passed over
-// unless it is asked for by name.
+// sources lists the images that can be built from source.
 func sources() []source {
 	const unprivileged = "65532:65532"
 	list := []source{
 		{ref: PauseImage, module: "test/cluster", pkg: "images/pause", program: "pause", user: "65535:65535"},
 		{
-			// A stand-in under the real name and tag: the product's default reference works unchanged.
+			// The stand-in uses the upstream reference, so that the operator's default works unchanged.
 			ref: Exporter, module: "test/cluster", pkg: "images/exporter",
 			program: "prometheus-nats-exporter", ports: []string{"7777/tcp"}, system: NATS,
 		},
@@ -74,11 +70,11 @@ func sources() []source {
 		},
 		{
 			ref: "holdfast.dev/garage-operator:fast", module: "test/e2e", pkg: "cmd/fast-garage-operator",
-			program: "garage-operator", user: unprivileged, system: GarageSooner,
+			program: "garage-operator", user: unprivileged, system: GarageFastClock,
 		},
 		{
 			ref: ShortDelayGarage(), tool: toolbox.GarageShortDelay,
-			program: "garage", command: []string{"/garage", "server"}, system: GarageSooner,
+			program: "garage", command: []string{"/garage", "server"}, system: GarageFastClock,
 		},
 		{ref: Ledger, module: "test/ledger", pkg: "cmd/ledger", program: "ledger", user: unprivileged},
 	}
@@ -101,12 +97,12 @@ func garageSource(version string) source {
 	}
 }
 
-// Of are the images that a run of those systems needs: a server takes long to build for nobody.
+// Of returns the references of the images in the given groups, including those shared by all groups.
 func Of(systems ...string) []string {
 	return names(slices.DeleteFunc(sources(), func(s source) bool { return s.system != "" && !slices.Contains(systems, s.system) }))
 }
 
-// Pause makes the archive of the sandbox image in the box's cache and returns its path.
+// Pause builds the sandbox image in the box's cache and returns the archive's path.
 func Pause(ctx context.Context, box *toolbox.Box) (string, error) {
 	paths, err := Build(ctx, box, filepath.Join(box.Cache, "images"), PauseImage)
 	if err != nil {
@@ -115,15 +111,13 @@ func Pause(ctx context.Context, box *toolbox.Box) (string, error) {
 	return paths[0], nil
 }
 
-// Build makes the archives of the named images in dir, one file each, and returns their paths in the same
-// order. Without names it makes all of them, but passes over, with a line of progress, a program of our own
-// whose main package is not there; such a one asked for by name is an error. An archive that is up to date
-// is left as it is.
+// Build writes one archive per reference to dir and returns the paths in order. Up-to-date archives are kept. Without
+// references it builds all images, skipping those whose main package is missing from the checkout.
 func Build(ctx context.Context, box *toolbox.Box, dir string, refs ...string) ([]string, error) {
 	return BuildFor(ctx, box, "", dir, refs...)
 }
 
-// BuildFor is Build for machines of another architecture, as Go calls it; empty for this one's. It makes images of our own programs alone.
+// BuildFor is like Build for the given GOARCH. Only this repository's own programs can be cross-compiled.
 func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...string) ([]string, error) {
 	wanted := sources()
 	// The prebuilt Garage needs a conda client, so it is built only on request.
@@ -134,7 +128,7 @@ func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...s
 	for _, ref := range refs {
 		i := slices.IndexFunc(all, func(s source) bool { return s.ref == ref })
 		if i < 0 {
-			return nil, fmt.Errorf("no image is called %q; known are %s", ref, strings.Join(names(all), ", "))
+			return nil, fmt.Errorf("unknown image %q; choose from %s", ref, strings.Join(names(all), ", "))
 		}
 		wanted = append(wanted, all[i])
 	}
@@ -143,7 +137,7 @@ func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...s
 		s.arch = arch
 		program, err := s.binary(ctx, box)
 		if errors.Is(err, fs.ErrNotExist) && len(refs) == 0 {
-			fmt.Fprintf(box.Progress, "passing over image %s: %v\n", s.ref, err)
+			fmt.Fprintf(box.Progress, "skipping image %s: %v\n", s.ref, err)
 			continue
 		}
 		if err != nil {
@@ -158,17 +152,16 @@ func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...s
 	return paths, nil
 }
 
-// FromBinary makes the archive of an image that holds one program of the host, at the root under its own
-// name, and the shared libraries that it needs. It returns the archive's path in dir. The reference must
-// carry a registry and a tag.
+// FromBinary writes an image of a host binary and its shared libraries to dir, and returns the archive's path. ref must
+// include a registry and a tag.
 func FromBinary(dir, ref, binary string) (string, error) {
 	if !strings.Contains(filepath.Base(ref), ":") || !strings.Contains(ref, "/") {
-		return "", fmt.Errorf("image reference %q: write it whole, as in registry.example/name:tag", ref)
+		return "", fmt.Errorf("image reference %q: include a registry and a tag, as in registry.example/name:tag", ref)
 	}
 	return source{ref: ref, program: filepath.Base(binary)}.write(dir, binary)
 }
 
-// write makes the archive of the program with the shared libraries that it needs, and returns its path in dir.
+// write archives the program and its shared libraries in dir, and returns the path.
 func (s source) write(dir, program string) (string, error) {
 	i := s.image(program)
 	shared, err := libraries(program)
@@ -184,7 +177,7 @@ func (s source) write(dir, program string) (string, error) {
 	}
 	if len(shared) > 0 {
 		maps.Copy(i.Files, shared)
-		i.Config.Env = append(i.Config.Env, "LD_LIBRARY_PATH="+strings.Join(foldersOf(shared), ":"))
+		i.Config.Env = append(i.Config.Env, "LD_LIBRARY_PATH="+strings.Join(dirsOf(shared), ":"))
 	}
 	return i.write(dir)
 }
@@ -212,14 +205,14 @@ func names(list []source) []string {
 	return out
 }
 
-// foldersOf are the folders of the files, each once. The image has no linker cache, so a library outside
-// the linker's built-in folders is found only where it is told to look.
-func foldersOf(files map[string]string) []string {
-	var folders []string
+// dirsOf returns the distinct directories of the files. The image has no linker cache, so it needs them in
+// LD_LIBRARY_PATH.
+func dirsOf(files map[string]string) []string {
+	var dirs []string
 	for _, file := range sortedKeys(files) {
-		if folder := filepath.Dir(file); !slices.Contains(folders, folder) {
-			folders = append(folders, folder)
+		if folder := filepath.Dir(file); !slices.Contains(dirs, folder) {
+			dirs = append(dirs, folder)
 		}
 	}
-	return folders
+	return dirs
 }

@@ -118,13 +118,13 @@ func TestArchiveIsWrittenOnlyWhenSomethingChanged(t *testing.T) {
 	})
 }
 
-// A run has the images of its systems and what serves all, and no server that it does not start.
+// A group contains its own and the shared images, and no other system's server.
 func TestImagesOfASystem(t *testing.T) {
-	all, nats, garage, sooner := Of(NATS, Garage, GarageSooner), Of(NATS), Of(Garage), Of(GarageSooner)
+	all, nats, garage, fastClock := Of(NATS, Garage, GarageFastClock), Of(NATS), Of(Garage), Of(GarageFastClock)
 	if want := names(sources()); !slices.Equal(all, want) {
-		t.Errorf("of all systems are %v, want %v", all, want)
+		t.Errorf("images of all groups: %v, want %v", all, want)
 	}
-	for name, of := range map[string][]string{"nats": nats, "garage": garage, "sooner": sooner} {
+	for name, of := range map[string][]string{"nats": nats, "garage": garage, "sooner": fastClock} {
 		for _, ref := range []string{PauseImage, "holdfast.dev/ledger:dev"} {
 			if !slices.Contains(of, ref) {
 				t.Errorf("%s runs without %s", name, ref)
@@ -134,11 +134,11 @@ func TestImagesOfASystem(t *testing.T) {
 	is := func(system string) func(string) bool {
 		return func(ref string) bool { return strings.Contains(ref, "/"+system) }
 	}
-	if only := func(ref string) bool { return slices.Contains(garage, ref) != slices.Contains(nats, ref) }; slices.ContainsFunc(sooner, only) {
-		t.Errorf("%v hurry a drain, and a run that hurries nothing has some of them too", sooner)
+	if only := func(ref string) bool { return slices.Contains(garage, ref) != slices.Contains(nats, ref) }; slices.ContainsFunc(fastClock, only) {
+		t.Errorf("the fast-clock images %v overlap with those of a regular group", fastClock)
 	}
 	if slices.ContainsFunc(nats, is("garage")) || slices.ContainsFunc(garage, is("nats")) || !slices.ContainsFunc(garage, is("garage:v")) {
-		t.Errorf("of NATS are %v, of Garage %v", nats, garage)
+		t.Errorf("NATS images: %v; Garage images: %v", nats, garage)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestGarageHasNoEntrypoint(t *testing.T) {
 	}
 }
 
-// A controller may run on machines of another architecture than the one that it is built on. What is built from elsewhere may not.
+// Only this repository's programs can be cross-compiled.
 func TestImageForAnotherArchitecture(t *testing.T) {
 	tier.FullOnly(t)
 	box, err := toolbox.New(".", io.Discard)
@@ -179,20 +179,20 @@ func TestImageForAnotherArchitecture(t *testing.T) {
 		t.Errorf("a program for %s, want %s", program.Machine, want)
 	}
 	if _, err := BuildFor(t.Context(), box, other, t.TempDir(), "docker.io/library/nats:"+toolbox.NATSServers[0]); err == nil {
-		t.Error("somebody else's server is built for another architecture")
+		t.Error("a third-party server was cross-compiled")
 	}
 }
 
-func TestBuildRefusesWhatItCannotMake(t *testing.T) {
+func TestBuildRejectsUnknownImages(t *testing.T) {
 	box := &toolbox.Box{Root: t.TempDir(), Cache: t.TempDir(), Progress: io.Discard}
 	if _, err := Build(t.Context(), box, t.TempDir(), "holdfast.dev/ledger:dev"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("an image whose program is not in the checkout: %v", err)
 	}
 	if _, err := Build(t.Context(), box, t.TempDir(), "nginx:1"); err == nil || !strings.Contains(err.Error(), PauseImage) {
-		t.Errorf("an unknown image must be answered with the known ones: %v", err)
+		t.Errorf("the error for an unknown image must list the known ones: %v", err)
 	}
 	if _, err := FromBinary(t.TempDir(), "ls", "/bin/ls"); err == nil {
-		t.Error("a reference without registry and tag was taken")
+		t.Error("a reference without registry and tag was accepted")
 	}
 }
 

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// libraries finds what the dynamic linker would load for a program: its interpreter and every shared library
-// it needs, however far, by the path at which the linker looks for each. A static program has none.
+// libraries returns the paths of a program's ELF interpreter and transitive shared libraries. The result is empty for a
+// static binary.
 func libraries(program string) (map[string]string, error) {
 	found := map[string]string{}
-	defaults := libraryFolders()
+	defaults := libraryDirs()
 	queue := []string{program}
 	for len(queue) > 0 {
 		file := queue[0]
@@ -26,9 +26,9 @@ func libraries(program string) (map[string]string, error) {
 		if object.interpreter != "" {
 			found[object.interpreter] = object.interpreter
 		}
-		folders := append(object.folders, defaults...)
+		dirs := append(object.dirs, defaults...)
 		for _, name := range object.needed {
-			library, err := locate(name, folders, object.class)
+			library, err := locate(name, dirs, object.class)
 			if err != nil {
 				return nil, fmt.Errorf("shared libraries of %s: %w", program, err)
 			}
@@ -42,9 +42,9 @@ func libraries(program string) (map[string]string, error) {
 }
 
 type object struct {
-	interpreter     string
-	needed, folders []string
-	class           elf.Class
+	interpreter  string
+	needed, dirs []string
+	class        elf.Class
 }
 
 func readObject(file string) (object, error) {
@@ -63,7 +63,7 @@ func readObject(file string) (object, error) {
 			o.interpreter = strings.TrimRight(string(name), "\x00")
 		}
 	}
-	if o.needed, err = f.ImportedLibraries(); err != nil { // a static program has none, which is no error
+	if o.needed, err = f.ImportedLibraries(); err != nil {
 		return object{}, fmt.Errorf("%s: %w", file, err)
 	}
 	origin := strings.NewReplacer("$ORIGIN", filepath.Dir(file), "${ORIGIN}", filepath.Dir(file))
@@ -73,19 +73,19 @@ func readObject(file string) (object, error) {
 			return object{}, fmt.Errorf("%s: %w", file, err)
 		}
 		for _, value := range values {
-			o.folders = append(o.folders, filepath.SplitList(origin.Replace(value))...)
+			o.dirs = append(o.dirs, filepath.SplitList(origin.Replace(value))...)
 		}
 	}
 	return o, nil
 }
 
-func locate(name string, folders []string, class elf.Class) (string, error) {
+func locate(name string, dirs []string, class elf.Class) (string, error) {
 	if filepath.IsAbs(name) {
 		return name, nil
 	}
-	for _, folder := range folders {
+	for _, folder := range dirs {
 		file := filepath.Join(folder, name)
-		// A folder may hold a library of that name for another word size: the linker passes it over.
+		// The dynamic linker skips libraries of a different ELF class.
 		if f, err := elf.Open(file); err == nil {
 			same := f.Class == class
 			_ = f.Close()
@@ -94,24 +94,23 @@ func locate(name string, folders []string, class elf.Class) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("%s is in none of the linker's folders; install the package that brings it", name)
+	return "", fmt.Errorf("%s is not in the library search path; install the package that provides it", name)
 }
 
-// libraryFolders are those that the linker's configuration names, then those it looks in anyway.
-func libraryFolders() []string {
-	folders := configuredFolders("/etc/ld.so.conf", 0)
-	return append(folders, "/lib64", "/usr/lib64", "/lib", "/usr/lib")
+// libraryDirs returns the dynamic linker's configured and default directories.
+func libraryDirs() []string {
+	dirs := configuredDirs("/etc/ld.so.conf", 0)
+	return append(dirs, "/lib64", "/usr/lib64", "/lib", "/usr/lib")
 }
 
-// configuredFolders reads one of the linker's configuration files and those it includes; depth ends a file
-// that includes itself.
-func configuredFolders(file string, depth int) []string {
+// configuredDirs parses an ld.so.conf file and its includes. depth limits include cycles.
+func configuredDirs(file string, depth int) []string {
 	f, err := os.Open(file)
 	if err != nil || depth > 4 {
 		return nil // the file is optional
 	}
 	defer f.Close()
-	var folders []string
+	var dirs []string
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		line, _, _ := strings.Cut(lines.Text(), "#")
 		line = strings.TrimSpace(line)
@@ -125,11 +124,11 @@ func configuredFolders(file string, depth int) []string {
 				continue // not a pattern: the linker ignores it too
 			}
 			for _, other := range included {
-				folders = append(folders, configuredFolders(other, depth+1)...)
+				dirs = append(dirs, configuredDirs(other, depth+1)...)
 			}
 		} else if line != "" {
-			folders = append(folders, line)
+			dirs = append(dirs, line)
 		}
 	}
-	return folders
+	return dirs
 }

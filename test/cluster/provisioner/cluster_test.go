@@ -24,14 +24,14 @@ const (
 	name    = "test-volumes"
 	testbox = "holdfast.dev/testbox:dev"
 
-	claimOf = `
+	pvcTemplate = `
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: NAME}
 spec: {accessModes: [ReadWriteOnce], CLASS resources: {requests: {storage: 64Mi}}}
 `
-	// As the restricted profile has it: not root, nothing to write on but the volume.
-	podOf = `
+	// The Pod runs as non-root with a read-only root file system.
+	podTemplate = `
 apiVersion: v1
 kind: Pod
 metadata: {name: NAME}
@@ -57,18 +57,17 @@ volumeBindingMode: WaitForFirstConsumer
 `
 )
 
-// TestVolumesOnRealNodes follows two claims through their lives on a cluster: one whose data is removed in the
-// end, one whose data is kept.
+// TestVolumesOnRealNodes covers provisioning, expansion, and the Delete and Retain reclaim policies.
 func TestVolumesOnRealNodes(t *testing.T) {
 	tier.FullOnly(t)
-	k := bringUp(t)
+	k := startCluster(t)
 	k.apply(t, retain)
-	k.apply(t, manifest(claimOf, "NAME", "data", "CLASS", ""))
-	k.apply(t, manifest(claimOf, "NAME", "kept", "CLASS", "storageClassName: kept,"))
+	k.apply(t, manifest(pvcTemplate, "NAME", "data", "CLASS", ""))
+	k.apply(t, manifest(pvcTemplate, "NAME", "kept", "CLASS", "storageClassName: kept,"))
 
-	k.eventually(t, "a claim waits for a pod", "WaitForFirstConsumer", "get", "events", "--field-selector=involvedObject.name=data", "-o=jsonpath={.items[*].reason}")
+	k.eventually(t, "the PVC waits for a Pod", "WaitForFirstConsumer", "get", "events", "--field-selector=involvedObject.name=data", "-o=jsonpath={.items[*].reason}")
 	if pending := k.get(t, "pvc/data", "{.status.phase}"); pending != "Pending" {
-		t.Fatalf("before any pod needs it the claim is %s", pending)
+		t.Fatalf("the unused PVC is %s, want Pending", pending)
 	}
 	k.write(t, "data", "one")
 	k.write(t, "kept", "one")
@@ -77,7 +76,7 @@ func TestVolumesOnRealNodes(t *testing.T) {
 	folder, keptFolder := k.folder(t, node, volume), k.folder(t, k.get(t, "pod/kept", "{.spec.nodeName}"), kept)
 	for _, dir := range []string{folder, keptFolder} {
 		if content, err := os.ReadFile(filepath.Join(dir, "log")); err != nil || string(content) != "one\n" {
-			t.Errorf("the volume's folder holds %q, %v", content, err)
+			t.Errorf("the volume contains %q, %v", content, err)
 		}
 	}
 
@@ -90,44 +89,42 @@ func TestVolumesOnRealNodes(t *testing.T) {
 		t.Errorf("the second pod is on %s, the data on %s", again, node)
 	}
 
-	k.ask(t, "128Mi")
-	k.eventually(t, "a claim grows under its pod", "128Mi 128Mi []", "get", "pvc/data", "pv/"+volume, "-o=jsonpath="+sizes)
+	k.requestSize(t, "128Mi")
+	k.eventually(t, "the mounted PVC expands", "128Mi 128Mi []", "get", "pvc/data", "pv/"+volume, "-o=jsonpath="+sizes)
 	k.run(t, "", "delete", "pvc/kept")
 	k.eventually(t, "the kept volume is released", "Released", "get", "pv/"+kept, "-o=jsonpath={.status.phase}")
 
-	stopped(t, k, node, volume, folder)
+	checkStoppedNode(t, k, node, volume, folder)
 
 	if content, err := os.ReadFile(filepath.Join(keptFolder, "log")); err != nil || string(content) != "one\n" {
-		t.Errorf("the data that was to be kept: %q, %v", content, err)
+		t.Errorf("the retained volume contains %q, %v", content, err)
 	}
 }
 
-// sizes prints what the claim shows, the volume's capacity, and the claim's conditions but the one that says
-// whether a pod uses it.
+// sizes prints the PVC's capacity, the volume's capacity, and the PVC's conditions except Unused.
 const sizes = `{.items[0].status.capacity.storage} {.items[1].spec.capacity.storage} [{.items[0].status.conditions[?(@.type!="Unused")].type}]`
 
-// stopped asks for more and then for the end while the volume's node is off: the claim says what it waits
-// for, the data stays until the node is back.
-func stopped(t *testing.T, k *kube, node, volume, folder string) {
+// checkStoppedNode expands and deletes a PVC while its node is stopped. Both must wait for the node.
+func checkStoppedNode(t *testing.T, k *kube, node, volume, folder string) {
 	t.Helper()
 	if err := k.cluster.StopNode(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
 	k.eventually(t, "the node is not ready", "Unknown", "get", "node/"+node, `-o=jsonpath={.status.conditions[?(@.type=="Ready")].status}`)
-	k.ask(t, "256Mi")
-	k.eventually(t, "a claim waits for its node", "128Mi 256Mi [FileSystemResizePending]", "get", "pvc/data", "pv/"+volume, "-o=jsonpath="+sizes)
+	k.requestSize(t, "256Mi")
+	k.eventually(t, "expansion waits for the node", "128Mi 256Mi [FileSystemResizePending]", "get", "pvc/data", "pv/"+volume, "-o=jsonpath="+sizes)
 	k.run(t, "", "delete", "pod/data", "--force", "--grace-period=0")
 	k.run(t, "", "delete", "pvc/data")
-	k.eventually(t, "the end waits for the node", "VolumeDelete", "get", "events", "--field-selector=involvedObject.name="+volume, "-o=jsonpath={.items[*].reason}")
+	k.eventually(t, "deletion waits for the node", "VolumeDelete", "get", "events", "--field-selector=involvedObject.name="+volume, "-o=jsonpath={.items[*].reason}")
 	if _, err := os.Stat(folder); err != nil {
-		t.Errorf("data of a node that is off: %v", err)
+		t.Errorf("data was removed from a stopped node: %v", err)
 	}
 	if err := k.cluster.StartNode(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
 	k.eventually(t, "the volume is gone", "", "get", "pv/"+volume, "--ignore-not-found", "-o=name")
 	if _, err := os.Stat(folder); !os.IsNotExist(err) {
-		t.Errorf("the folder of a volume that is gone: %v", err)
+		t.Errorf("the deleted volume's directory remains: %v", err)
 	}
 }
 
@@ -136,7 +133,7 @@ type kube struct {
 	files   *layout.Cluster
 }
 
-func bringUp(t *testing.T) *kube {
+func startCluster(t *testing.T) *kube {
 	t.Helper()
 	box, err := toolbox.New(".", t.Output())
 	if err != nil {
@@ -147,7 +144,7 @@ func bringUp(t *testing.T) *kube {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := cluster.Down(context.Background(), name); err != nil { // the test's own context has ended by now
+		if err := cluster.Down(context.Background(), name); err != nil { // the test's context is already canceled
 			t.Error(err)
 		}
 	})
@@ -195,15 +192,15 @@ func (k *kube) eventually(t *testing.T, what, text string, args ...string) {
 	gomega.NewWithT(t).Eventually(func() string { return k.run(t, "", args...) }, "120s", "250ms").Should(matches, what)
 }
 
-// write starts a pod that adds the text to the claim's log, and waits until it did.
+// write starts a Pod that appends text to a file on the PVC, and waits for it.
 func (k *kube) write(t *testing.T, name, text string) {
 	t.Helper()
-	k.apply(t, manifest(podOf, "NAME", name, "TEXT", text))
+	k.apply(t, manifest(podTemplate, "NAME", name, "TEXT", text))
 	k.run(t, "", "wait", "pod/"+name, "--for=condition=Ready", "--timeout=120s")
 	k.eventually(t, "the pod writes", text, "logs", name)
 }
 
-func (k *kube) ask(t *testing.T, size string) {
+func (k *kube) requestSize(t *testing.T, size string) {
 	t.Helper()
 	k.run(t, "", "patch", "pvc/data", "-p", `{"spec":{"resources":{"requests":{"storage":"`+size+`"}}}}`)
 }

@@ -52,7 +52,7 @@ func TestProvision(t *testing.T) {
 				none := filepath.Join(t.TempDir(), "none")
 				d.nodeDir = func(string) string { return none }
 			}
-			o := controller.ProvisionOptions{StorageClass: class(), PVName: "pvc-1", PVC: claim("1Gi", "1Gi"), SelectedNodeName: "n1"}
+			o := controller.ProvisionOptions{StorageClass: class(), PVName: "pvc-1", PVC: pvc("1Gi", "1Gi"), SelectedNodeName: "n1"}
 			if c.change != nil {
 				c.change(&o)
 			}
@@ -61,15 +61,15 @@ func TestProvision(t *testing.T) {
 				t.Fatalf("state %s, error %v", state, err)
 			}
 			if !c.fails {
-				checkMade(t, d, got)
+				checkProvisioned(t, d, got)
 			} else if _, err := os.Stat(filepath.Join(d.nodeDir("n1"), "holdfast-volumes")); err == nil || got != nil {
-				t.Errorf("it failed, and made volume %v or a folder", got)
+				t.Errorf("provisioning failed but created volume %v or its directory", got)
 			}
 		})
 	}
 }
 
-func checkMade(t *testing.T, d *disks, got *corev1.PersistentVolume) {
+func checkProvisioned(t *testing.T, d *disks, got *corev1.PersistentVolume) {
 	t.Helper()
 	info, err := os.Stat(filepath.Join(d.nodeDir("n1"), "holdfast-volumes", "pvc-1"))
 	if err != nil || info.Mode().Perm() != 0o755 {
@@ -112,13 +112,13 @@ func TestDelete(t *testing.T) {
 				t.Errorf("the data: %v", err)
 			}
 			if _, err := os.Stat(other); err != nil {
-				t.Errorf("another volume's folder: %v", err)
+				t.Errorf("another volume's directory: %v", err)
 			}
 		})
 	}
 }
 
-// A name that leads to no disk must not lead to the program's own folder instead.
+// An unknown node must not resolve to the working directory.
 func TestDeleteOnAnUnknownDisk(t *testing.T) {
 	t.Chdir(t.TempDir())
 	data := filepath.Join("holdfast-volumes", "pvc-1")
@@ -135,47 +135,47 @@ func TestDeleteOnAnUnknownDisk(t *testing.T) {
 	}
 }
 
-func TestGrow(t *testing.T) {
+func TestExpansion(t *testing.T) {
 	cases := map[string]struct {
-		claim  *corev1.PersistentVolumeClaim
+		pvc    *corev1.PersistentVolumeClaim
 		volume *corev1.PersistentVolume
-		// writes of each round, until one writes nothing
+		// want lists the writes of each sync
 		want [][]string
 		size string
 	}{
-		"nothing asked": {claim: claim("1Gi", "1Gi"), volume: bound("1Gi"), size: "1Gi"},
-		"asks for more": {
-			claim: claim("2Gi", "1Gi"), volume: bound("1Gi"), size: "2Gi",
+		"no expansion": {pvc: pvc("1Gi", "1Gi"), volume: bound("1Gi"), size: "1Gi"},
+		"expansion": {
+			pvc: pvc("2Gi", "1Gi"), volume: bound("1Gi"), size: "2Gi",
 			want: [][]string{{"persistentvolumeclaims/status Resizing", "persistentvolumes/"}, {"persistentvolumeclaims/status"}},
 		},
 		"crashed after the volume": {
-			claim: claim("2Gi", "1Gi", corev1.PersistentVolumeClaimResizing), volume: bound("2Gi"), size: "2Gi",
+			pvc: pvc("2Gi", "1Gi", corev1.PersistentVolumeClaimResizing), volume: bound("2Gi"), size: "2Gi",
 			want: [][]string{{"persistentvolumeclaims/status"}},
 		},
 		"crashed before the volume": {
-			claim: claim("2Gi", "1Gi", corev1.PersistentVolumeClaimResizing), volume: bound("1Gi"), size: "2Gi",
+			pvc: pvc("2Gi", "1Gi", corev1.PersistentVolumeClaimResizing), volume: bound("1Gi"), size: "2Gi",
 			want: [][]string{{"persistentvolumes/"}, {"persistentvolumeclaims/status"}},
 		},
 		"conditions left over": {
-			claim: claim("2Gi", "2Gi", corev1.PersistentVolumeClaimFileSystemResizePending), volume: bound("2Gi"), size: "2Gi",
+			pvc: pvc("2Gi", "2Gi", corev1.PersistentVolumeClaimFileSystemResizePending), volume: bound("2Gi"), size: "2Gi",
 			want: [][]string{{"persistentvolumeclaims/status"}},
 		},
-		"volume larger than asked": {claim: claim("1Gi", "1Gi"), volume: bound("3Gi"), size: "3Gi", want: [][]string{{"persistentvolumeclaims/status"}}},
-		"another provisioner's": {claim: claim("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) {
+		"volume larger than requested": {pvc: pvc("1Gi", "1Gi"), volume: bound("3Gi"), size: "3Gi", want: [][]string{{"persistentvolumeclaims/status"}}},
+		"other provisioner": {pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) {
 			v.Annotations["pv.kubernetes.io/provisioned-by"] = "other"
 		})},
-		"another claim's": {claim: claim("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef.UID = "old" })},
-		"nobody's":        {claim: claim("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef = nil })},
-		"not bound yet": {volume: bound("1Gi"), size: "1Gi", claim: edit(claim("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
+		"bound to another PVC": {pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef.UID = "old" })},
+		"unbound volume":       {pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef = nil })},
+		"not bound yet": {volume: bound("1Gi"), size: "1Gi", pvc: edit(pvc("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
 			c.Status.Phase = corev1.ClaimPending
 		})},
-		"being deleted": {volume: bound("1Gi"), size: "1Gi", claim: edit(claim("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
+		"being deleted": {volume: bound("1Gi"), size: "1Gi", pvc: edit(pvc("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
 			c.DeletionTimestamp = &metav1.Time{}
 		})},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, node(corev1.ConditionTrue), c.claim, c.volume)
+			w := newFixture(t, node(corev1.ConditionTrue), c.pvc, c.volume)
 			for round := 0; round <= len(c.want); round++ {
 				var want []string
 				if round < len(c.want) {
@@ -189,33 +189,33 @@ func TestGrow(t *testing.T) {
 					t.Fatalf("writes of round %d (-want +got):\n%s", round+1, diff)
 				}
 			}
-			claim, volume := w.read(t)
-			if got := claim.Status.Capacity.Storage(); got.String() != c.size {
-				t.Errorf("the claim shows %s, want %s", got, c.size)
+			pvc, volume := w.read(t)
+			if got := pvc.Status.Capacity.Storage(); got.String() != c.size {
+				t.Errorf("PVC capacity is %s, want %s", got, c.size)
 			}
-			if len(c.want) > 0 && (volume.Spec.Capacity.Storage().String() != c.size || len(claim.Status.Conditions) > 0) {
-				t.Errorf("volume %s, conditions %v", volume.Spec.Capacity.Storage(), claim.Status.Conditions)
+			if len(c.want) > 0 && (volume.Spec.Capacity.Storage().String() != c.size || len(pvc.Status.Conditions) > 0) {
+				t.Errorf("volume %s, conditions %v", volume.Spec.Capacity.Storage(), pvc.Status.Conditions)
 			}
 		})
 	}
 }
 
-// While the node is away the claim says what it waits for, once, and keeps its old size.
-func TestGrowWaitsForTheNode(t *testing.T) {
-	w := newWorld(t, node(corev1.ConditionUnknown), claim("2Gi", "1Gi"), bound("1Gi"))
+// While the node is down, the PVC gets one pending condition and keeps its capacity.
+func TestExpansionWaitsForTheNode(t *testing.T) {
+	w := newFixture(t, node(corev1.ConditionUnknown), pvc("2Gi", "1Gi"), bound("1Gi"))
 	if _, err := w.round(t); err != nil {
 		t.Fatal(err)
 	}
 	writes, err := w.round(t)
-	if diff := cmp.Diff([]string{"persistentvolumeclaims/status FileSystemResizePending"}, writes); diff != "" || !errors.Is(err, errNodeAway) {
+	if diff := cmp.Diff([]string{"persistentvolumeclaims/status FileSystemResizePending"}, writes); diff != "" || !errors.Is(err, errNodeNotReady) {
 		t.Fatalf("error %v, writes (-want +got):\n%s", err, diff)
 	}
 	writes, err = w.round(t)
-	if len(writes) > 0 || !errors.Is(err, errNodeAway) {
+	if len(writes) > 0 || !errors.Is(err, errNodeNotReady) {
 		t.Fatalf("error %v, writes %v", err, writes)
 	}
-	if claim, volume := w.read(t); claim.Status.Capacity.Storage().String() != "1Gi" || volume.Spec.Capacity.Storage().String() != "2Gi" {
-		t.Errorf("claim %v, volume %v", claim.Status.Capacity, volume.Spec.Capacity)
+	if pvc, volume := w.read(t); pvc.Status.Capacity.Storage().String() != "1Gi" || volume.Spec.Capacity.Storage().String() != "2Gi" {
+		t.Errorf("PVC %v, volume %v", pvc.Status.Capacity, volume.Spec.Capacity)
 	}
 	if _, err := w.client.CoreV1().Nodes().UpdateStatus(t.Context(), node(corev1.ConditionTrue), metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
@@ -223,54 +223,54 @@ func TestGrowWaitsForTheNode(t *testing.T) {
 	if _, err := w.round(t); err != nil {
 		t.Fatal(err)
 	}
-	if claim, _ := w.read(t); claim.Status.Capacity.Storage().String() != "2Gi" || len(claim.Status.Conditions) > 0 {
-		t.Errorf("the node is back, and the claim shows %v with %v", claim.Status.Capacity, claim.Status.Conditions)
+	if pvc, _ := w.read(t); pvc.Status.Capacity.Storage().String() != "2Gi" || len(pvc.Status.Conditions) > 0 {
+		t.Errorf("after the node recovered, the PVC has capacity %v and conditions %v", pvc.Status.Capacity, pvc.Status.Conditions)
 	}
 }
 
-// world is a grower whose caches are filled anew from the fake API server before each round.
-type world struct {
-	client          *fake.Clientset
-	claims, volumes cache.Indexer
-	grower          *grower
+// fixture is a resizer whose caches are refreshed from a fake API server before each sync.
+type fixture struct {
+	client        *fake.Clientset
+	pvcs, volumes cache.Indexer
+	resizer       *resizer
 }
 
-func newWorld(t *testing.T, node *corev1.Node, claim *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolume) *world {
+func newFixture(t *testing.T, node *corev1.Node, pvc *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolume) *fixture {
 	t.Helper()
-	w := &world{
-		client: fake.NewClientset(node, claim, volume),
-		claims: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}), volumes: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}),
+	w := &fixture{
+		client: fake.NewClientset(node, pvc, volume),
+		pvcs:   cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}), volumes: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}),
 	}
-	w.grower = newGrower(w.client, corelisters.NewPersistentVolumeClaimLister(w.claims), corelisters.NewPersistentVolumeLister(w.volumes), &disks{client: w.client})
-	t.Cleanup(w.grower.queue.ShutDown)
+	w.resizer = newResizer(w.client, corelisters.NewPersistentVolumeClaimLister(w.pvcs), corelisters.NewPersistentVolumeLister(w.volumes), &disks{client: w.client})
+	t.Cleanup(w.resizer.queue.ShutDown)
 	return w
 }
 
-func (w *world) read(t *testing.T) (*corev1.PersistentVolumeClaim, *corev1.PersistentVolume) {
+func (w *fixture) read(t *testing.T) (*corev1.PersistentVolumeClaim, *corev1.PersistentVolume) {
 	t.Helper()
-	claim, err1 := w.client.CoreV1().PersistentVolumeClaims("default").Get(t.Context(), "data", metav1.GetOptions{})
+	pvc, err1 := w.client.CoreV1().PersistentVolumeClaims("default").Get(t.Context(), "data", metav1.GetOptions{})
 	volume, err2 := w.client.CoreV1().PersistentVolumes().Get(t.Context(), "pvc-1", metav1.GetOptions{})
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
-	return claim, volume
+	return pvc, volume
 }
 
-// round lets the grower take one step and returns its writes, each with the conditions that it left.
-func (w *world) round(t *testing.T) ([]string, error) {
+// round runs one sync and returns its writes with the resulting conditions.
+func (w *fixture) round(t *testing.T) ([]string, error) {
 	t.Helper()
-	claim, volume := w.read(t)
-	if err := errors.Join(w.claims.Add(claim), w.volumes.Add(volume)); err != nil {
+	pvc, volume := w.read(t)
+	if err := errors.Join(w.pvcs.Add(pvc), w.volumes.Add(volume)); err != nil {
 		t.Fatal(err)
 	}
 	w.client.ClearActions()
-	err := w.grower.sync(t.Context(), "default/data")
+	err := w.resizer.sync(t.Context(), "default/data")
 	var writes []string
 	for _, action := range w.client.Actions() {
 		if update, isUpdate := action.(interface{ GetObject() runtime.Object }); isUpdate {
 			line := action.GetResource().Resource + "/" + action.GetSubresource()
-			if claim, isClaim := update.GetObject().(*corev1.PersistentVolumeClaim); isClaim {
-				for _, condition := range claim.Status.Conditions {
+			if pvc, isClaim := update.GetObject().(*corev1.PersistentVolumeClaim); isClaim {
+				for _, condition := range pvc.Status.Conditions {
 					line += " " + string(condition.Type)
 				}
 			}
@@ -302,12 +302,12 @@ func node(ready corev1.ConditionStatus) *corev1.Node {
 	}
 }
 
-func claim(asked, seen string, conditions ...corev1.PersistentVolumeClaimConditionType) *corev1.PersistentVolumeClaim {
+func pvc(requested, seen string, conditions ...corev1.PersistentVolumeClaimConditionType) *corev1.PersistentVolumeClaim {
 	c := &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data", UID: "1"},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, VolumeName: "pvc-1",
-			Resources: corev1.VolumeResourceRequirements{Requests: amount(asked)},
+			Resources: corev1.VolumeResourceRequirements{Requests: amount(requested)},
 		},
 		Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: amount(seen)},
 	}

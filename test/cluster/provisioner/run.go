@@ -16,19 +16,17 @@ import (
 	"sigs.k8s.io/sig-storage-lib-external-provisioner/v13/controller"
 )
 
-// Name is the provisioner that a StorageClass names to have its volumes made here.
+// Name is the provisioner name to use in a StorageClass.
 const Name = "holdfast.dev/local"
 
-// className is the class that Run makes, the default of the cluster.
+// className is the default StorageClass, which Run creates.
 const className = "local"
 
 // resync bounds how long a missed event can delay a volume.
 const resync = time.Minute
 
-// Run serves claims until the context ends. It makes the cluster's default StorageClass "local" unless one of
-// that name exists. nodeDir is where the host keeps what a node sees as /var/lib, empty
-// for a node that it knows nothing of. Only one Run may serve a
-// cluster at a time.
+// Run provisions volumes until ctx is canceled, and creates the default StorageClass "local" if it is missing. nodeDir
+// returns the host path of a node's /var/lib, or "" for an unknown node. Run only one instance per cluster.
 func Run(ctx context.Context, kubeconfig string, nodeDir func(node string) string) error {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -41,26 +39,25 @@ func Run(ctx context.Context, kubeconfig string, nodeDir func(node string) strin
 	}
 	_, err = client.StorageV1().StorageClasses().Create(ctx, class(), metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("volume provisioner: making its class: %w", err)
+		return fmt.Errorf("creating the StorageClass: %w", err)
 	}
 
 	factory := informers.NewSharedInformerFactory(client, resync)
-	claims, volumes := factory.Core().V1().PersistentVolumeClaims(), factory.Core().V1().PersistentVolumes()
+	pvcs, volumes := factory.Core().V1().PersistentVolumeClaims(), factory.Core().V1().PersistentVolumes()
 	disks := &disks{client: client, nodeDir: nodeDir}
-	// The library's own limits give up after some failures, or wait a quarter of an hour: too long for a node
-	// that is down for a minute.
+	// By default the library gives up or backs off for 15 minutes, which is too long for a brief node outage.
 	maker := controller.NewProvisionController(ctx, client, Name, disks,
 		controller.LeaderElection(false), controller.AddFinalizer(true),
 		controller.FailedProvisionThreshold(0), controller.FailedDeleteThreshold(0), controller.RateLimiter(backOff()),
-		controller.ClaimsInformer(claims.Informer()), controller.VolumesInformer(volumes.Informer()),
+		controller.ClaimsInformer(pvcs.Informer()), controller.VolumesInformer(volumes.Informer()),
 		controller.ClassesInformer(factory.Storage().V1().StorageClasses().Informer()))
-	grower := newGrower(client, claims.Lister(), volumes.Lister(), disks)
-	if err := grower.watch(claims.Informer(), volumes.Informer()); err != nil {
+	resizer := newResizer(client, pvcs.Lister(), volumes.Lister(), disks)
+	if err := resizer.watch(pvcs.Informer(), volumes.Informer()); err != nil {
 		return fmt.Errorf("volume provisioner: %w", err)
 	}
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
-	go grower.run(ctx)
+	go resizer.run(ctx)
 	maker.Run(ctx)
 	return nil
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command holdfast-cluster brings up, changes and removes Kubernetes clusters of several nodes on this machine.
+// Command holdfast-cluster manages multi-node Kubernetes clusters on the local host.
 package main
 
 import (
@@ -31,15 +31,17 @@ func main() {
 func command() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast-cluster",
-		Short: "A real Kubernetes with several nodes on this Linux machine",
-		Long: `A real Kubernetes with several nodes on this Linux machine, without a container
-engine or a registry. It needs root. Nothing of the host's links, routes, firewall or sysctls is changed.
+		Short: "Run a multi-node Kubernetes cluster on this Linux host",
+		Long: `Run a multi-node Kubernetes cluster on this Linux host, without a container engine or registry.
+Requires root. The host's links, routes, firewall and sysctls are not modified.
 
 Environment:
-  HOLDFAST_STATE      the folder for clusters, by default /var/lib/holdfast/clusters
-  HOLDFAST_CACHE      the folder for built tools, by default holdfast below the user's cache folder
-  HOLDFAST_DIE_AFTER  for tests of the clean-up: the phase of "up" after which the program kills itself with
-                      SIGKILL; phases are ` + strings.Join(cluster.Phases(), ", "),
+  HOLDFAST_STATE       directory for cluster state (default /var/lib/holdfast/clusters)
+  HOLDFAST_CACHE       directory for tools (default "holdfast" in the user's cache directory)
+  HOLDFAST_KUBERNETES  Kubernetes version, such as 1.37
+  HOLDFAST_PREBUILT    set to 0 to build all tools from source
+  HOLDFAST_DIE_AFTER   for cleanup tests: the phase after which "up" kills itself, one of
+                       ` + strings.Join(cluster.Phases(), ", "),
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	name := root.PersistentFlags().String("name", cluster.DefaultName, "the cluster's name")
@@ -52,24 +54,24 @@ func up(name *string) *cobra.Command {
 	var replace bool
 	c := &cobra.Command{
 		Use: "up", Args: cobra.NoArgs,
-		Short: "Bring the cluster up",
+		Short: "Start the cluster, without any operators",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if opened, err := cluster.Open(*name); err == nil && opened.CameUp() && !replace {
-				return fmt.Errorf("cluster %s runs already: take it down before, or give --replace to have it begin anew, without what is on it", *name)
+			if opened, err := cluster.Open(*name); err == nil && opened.Started() && !replace {
+				return fmt.Errorf("cluster %s is already running: remove it first, or pass --replace to delete it and its data", *name)
 			}
 			config.Name, config.Progress = *name, c.ErrOrStderr()
-			made, err := cluster.Up(c.Context(), config)
+			created, err := cluster.Up(c.Context(), config)
 			if err != nil {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s is up. Next:\n  export KUBECONFIG=%s\n  %s get nodes\n",
-				made.KubernetesVersion(), made.Kubeconfig(), made.Kubectl())
+				created.KubernetesVersion(), created.Kubeconfig(), created.Kubectl())
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&replace, "replace", false, "remove a cluster of the same name that runs")
+	c.Flags().BoolVar(&replace, "replace", false, "delete a running cluster of the same name, including its data")
 	c.Flags().IntVar(&config.Nodes, "nodes", cluster.DefaultNodes, "the number of nodes")
-	c.Flags().DurationVar(&config.NodeMonitorGrace, "node-monitor-grace", 0, "how long a node may be silent before it is not ready (default Kubernetes' 50s; at least 4s)")
+	c.Flags().DurationVar(&config.NodeMonitorGrace, "node-monitor-grace", 0, "time without heartbeats after which a node is NotReady (default 50s, minimum 4s)")
 	c.Flags().StringArrayVar(&config.Images, "image", nil, "an OCI archive to load into every node (repeat for more)")
 	return c
 }
@@ -77,7 +79,7 @@ func up(name *string) *cobra.Command {
 func down(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "down", Args: cobra.NoArgs,
-		Short: "End the cluster and leave nothing of it",
+		Short: "Remove the cluster and its data",
 		RunE:  func(c *cobra.Command, _ []string) error { return cluster.Down(c.Context(), *name) },
 	}
 }
@@ -123,7 +125,7 @@ func kubeconfig(name *string) *cobra.Command {
 func loadImage(name *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "load-image ARCHIVE...", Args: cobra.MinimumNArgs(1),
-		Short: "Load OCI image archives into every node that is on",
+		Short: "Load OCI image archives into every running node",
 		RunE: withCluster(name, func(c *cobra.Command, opened *cluster.Cluster, archives []string) error {
 			for _, archive := range archives {
 				if err := opened.LoadImage(c.Context(), archive); err != nil {
@@ -136,8 +138,8 @@ func loadImage(name *string) *cobra.Command {
 }
 
 func node(name *string) *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "Stop, start, kill, cut off or join one node"}
-	verb := func(use, short string, do func(*cluster.Cluster, context.Context, string) error) *cobra.Command {
+	c := &cobra.Command{Use: "node", Short: "Stop, start, kill, disconnect or reconnect a node"}
+	subcommand := func(use, short string, do func(*cluster.Cluster, context.Context, string) error) *cobra.Command {
 		return &cobra.Command{
 			Use: use + " NODE", Short: short, Args: cobra.ExactArgs(1),
 			RunE: withCluster(name, func(c *cobra.Command, opened *cluster.Cluster, args []string) error {
@@ -146,33 +148,33 @@ func node(name *string) *cobra.Command {
 		}
 	}
 	direction := ""
-	cut := verb("cut", "Cut a node off from the network; what runs on it goes on", func(opened *cluster.Cluster, ctx context.Context, node string) error {
+	cut := subcommand("cut", "Disconnect a node from the network, leaving its processes running", func(opened *cluster.Cluster, ctx context.Context, node string) error {
 		return opened.CutNode(ctx, node, cluster.Direction(direction))
 	})
-	cut.Flags().StringVar(&direction, "direction", string(cluster.CutBoth), `"in" (nothing reaches it), "out" (nothing comes from it) or "both"`)
+	cut.Flags().StringVar(&direction, "direction", string(cluster.CutBoth), `traffic to drop: "in", "out" or "both"`)
 	c.AddCommand(
-		verb("stop", "Shut a node down cleanly", (*cluster.Cluster).StopNode),
-		verb("start", "Start a node that is off", (*cluster.Cluster).StartNode),
-		verb("kill", "End everything on a node at once, as a power loss does", (*cluster.Cluster).KillNode),
+		subcommand("stop", "Shut a node down cleanly", (*cluster.Cluster).StopNode),
+		subcommand("start", "Start a stopped node", (*cluster.Cluster).StartNode),
+		subcommand("kill", "Kill every process on a node, simulating a power loss", (*cluster.Cluster).KillNode),
 		cut,
-		verb("join", "Undo cut", (*cluster.Cluster).JoinNode),
+		subcommand("join", "Reconnect a node after cut", (*cluster.Cluster).JoinNode),
 	)
 	return c
 }
 
-// commandPatience bounds the commands that work on a cluster that is there.
-const commandPatience = 10 * time.Minute
+// commandTimeout bounds commands on an existing cluster.
+const commandTimeout = 10 * time.Minute
 
 func withCluster(name *string, do func(*cobra.Command, *cluster.Cluster, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		if os.Geteuid() != 0 {
-			return errors.New("run this as root, as the cluster was")
+			return errors.New("this command requires root")
 		}
 		opened, err := cluster.Open(*name)
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(c.Context(), commandPatience)
+		ctx, cancel := context.WithTimeout(c.Context(), commandTimeout)
 		defer cancel()
 		c.SetContext(ctx)
 		return do(c, opened, args)

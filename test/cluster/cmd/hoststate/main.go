@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command hoststate notes the state of this host and says later what is different.
+// Command hoststate saves a snapshot of the host's state, or compares the host with one.
 package main
 
 import (
@@ -15,7 +15,7 @@ import (
 const usage = `usage: hoststate save FILE      write the state of this host to FILE
        hoststate compare FILE   print every difference to the state in FILE; exit 1 if there is one`
 
-var errDifferent = errors.New("the host is not as it was")
+var errDifferent = errors.New("the host differs from the snapshot")
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -41,7 +41,7 @@ func run(args []string) error {
 	}
 	content, err := os.ReadFile(args[1])
 	if err != nil {
-		return fmt.Errorf("%w; make it with: hoststate save %s", err, args[1])
+		return fmt.Errorf("%w; create it with: hoststate save %s", err, args[1])
 	}
 	var before hoststate.State
 	if err := json.Unmarshal(content, &before); err != nil {

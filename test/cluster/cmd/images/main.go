@@ -1,5 +1,4 @@
-// Command images makes OCI image archives: all of the repository's, the named ones, or one of a program that
-// lies on this host. It prints a line for each: name, size, path.
+// Command images builds OCI archives for the local cluster and prints the name, size and path of each.
 package main
 
 import (
@@ -29,10 +28,10 @@ func run(ctx context.Context) error {
 		fmt.Fprintln(flag.CommandLine.Output(), "usage: images [--out DIR] [--arch NAME] [--system NAME | IMAGE...]\n       images [--out DIR] --binary PATH IMAGE")
 		flag.PrintDefaults()
 	}
-	out := flag.String("out", "", "folder of the archives (default out/images below the repository)")
-	binary := flag.String("binary", "", "make IMAGE from this program of the host and the shared libraries it needs")
-	system := flag.String("system", "", "make the images of this system alone: "+images.NATS+" or "+images.Garage)
-	arch := flag.String("arch", "", "the architecture of the machines that run our own programs, such as arm64 (default this machine's)")
+	out := flag.String("out", "", "output directory (default out/images in the repository)")
+	binary := flag.String("binary", "", "build IMAGE from this host binary and its shared libraries")
+	system := flag.String("system", "", "build only the images of this system: "+images.NATS+" or "+images.Garage)
+	arch := flag.String("arch", "", "target GOARCH for this repository's programs (default: the host's)")
 	flag.Parse()
 	refs := flag.Args()
 	switch *system {
@@ -40,7 +39,7 @@ func run(ctx context.Context) error {
 	case images.NATS, images.Garage:
 		refs = append(refs, images.Of(*system)...)
 	default:
-		return fmt.Errorf("no system is called %q", *system)
+		return fmt.Errorf("unknown system %q", *system)
 	}
 	box, err := toolbox.New(".", os.Stderr)
 	if err != nil {
@@ -62,7 +61,7 @@ func archives(ctx context.Context, box *toolbox.Box, dir, binary, arch string, r
 		return images.BuildFor(ctx, box, arch, dir, refs...)
 	}
 	if len(refs) != 1 {
-		return nil, fmt.Errorf("--binary makes one image: give its name, not %q", refs)
+		return nil, fmt.Errorf("--binary requires exactly one image name, got %q", refs)
 	}
 	path, err := images.FromBinary(dir, refs[0], binary)
 	return []string{path}, err

@@ -1,7 +1,5 @@
-// Command prometheus-nats-exporter is a STAND-IN for the program of that name, for the local cluster only:
-// the real one can be had from no Go module proxy. It takes the flags and the argument that a NATS server's
-// sidecar passes to the real one, and serves a few figures of /varz on the same port. Its names of metrics
-// carry "standin", so that nobody takes them for the real ones.
+// Command prometheus-nats-exporter is a stand-in for the upstream exporter, for the local cluster only. It accepts the
+// sidecar's arguments and serves a few /varz values. Its metric names contain "standin" to avoid confusion.
 package main
 
 import (
@@ -39,21 +37,20 @@ func main() {
 	}
 }
 
-// parse takes the real program's flags. Those that choose what the real one collects are accepted and change
-// nothing here.
+// parse accepts the upstream flags and ignores those that select collectors.
 func parse(args []string) (options, error) {
 	flags := flag.NewFlagSet("prometheus-nats-exporter ("+banner+")", flag.ContinueOnError)
 	for _, name := range []string{"connz", "connz_detailed", "routez", "subz", "varz", "healthz", "healthz_js_enabled_only", "healthz_js_server_only", "gatewayz", "leafz", "accstatz"} {
-		flags.Bool(name, false, "accepted, changes nothing")
+		flags.Bool(name, false, "ignored")
 	}
-	flags.String("jsz", "", "accepted, changes nothing")
+	flags.String("jsz", "", "ignored")
 	port := flags.Int("port", 7777, "port to serve metrics on")
 	addr := flags.String("addr", "0.0.0.0", "address to serve metrics on")
 	if err := flags.Parse(args); err != nil {
 		return options{}, err
 	}
 	if flags.NArg() != 1 {
-		return options{}, fmt.Errorf("give the server's monitoring URL as the only argument, not %q", flags.Args())
+		return options{}, fmt.Errorf("expected the server's monitoring URL as the only argument, got %q", flags.Args())
 	}
 	return options{listen: net.JoinHostPort(*addr, strconv.Itoa(*port)), server: flags.Arg(0)}, nil
 }
@@ -84,8 +81,7 @@ type varz struct {
 	SlowConsumers int64  `json:"slow_consumers"`
 }
 
-// metrics answers /metrics with what the server says at that moment. A server that does not answer is shown
-// as down, not as an error: the scrape itself succeeded.
+// metrics serves /metrics. An unreachable server is reported as down, and the scrape still succeeds.
 func metrics(server string) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
@@ -96,14 +92,14 @@ func metrics(server string) http.Handler {
 			return
 		}
 		fmt.Fprintf(w, "gnatsd_standin_up{server_name=%q,version=%q} 1\n", v.ServerName, v.Version)
-		for _, figure := range []struct {
+		for _, metric := range []struct {
 			name  string
 			value int64
 		}{
 			{"connections", int64(v.Connections)}, {"subscriptions", int64(v.Subscriptions)}, {"mem_bytes", v.Mem},
 			{"in_msgs_total", v.InMsgs}, {"out_msgs_total", v.OutMsgs}, {"slow_consumers_total", v.SlowConsumers},
 		} {
-			fmt.Fprintf(w, "gnatsd_standin_%s %d\n", figure.name, figure.value)
+			fmt.Fprintf(w, "gnatsd_standin_%s %d\n", metric.name, metric.value)
 		}
 	})
 	return mux
@@ -122,7 +118,7 @@ func read(ctx context.Context, server string) (varz, error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return varz{}, fmt.Errorf("%s/varz answered %s", server, response.Status)
+		return varz{}, fmt.Errorf("%s/varz returned %s", server, response.Status)
 	}
 	var v varz
 	return v, json.NewDecoder(response.Body).Decode(&v)

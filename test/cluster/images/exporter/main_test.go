@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestParseTakesTheRealProgramsArguments(t *testing.T) {
+func TestParseAcceptsUpstreamArguments(t *testing.T) {
 	got, err := parse([]string{"-connz", "-routez", "-subz", "-varz", "-healthz", "-jsz=all", "-port", "7777", "http://localhost:8222"})
 	want := options{listen: "0.0.0.0:7777", server: "http://localhost:8222"}
 	if err != nil || got != want {
@@ -17,12 +17,12 @@ func TestParseTakesTheRealProgramsArguments(t *testing.T) {
 	}
 	for name, args := range map[string][]string{"no server": {"-varz"}, "unknown flag": {"-nosuch", "http://localhost:8222"}} {
 		if _, err := parse(args); err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s was accepted", name)
 		}
 	}
 }
 
-func TestMetricsShowTheServerAndSayWhatServesThem(t *testing.T) {
+func TestMetricsReportVarzAndIdentifyTheStandIn(t *testing.T) {
 	nats := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/varz" {
 			http.NotFound(w, r)
@@ -49,7 +49,7 @@ func scrape(t *testing.T, server string) string {
 	w := httptest.NewRecorder()
 	metrics(server).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if w.Code != http.StatusOK {
-		t.Fatalf("the scrape answered %d", w.Code)
+		t.Fatalf("the scrape returned %d", w.Code)
 	}
 	return w.Body.String()
 }

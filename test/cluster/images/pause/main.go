@@ -1,5 +1,4 @@
-// Command pause holds a pod's sandbox open: it does nothing until it is told to end. As the first process of
-// a pod whose containers share their process namespace it also reaps the children they leave behind.
+// Command pause keeps a Pod sandbox alive until it is signaled. With a shared PID namespace it also reaps orphans.
 package main
 
 import (
@@ -15,7 +14,7 @@ func main() {
 		if sig != syscall.SIGCHLD {
 			return
 		}
-		// Several children that end at about the same time may send one signal together.
+		// SIGCHLD signals coalesce, so reap every exited child.
 		for {
 			pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 			if pid <= 0 || err != nil {

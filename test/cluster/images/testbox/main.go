@@ -1,7 +1,6 @@
-// Command testbox is the program of the pods that tests of the local cluster start: an image without a shell
-// needs one that writes, reads and waits.
+// Command testbox reads and writes files in test Pods, whose images have no shell.
 //
-//	testbox write FILE TEXT   append TEXT as a line, print the whole file, then wait for the end
+//	testbox write FILE TEXT   append TEXT as a line, print the file, then wait for a signal
 //	testbox read FILE         print the file and exit
 package main
 

@@ -1,8 +1,7 @@
 //go:build linux
 
-// Package cgroups makes, reads and removes the control groups of a cluster, with cgroup v1 (one hierarchy
-// per controller), with cgroup v2, and with both mounted. A cluster's processes are all in its cgroup from
-// before they do anything, so a cgroup's name is enough to find what a killed run left.
+// Package cgroups manages a cluster's control groups on v1, v2 and hybrid hosts. Every process joins the cluster's
+// cgroup before it does any work, so the cgroup name is enough to clean up after a crash.
 package cgroups
 
 import (
@@ -20,22 +19,21 @@ import (
 
 // Hierarchy is one mounted tree of cgroups.
 type Hierarchy struct {
-	// Root is where it is mounted.
+	// Root is the mount point.
 	Root string
-	// V2 says that it is of the unified kind.
+	// V2 is true for the unified hierarchy.
 	V2 bool
 	// Controllers are the v1 hierarchy's mount options or the v2 root's controllers.
 	Controllers []string
 }
 
-// Needed are the controllers without which a kubelet does not run its pods.
+// Needed lists the controllers that the kubelet requires.
 var Needed = []string{"cpu", "cpuset", "memory", "pids"}
 
-// delegated are the v2 controllers that nodes get where the kernel has them: the kubelet refuses a cgroup
-// without hugetlb on a machine that has hugetlb.
+// delegated lists the v2 controllers enabled for nodes if available. The kubelet requires hugetlb if the host has it.
 var delegated = append([]string{"hugetlb", "io"}, Needed...)
 
-// Hierarchies reads which trees are mounted.
+// Hierarchies returns the mounted cgroup hierarchies.
 func Hierarchies() ([]Hierarchy, error) {
 	content, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -71,7 +69,7 @@ func parse(mountinfo string, unified func(root string) []string) []Hierarchy {
 	return out
 }
 
-// Missing names the needed controllers that no hierarchy has.
+// Missing returns the required controllers that no hierarchy provides.
 func Missing(hierarchies []Hierarchy) []string {
 	var missing []string
 	for _, controller := range Needed {
@@ -82,9 +80,9 @@ func Missing(hierarchies []Hierarchy) []string {
 	return missing
 }
 
-// Make makes the cgroup at path (as "a/b") in every hierarchy and, with v2, lets its children have every
-// controller. It returns the controllers that it had to turn on at v2's root.
-func Make(path string) ([]string, error) {
+// Create creates the cgroup at path, such as "a/b", in every hierarchy and delegates the v2 controllers. It returns the
+// controllers that it enabled at the v2 root.
+func Create(path string) ([]string, error) {
 	hierarchies, err := Hierarchies()
 	if err != nil {
 		return nil, err
@@ -94,14 +92,14 @@ func Make(path string) ([]string, error) {
 		if h.V2 {
 			on, err := delegate(h, "")
 			if err != nil {
-				return nil, fmt.Errorf("cgroup v2 at %s does not hand out its controllers: %w; run outside any container", h.Root, err)
+				return nil, fmt.Errorf("delegating cgroup v2 controllers at %s: %w; run outside a container", h.Root, err)
 			}
 			opened = append(opened, on...)
 		}
 		done := ""
 		for part := range strings.SplitSeq(path, "/") {
 			done = filepath.Join(done, part)
-			if err := h.makeOne(done); err != nil {
+			if err := h.createOne(done); err != nil {
 				return nil, err
 			}
 		}
@@ -109,7 +107,7 @@ func Make(path string) ([]string, error) {
 	return opened, nil
 }
 
-func (h Hierarchy) makeOne(path string) error {
+func (h Hierarchy) createOne(path string) error {
 	dir := filepath.Join(h.Root, path)
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -118,7 +116,7 @@ func (h Hierarchy) makeOne(path string) error {
 		_, err := delegate(h, path)
 		return err
 	}
-	// A v1 cpuset is born empty, and takes no process until it has CPUs and memory nodes.
+	// A new v1 cpuset accepts no process until it has CPUs and memory nodes.
 	if slices.Contains(h.Controllers, "cpuset") {
 		for _, file := range []string{"cpuset.cpus", "cpuset.mems"} {
 			content, err := os.ReadFile(filepath.Join(filepath.Dir(dir), file))
@@ -133,8 +131,7 @@ func (h Hierarchy) makeOne(path string) error {
 	return nil
 }
 
-// delegate turns on, for the children of the cgroup at path, every controller that it has, and returns those
-// that were off.
+// delegate enables controllers for the cgroup's children, and returns those that were disabled before.
 func delegate(h Hierarchy, path string) ([]string, error) {
 	dir := filepath.Join(h.Root, path)
 	has, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
@@ -158,8 +155,7 @@ func delegate(h Hierarchy, path string) ([]string, error) {
 	return off, nil
 }
 
-// Close turns off at v2's root the controllers that Make turned on there. While another cluster uses one,
-// the kernel keeps it on; that is no error.
+// Close disables the v2 root controllers that Create enabled, except those that another cluster still uses.
 func Close(controllers []string) error {
 	hierarchies, err := Hierarchies()
 	if err != nil {
@@ -179,15 +175,15 @@ func Close(controllers []string) error {
 	return nil
 }
 
-// Enter puts a process into the cgroup's leaf "init", in every hierarchy: with v2 a cgroup with children must
-// hold no process itself. Process 0 is the caller.
+// Enter moves a process into the cgroup's "init" leaf in every hierarchy, because v2 allows no processes in inner
+// cgroups. PID 0 means the caller.
 func Enter(path string, pid int) error {
 	hierarchies, err := Hierarchies()
 	if err != nil {
 		return err
 	}
 	for _, h := range hierarchies {
-		if err := h.makeLeaf(path); err != nil {
+		if err := h.createLeaf(path); err != nil {
 			return err
 		}
 		file := filepath.Join(h.Root, path, leaf, "cgroup.procs")
@@ -200,9 +196,9 @@ func Enter(path string, pid int) error {
 
 const leaf = "init"
 
-func (h Hierarchy) makeLeaf(path string) error {
+func (h Hierarchy) createLeaf(path string) error {
 	if !h.V2 {
-		return h.makeOne(filepath.Join(path, leaf))
+		return h.createOne(filepath.Join(path, leaf))
 	}
 	err := os.Mkdir(filepath.Join(h.Root, path, leaf), 0o755)
 	if errors.Is(err, fs.ErrExist) {
@@ -211,11 +207,11 @@ func (h Hierarchy) makeLeaf(path string) error {
 	return err
 }
 
-// Processes lists the processes of the cgroup and of all below it, whatever hierarchy they are seen in.
+// Processes returns the PIDs in the cgroup and its descendants, across all hierarchies.
 func Processes(path string) ([]int, error) {
 	found := map[int]bool{}
 	err := walk(path, func(dir string) {
-		content, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs")) // gone meanwhile: nothing in it
+		content, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs")) // a removed cgroup is empty
 		for field := range strings.FieldsSeq(string(content)) {
 			if pid, err := strconv.Atoi(field); err == nil && pid > 0 {
 				found[pid] = true
@@ -230,8 +226,7 @@ func Processes(path string) ([]int, error) {
 	return pids, err
 }
 
-// Remove removes the cgroup and all below it. It waits a moment for the kernel to let go of processes that
-// have just ended.
+// Remove deletes the cgroup and its descendants. It retries for 10 seconds while exited processes are released.
 func Remove(path string) error {
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
@@ -260,7 +255,7 @@ func removeOnce(path string) error {
 	return failed
 }
 
-// walk calls f for the cgroup and each below it, parents first, in every hierarchy.
+// walk calls f for the cgroup and its descendants, parents first, in every hierarchy.
 func walk(path string, f func(dir string)) error {
 	hierarchies, err := Hierarchies()
 	if err != nil {

@@ -12,10 +12,9 @@ import (
 	"testing"
 )
 
-// TestLife makes a cgroup on this machine, with whatever is mounted here, puts a process in and removes it.
-func TestLife(t *testing.T) {
+func TestCgroupLifecycle(t *testing.T) {
 	top := fmt.Sprintf("holdfast-test.%d", os.Getpid())
-	opened, err := Make(top + "/a")
+	opened, err := Create(top + "/a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +43,7 @@ func TestLife(t *testing.T) {
 		t.Error(err)
 	}
 	if found, err := Processes(top); err != nil || len(found) > 0 {
-		t.Errorf("processes %v (%v) after the end", found, err)
+		t.Errorf("processes %v (%v) after removal", found, err)
 	}
 	if err := walk(top, func(dir string) { t.Errorf("%s is still there", dir) }); err != nil {
 		t.Error(err)

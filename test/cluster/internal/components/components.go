@@ -1,4 +1,4 @@
-// Package components holds how each program of a cluster is started: its flags and its configuration.
+// Package components defines the flags and configuration files of the cluster's programs.
 package components
 
 import (
@@ -7,22 +7,21 @@ import (
 
 // A Process is a long-running program of the cluster.
 type Process struct {
-	// Name is also the log's.
+	// Name identifies the process and its log.
 	Name string
-	// Path is the program, Args what follows its name. The program is called As, if that is set, else Name.
+	// Path is the executable and Args its arguments. argv[0] is As, or Name if As is empty.
 	Path string
 	Args []string
 	As   string
-	// Log is the file that its output is added to.
+	// Log is the file to which output is appended.
 	Log string
-	// After are files that must be there before it starts.
+	// After lists files that must exist before the process starts.
 	After []string
 }
 
 const kubernetes = "kubernetes"
 
-// Etcd keeps nothing safe from a crash of the host's kernel, which saves a sync for each write: the cluster's
-// state is not meant to outlive the machine.
+// Etcd returns the etcd process. It skips fsync, because the cluster need not survive a host crash.
 func Etcd(c *layout.Cluster) Process {
 	return hub(c, "etcd", c.Program("etcd", "etcd"),
 		"--name=hub", "--data-dir="+c.Path("etcd"), "--unsafe-no-fsync", "--log-level=warn",
@@ -32,7 +31,7 @@ func Etcd(c *layout.Cluster) Process {
 	)
 }
 
-// APIServer reaches kubelets by address: nothing resolves a node's name.
+// APIServer returns the kube-apiserver process. It reaches kubelets by IP, because node names do not resolve.
 func APIServer(c *layout.Cluster) Process {
 	return hub(c, "kube-apiserver", c.Program(kubernetes, "kube-apiserver"),
 		"--etcd-servers=http://127.0.0.1:2379",
@@ -51,8 +50,8 @@ func APIServer(c *layout.Cluster) Process {
 	)
 }
 
-// ControllerManager runs alone, so it takes no lease first, which would cost seconds. The ranges of pods are
-// given to the nodes by the tool: handed out here they would follow the order in which nodes register.
+// ControllerManager returns the kube-controller-manager process. Leader election is off for a faster start. Pod CIDRs
+// are preassigned, because allocation would depend on the order in which nodes register.
 func ControllerManager(c *layout.Cluster) Process {
 	p := hub(c, "kube-controller-manager", c.Program(kubernetes, "kube-controller-manager"),
 		"--kubeconfig="+c.KubeconfigOf("controller-manager"), "--bind-address=127.0.0.1", "--leader-elect=false",
@@ -60,7 +59,7 @@ func ControllerManager(c *layout.Cluster) Process {
 		"--service-account-private-key-file="+c.PKI("sa.key"),
 		"--cluster-signing-cert-file="+c.PKI("ca.crt"), "--cluster-signing-key-file="+c.PKI("ca.key"),
 		"--cluster-cidr="+layout.PodNet, "--allocate-node-cidrs=false",
-		// Its default is a folder of the host, which it makes.
+		// The default would create a directory on the host.
 		"--flex-volume-plugin-dir="+c.Path("flexvolume"),
 	)
 	if c.NodeMonitorGrace > 0 {
@@ -69,26 +68,26 @@ func ControllerManager(c *layout.Cluster) Process {
 	return p
 }
 
-// Scheduler runs alone too.
+// Scheduler returns the kube-scheduler process.
 func Scheduler(c *layout.Cluster) Process {
 	return hub(c, "kube-scheduler", c.Program(kubernetes, "kube-scheduler"),
 		"--kubeconfig="+c.KubeconfigOf("scheduler"), "--bind-address=127.0.0.1", "--leader-elect=false")
 }
 
-// HubProxy lets the API server, for webhooks, and tests reach Services from the hub. It borrows the first
-// node's name, since a proxy waits for the Node that it is called after.
+// HubProxy returns a kube-proxy that lets the API server and tests reach Services from the hub. It uses the first
+// node's name, because kube-proxy waits for its Node object.
 func HubProxy(c *layout.Cluster) Process {
 	p := hub(c, "kube-proxy", c.Program(kubernetes, "kube-proxy"))
 	p.Args = proxyFlags(c.KubeconfigOf("kube-proxy"), c.AllNodes()[0].Name)
 	return p
 }
 
-// CoreDNS runs in the hub, on its address.
+// CoreDNS returns the DNS server process, which runs in the hub.
 func CoreDNS(c *layout.Cluster) Process {
 	return hub(c, "coredns", c.Program("coredns", "coredns"), "-conf", c.Path("Corefile"))
 }
 
-// Corefile is CoreDNS' configuration. There is no cache, as in kubeadm's default for the cluster's own names.
+// Corefile returns the CoreDNS configuration. As with kubeadm, cluster names are not cached.
 func Corefile(c *layout.Cluster) string {
 	return `.:53 {
     errors
@@ -101,7 +100,7 @@ func Corefile(c *layout.Cluster) string {
 `
 }
 
-// Provisioner is this program again, called by another name.
+// Provisioner returns the volume provisioner process, which re-executes this program with the given argv[0].
 func Provisioner(c *layout.Cluster, as string) Process {
 	p := hub(c, "provisioner", "/proc/self/exe", c.KubeconfigOf("provisioner"), c.Dir)
 	p.As = as
@@ -112,7 +111,7 @@ func hub(c *layout.Cluster, name, path string, args ...string) Process {
 	return Process{Name: name, Path: path, Args: args, Log: c.Path("logs", name+".log")}
 }
 
-// proxyFlags leave the size of the connection table alone: it is the host's.
+// proxyFlags leaves the conntrack table size unchanged, because it is shared with the host.
 func proxyFlags(kubeconfig, node string) []string {
 	return []string{
 		"--kubeconfig=" + kubeconfig, "--hostname-override=" + node, "--proxy-mode=nftables",

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
-// Inside is the folder, in a node, of what the host gives it: tools, configuration, logs.
+// Inside is the directory in a node where its tools, configuration and logs are mounted.
 const Inside = "/run/holdfast"
 
 // ContainerdSocket is where containerd listens, in a node.
@@ -17,13 +17,13 @@ const ContainerdSocket = "/run/containerd/containerd.sock"
 
 const nodeKubeconfig = Inside + "/etc/kubeconfig"
 
-// OfNode are the processes of a node, with paths as the node sees them.
+// OfNode returns a node's processes, with paths inside the node.
 func OfNode(n layout.Node) []Process {
 	containerd := node("containerd", "containerd", "--config", Inside+"/etc/containerd.toml")
 	kubelet := node(kubernetes, "kubelet",
 		"--config="+Inside+"/etc/kubelet.json", "--kubeconfig="+nodeKubeconfig,
 		"--hostname-override="+n.Name, "--node-ip="+n.IP(), "--cert-dir=/var/lib/kubelet/pki")
-	// The tool writes the kubeconfig when the API server is there: tried earlier, a kubelet backs off for seconds.
+	// Up writes the kubeconfig once the API server is ready. A kubelet that starts earlier backs off for seconds.
 	kubelet.After = []string{ContainerdSocket, nodeKubeconfig}
 	proxy := node(kubernetes, "kube-proxy", proxyFlags(Inside+"/etc/kube-proxy.kubeconfig", n.Name)...)
 	proxy.After = []string{nodeKubeconfig}
@@ -37,12 +37,11 @@ func node(tool, program string, args ...string) Process {
 	}
 }
 
-// NodeFiles are the files of a node's configuration by name. The kubeconfig is not among them: it is what
-// the kubelet waits for.
+// NodeFiles returns a node's configuration files by name, except the kubeconfig that triggers the kubelet's start.
 func NodeFiles(c *layout.Cluster, n layout.Node) (map[string][]byte, error) {
 	files := map[string][]byte{
 		"containerd.toml": []byte(containerdConfig),
-		// A pod that does not ask the cluster's DNS finds it all the same: there is no other.
+		// Cluster DNS is the only resolver, whatever a Pod's DNS policy.
 		"resolv.conf": []byte("nameserver " + layout.HubIP + "\n"),
 	}
 	for name, value := range map[string]any{"kubelet.json": kubeletConfig(c, n), "cni/10-bridge.conflist": cniConfig(n)} {
@@ -67,8 +66,7 @@ func NodeFiles(c *layout.Cluster, n layout.Node) (map[string][]byte, error) {
 
 type object = map[string]any
 
-// kubeletConfig keeps to Kubernetes' defaults where they do not stand in the way of a node that shares its
-// kernel, its disk and perhaps its memory with others.
+// kubeletConfig overrides only the defaults that do not suit nodes sharing one kernel and disk.
 func kubeletConfig(c *layout.Cluster, n layout.Node) object {
 	config := object{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
@@ -85,25 +83,25 @@ func kubeletConfig(c *layout.Cluster, n layout.Node) object {
 		"cgroupDriver": "cgroupfs", "cgroupRoot": "/" + n.Cgroup(), "failCgroupV1": false,
 		"enforceNodeAllocatable": []string{},
 		"failSwapOn":             false,
-		// The disk is the host's: no node may clean it up or evict because of it.
+		// The disk belongs to the host, so disable image garbage collection and disk-pressure eviction.
 		"localStorageCapacityIsolation": false,
 		"imageGCHighThresholdPercent":   100,
 		"evictionHard":                  object{"memory.available": "100Mi"},
 		"oomScoreAdj":                   0,
-		// Its default is a folder of the host, which the kubelet makes.
+		// The default would create a directory on the host.
 		"volumePluginDir": "/var/lib/kubelet/volume-plugins",
 
-		"syncFrequency":             "15s", // a minute by default: how soon a changed ConfigMap or Secret is in the Pods that have it
+		"syncFrequency":             "15s", // updates mounted ConfigMaps and Secrets sooner
 		"maxPods":                   200,
 		"nodeStatusUpdateFrequency": "2s",
-		"nodeStatusReportFrequency": "5m", // else what follows the line above: a write per node and two seconds
+		"nodeStatusReportFrequency": "5m", // would otherwise default to the update frequency
 		"registryPullQPS":           0,
 		"eventRecordQPS":            0,
 		"kubeAPIQPS":                100, "kubeAPIBurst": 200,
 		"serializeImagePulls": false,
 	}
 	if c.NodeMonitorGrace > 0 {
-		// A kubelet renews its lease every quarter of this.
+		// The kubelet renews its Lease four times per duration.
 		config["nodeLeaseDurationSeconds"] = max(4, int(c.NodeMonitorGrace/time.Second))
 	}
 	return config
@@ -118,17 +116,18 @@ func cniConfig(n layout.Node) object {
 			"ipam": object{
 				"type": "host-local", "ranges": [][]object{{{"subnet": n.PodCIDR()}}},
 				"routes": []object{{"dst": "0.0.0.0/0"}},
-				// Forgotten at power loss, as the pods' networks are.
+				// Allocations vanish on power loss, together with the Pod networks.
 				"dataDir": "/run/cni-addresses",
 			},
 		}},
 	}
 }
 
-// containerdConfig: without CAP_SYS_RESOURCE, as in many virtual machines, runc may not lower an
-// oom_score_adj; an AppArmor profile would be loaded into the host's kernel and stay; the opt plugin would
-// make /opt/containerd on the host. By default it reads every container's usage once a second, which nobody asks for here
-// and which costs a machine with several clusters a good part of its processors.
+// containerdConfig departs from the defaults for these reasons:
+//   - Without CAP_SYS_RESOURCE, as in many VMs, runc cannot lower oom_score_adj.
+//   - An AppArmor profile would stay loaded in the host's kernel.
+//   - The opt plugin would create /opt/containerd on the host.
+//   - Collecting container statistics every second wastes CPU.
 const containerdConfig = `version = 3
 root = '/var/lib/containerd'
 state = '/run/containerd'

@@ -24,54 +24,54 @@ import (
 )
 
 const (
-	// stopPatience bounds a node's clean shutdown: its pods get 30 s, the rest is for its own processes.
-	stopPatience = 60 * time.Second
-	// importPatience bounds the loading of one image into one node.
-	importPatience = 5 * time.Minute
+	// stopTimeout bounds a clean node shutdown, including 30 seconds for Pods.
+	stopTimeout = 60 * time.Second
+	// importTimeout bounds loading one image into one node.
+	importTimeout = 5 * time.Minute
 )
 
-// Orders is what the hub does for the tool, over net/rpc. Each order is done when it returns.
-type Orders struct {
+// Hub controls the nodes and control plane processes. Its net/rpc calls are synchronous.
+type Hub struct {
 	cluster *layout.Cluster
 	*supervisor
-	// power is held while a node is started or ended, so that two orders for one node follow each other.
+	// power serializes starting and stopping nodes.
 	power sync.Mutex
 	cuts  map[string]Direction
 }
 
-// Direction is what of a node's traffic is cut, as the node sees it.
+// Direction selects the traffic to drop, from the node's point of view.
 type Direction string
 
-// The ways to cut a node off.
+// Directions of a network partition.
 const (
 	CutIn   Direction = "in"
 	CutOut  Direction = "out"
 	CutBoth Direction = "both"
 )
 
-// None is the reply of an order that has nothing to say, and the argument of one that needs nothing.
+// None is an empty RPC argument or reply.
 type None struct{}
 
-// NodeState is what the hub knows of a node.
+// NodeState is a node's power and network state.
 type NodeState struct {
 	Running bool
-	// PID is the node's first process, as the hub counts.
+	// PID is the node's init process, in the hub's PID namespace.
 	PID int
 	// Cut is empty while the node is connected.
 	Cut Direction
 }
 
 func runHub(args []string) error {
-	if err := awaitGo(goFD); err != nil {
+	if err := awaitStart(startFD); err != nil {
 		return err
 	}
 	c, err := load(args[0])
 	if err != nil {
 		return err
 	}
-	// Mounts of the host come in as they happen, none goes out.
+	// Mounts propagate from the host but not back.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-		return fmt.Errorf("taking the mounts apart from the host's: %w", err)
+		return fmt.Errorf("setting mount propagation: %w", err)
 	}
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mounting /proc: %w", err)
@@ -83,17 +83,17 @@ func runHub(args []string) error {
 		return err
 	}
 	if err := hubNetwork(c); err != nil {
-		return fmt.Errorf("the hub's network: %w", err)
+		return fmt.Errorf("configuring the hub network: %w", err)
 	}
-	orders := &Orders{cluster: c, supervisor: newSupervisor(), cuts: map[string]Direction{}}
-	if err := orders.nft("list tables"); err != nil {
+	hub := &Hub{cluster: c, supervisor: newSupervisor(), cuts: map[string]Direction{}}
+	if err := hub.nft("list tables"); err != nil {
 		return fmt.Errorf("this kernel has no nf_tables, which kube-proxy needs: %w", err)
 	}
 	go forward(os.NewFile(listenerFD, "listener"), net.JoinHostPort(layout.HubIP, fmt.Sprint(layout.APIPort)))
-	return orders.serve()
+	return hub.serve()
 }
 
-// raiseLimits lets the components have as many files as they may: set explicitly, children inherit it.
+// raiseLimits raises the open file limit. Go passes it to children only if it is set explicitly.
 func raiseLimits() error {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -103,8 +103,8 @@ func raiseLimits() error {
 	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 }
 
-func (o *Orders) serve() error {
-	folder, err := os.Open(o.cluster.Dir)
+func (h *Hub) serve() error {
+	folder, err := os.Open(h.cluster.Dir)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (o *Orders) serve() error {
 		return err
 	}
 	server := rpc.NewServer()
-	if err := server.RegisterName("Hub", &exported{o}); err != nil {
+	if err := server.RegisterName("Hub", &hubRPC{h}); err != nil {
 		return err
 	}
 	log.Print("the hub is ready")
@@ -121,73 +121,73 @@ func (o *Orders) serve() error {
 	return errors.New("the control socket is gone")
 }
 
-// exported has the methods that net/rpc offers, in the shape that it wants.
-type exported struct{ o *Orders }
+// hubRPC adapts Hub to net/rpc.
+type hubRPC struct{ h *Hub }
 
 // Run starts a process of the control plane and keeps it running.
-func (e *exported) Run(p components.Process, _ *None) error {
-	if _, running := e.o.get(p.Name); running {
+func (e *hubRPC) Run(p components.Process, _ *None) error {
+	if _, running := e.h.get(p.Name); running {
 		return fmt.Errorf("%s is running already", p.Name)
 	}
-	e.o.run(p)
+	e.h.run(p)
 	return nil
 }
 
 // Boot starts a node.
-func (e *exported) Boot(name string, _ *None) error {
-	e.o.power.Lock()
-	defer e.o.power.Unlock()
-	n, err := e.o.cluster.Node(name)
+func (e *hubRPC) Boot(name string, _ *None) error {
+	e.h.power.Lock()
+	defer e.h.power.Unlock()
+	n, err := e.h.cluster.Node(name)
 	if err != nil {
 		return err
 	}
-	return e.o.boot(n)
+	return e.h.boot(n)
 }
 
-// Stop shuts a node down: it ends its pods and processes in order.
-func (e *exported) Stop(name string, _ *None) error {
-	return e.o.end(name, syscall.SIGTERM, stopPatience)
+// Stop shuts a node down cleanly.
+func (e *hubRPC) Stop(name string, _ *None) error {
+	return e.h.end(name, syscall.SIGTERM, stopTimeout)
 }
 
-// Kill ends everything in a node at once. The cable goes first: the kernel, which lives on, would close the node's
-// connections, and their other ends would learn at once what nobody tells them when the power fails.
-func (e *exported) Kill(name string, _ *None) error {
-	n, err := e.o.cluster.Node(name)
+// Kill simulates a power loss. It takes the link down first; otherwise the kernel would close the node's connections
+// and peers would notice immediately.
+func (e *hubRPC) Kill(name string, _ *None) error {
+	n, err := e.h.cluster.Node(name)
 	if err != nil {
 		return err
 	}
-	if _, running := e.o.get(name); running {
+	if _, running := e.h.get(name); running {
 		if err := setPort(n, netlink.LinkSetDown); err != nil {
 			return err
 		}
 	}
-	return e.o.end(name, syscall.SIGKILL, stopPatience)
+	return e.h.end(name, syscall.SIGKILL, stopTimeout)
 }
 
-// Cut cuts a node off.
-func (e *exported) Cut(order CutOrder, _ *None) error { return e.o.cut(order) }
+// Cut disconnects a node from the network.
+func (e *hubRPC) Cut(request CutRequest, _ *None) error { return e.h.cut(request) }
 
-// CutOrder says which node is cut off, and which way.
-type CutOrder struct {
+// CutRequest is the argument of the Cut call.
+type CutRequest struct {
 	Node      string
 	Direction Direction
 }
 
 // Join undoes a cut.
-func (e *exported) Join(name string, _ *None) error {
-	n, err := e.o.cluster.Node(name)
+func (e *hubRPC) Join(name string, _ *None) error {
+	n, err := e.h.cluster.Node(name)
 	if err != nil {
 		return err
 	}
-	return e.o.join(n)
+	return e.h.join(n)
 }
 
-// Nodes tells the state of each node.
-func (e *exported) Nodes(_ None, reply *map[string]NodeState) error {
+// Nodes returns the state of each node.
+func (e *hubRPC) Nodes(_ None, reply *map[string]NodeState) error {
 	*reply = map[string]NodeState{}
-	for _, n := range e.o.cluster.AllNodes() {
-		state := NodeState{Cut: e.o.cutOf(n)}
-		if p, running := e.o.get(n.Name); running {
+	for _, n := range e.h.cluster.AllNodes() {
+		state := NodeState{Cut: e.h.cutOf(n)}
+		if p, running := e.h.get(n.Name); running {
 			state.Running, state.PID = true, p.pid
 		}
 		(*reply)[n.Name] = state
@@ -195,48 +195,47 @@ func (e *exported) Nodes(_ None, reply *map[string]NodeState) error {
 	return nil
 }
 
-// ImportOrder says which image archive goes into which node.
-type ImportOrder struct{ Node, Archive string }
+// ImportRequest is the argument of the Import call.
+type ImportRequest struct{ Node, Archive string }
 
-// Import loads an image archive into a node. The client runs here and not below the tool: were the tool
-// killed, nothing would be left that waits for a node.
-func (e *exported) Import(order ImportOrder, _ *None) error {
-	p, running := e.o.get(order.Node)
+// Import loads an image archive into a node. ctr runs under the hub, so it cannot leak if the caller is killed.
+func (e *hubRPC) Import(request ImportRequest, _ *None) error {
+	p, running := e.h.get(request.Node)
 	if !running {
-		return fmt.Errorf("node %s is not running", order.Node)
+		return fmt.Errorf("node %s is not running", request.Node)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), importPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), importTimeout)
 	defer cancel()
 	socket := filepath.Join("/proc", fmt.Sprint(p.pid), "root", components.ContainerdSocket)
 	if err := awaitSocket(ctx, socket); err != nil {
-		return fmt.Errorf("containerd of %s does not listen: %w; see logs/%s/containerd.log", order.Node, err, order.Node)
+		return fmt.Errorf("connecting to containerd on %s: %w; see logs/%s/containerd.log", request.Node, err, request.Node)
 	}
-	out, err := e.o.output(ctx, e.o.cluster.Program("containerd", "ctr"),
-		"--address", socket, "--namespace", "k8s.io", "images", "import", order.Archive)
+	out, err := e.h.output(ctx, e.h.cluster.Program("containerd", "ctr"),
+		"--address", socket, "--namespace", "k8s.io", "images", "import", request.Archive)
 	if err != nil {
-		return fmt.Errorf("loading %s into %s: %w\n%s", order.Archive, order.Node, err, out)
+		return fmt.Errorf("loading %s into %s: %w\n%s", request.Archive, request.Node, err, out)
 	}
 	return nil
 }
 
-// output runs a short command to its end. It cannot be os/exec that waits for it: process 1 reaps everything.
-func (o *Orders) output(ctx context.Context, program string, args ...string) ([]byte, error) {
-	file, err := os.CreateTemp(o.cluster.Path("logs"), filepath.Base(program)+"-")
+// output runs a command and returns its output. os/exec cannot be used, because the supervisor reaps all children.
+func (h *Hub) output(ctx context.Context, program string, args ...string) ([]byte, error) {
+	file, err := os.CreateTemp(h.cluster.Path("logs"), filepath.Base(program)+"-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
 	name := filepath.Base(file.Name())
-	p, err := o.start(components.Process{Name: name, Path: program, Args: args, Log: file.Name()}, true, &syscall.SysProcAttr{Setsid: true})
+	p, err := h.start(components.Process{Name: name, Path: program, Args: args, Log: file.Name()}, true, &syscall.SysProcAttr{Setsid: true})
 	if err != nil {
 		return nil, err
 	}
-	defer o.forget(name)
+	defer h.forget(name)
 	select {
 	case <-p.gone:
 	case <-ctx.Done():
-		o.kill(p)
+		h.kill(p)
 		<-p.gone
 		return nil, ctx.Err()
 	}
@@ -261,8 +260,7 @@ func awaitSocket(ctx context.Context, path string) error {
 	}
 }
 
-// forward carries each connection to the listener on to the address. It runs in the hub's network; the
-// listener belongs to the host's.
+// forward proxies connections from a listener in the host's network namespace to an address in the hub's.
 func forward(file *os.File, address string) {
 	listener, err := net.FileListener(file)
 	if err != nil {
@@ -291,7 +289,7 @@ func forward(file *os.File, address string) {
 	}
 }
 
-// pipe copies until one side ends, and passes the end on.
+// pipe copies until EOF and then half-closes the destination.
 func pipe(to, from net.Conn) {
 	_, _ = io.Copy(to, from)
 	_ = to.(*net.TCPConn).CloseWrite()

@@ -1,16 +1,15 @@
 //go:build linux
 
-// Package initd is the processes that a cluster lives in. Each is process 1 of a process namespace, so that
-// its death, at the kernel's hand, is the death of everything below it, pods included:
+// Package initd implements the init processes of a cluster. Each is PID 1 of a PID namespace, so the kernel kills all
+// its descendants, including Pods, when it exits:
 //
-//	hub      the cluster's network, control plane and forwarder
-//	└ node   one machine: containerd, kubelet, kube-proxy, and the pods
+//	hub      the cluster network, control plane and API server proxy
+//	└ node   containerd, kubelet, kube-proxy and Pods
 //
-// Nothing of a cluster is pinned anywhere on the host: namespaces, links, routes, firewall and mounts exist
-// as long as these processes do. What is left to clean up is cgroups and one folder.
+// Namespaces, links, routes, firewall rules and mounts disappear with these processes. Only the cgroups and one
+// directory need cleanup.
 //
-// They are this program again under another name, so that any program that imports the package cluster can
-// bring a cluster up.
+// The processes re-execute the current program, so any importer of package cluster can start a cluster.
 package initd
 
 import (
@@ -22,24 +21,23 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
-// The names under which the program is started again.
+// Values of argv[0] that select a role.
 const (
 	HubName         = "holdfast-hub"
 	NodeName        = "holdfast-node"
 	ProvisionerName = "holdfast-provisioner"
 )
 
-// Descriptors that the hub inherits: the listener of the API server's port on the host's loopback, which
-// stays in the host's network although the hub is not, and a pipe on which the word to go on comes once the
-// hub has been written down. If the tool is killed before that, the pipe ends and so does the hub.
+// File descriptors that the hub inherits: the API server listener on the host's loopback, and a pipe that signals that
+// the hub's PID has been recorded. If the parent dies first, the pipe closes and the hub exits.
 const (
 	listenerFD = 3
-	goFD       = 4
-	// nodeGoFD is the node's pipe, on which the hub says that the network is plugged in.
-	nodeGoFD = 3
+	startFD    = 4
+	// nodeStartFD is the pipe on which the hub signals that a node's network is attached.
+	nodeStartFD = 3
 )
 
-// Main runs what the program was started as, and does not return; started as anything else, it returns at once.
+// Main runs the role named by argv[0] and exits. It returns immediately if argv[0] names no role.
 func Main() {
 	run := map[string]func(args []string) error{
 		HubName: runHub, NodeName: runNode, ProvisionerName: runProvisioner,
@@ -54,18 +52,18 @@ func Main() {
 	os.Exit(0)
 }
 
-// awaitGo returns when the starter says so, or an error when it is gone.
-func awaitGo(fd uintptr) error {
+// awaitStart waits for the parent's start signal. It returns an error if the parent exits first.
+func awaitStart(fd uintptr) error {
 	pipe := os.NewFile(fd, "go")
 	defer pipe.Close()
 	if n, err := pipe.Read(make([]byte, 1)); n != 1 {
-		return fmt.Errorf("the process that started this one is gone: %w", err)
+		return fmt.Errorf("the parent process exited: %w", err)
 	}
 	return nil
 }
 
-// ControlSocket is where the hub takes orders. The path is kept short enough for a socket's name by way of a
-// descriptor of the folder, which the caller must hold open.
+// ControlSocket returns the path of the hub's RPC socket. It goes through the directory's file descriptor to stay
+// within the socket path limit, so the caller must keep the directory open.
 func ControlSocket(folder *os.File) string {
 	return filepath.Join("/proc/self/fd", fmt.Sprint(folder.Fd()), "control.sock")
 }
@@ -73,7 +71,7 @@ func ControlSocket(folder *os.File) string {
 func load(dir string) (*layout.Cluster, error) {
 	c, err := layout.Load(dir)
 	if err != nil {
-		return nil, fmt.Errorf("reading what to run: %w", err)
+		return nil, fmt.Errorf("reading the cluster state: %w", err)
 	}
 	return c, nil
 }

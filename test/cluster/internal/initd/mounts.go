@@ -14,13 +14,13 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
-// nodeMounts makes the files of a node out of the host's: everything as it is there, but for /proc, /run,
-// /tmp, /var/lib and /var/log, which are the node's own. /run is empty each time, as after a boot.
+// nodeMounts gives the node the host's file system with a private /proc, /run, /tmp, /var/lib and /var/log. /run is
+// empty on each boot.
 func nodeMounts(c *layout.Cluster, n layout.Node) error {
-	// Mounts of the host come in, none goes out; inside, they are shared, so that a pod's see the node's.
+	// Mounts propagate from the host but not back. Within the node they are shared with Pods.
 	for _, flag := range []uintptr{unix.MS_SLAVE, unix.MS_SHARED} {
 		if err := unix.Mount("", "/", "", unix.MS_REC|flag, ""); err != nil {
-			return fmt.Errorf("taking the mounts apart from the host's: %w", err)
+			return fmt.Errorf("setting mount propagation: %w", err)
 		}
 	}
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
@@ -29,7 +29,7 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 	if err := hideSysctls(n.Dir("sysctl")); err != nil {
 		return fmt.Errorf("hiding the host's sysctls: %w", err)
 	}
-	// Each source is opened before anything is hidden: it may lie below what is.
+	// Open every source first, because the mounts below may hide it.
 	sources := map[string]string{
 		components.Inside + "/etc":  n.Dir("etc"),
 		components.Inside + "/logs": c.Path("logs", n.Name),
@@ -57,7 +57,7 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 	return bindAll(inner)
 }
 
-// openAll opens the source of each target, to be mounted by way of the descriptor.
+// openAll opens each source so that it can be mounted by file descriptor.
 func openAll(sources map[string]string) (map[string]*os.File, error) {
 	files := map[string]*os.File{}
 	for target, source := range sources {
@@ -85,9 +85,8 @@ func bindAll(files map[string]*os.File) error {
 	return nil
 }
 
-// hideSysctls keeps the node's hands off the host's kernel: everything of /proc/sys but the network's, which
-// is the node's own, is read-only, and what the kubelet insists on reads as it wants it to be. The boot's id
-// is new each time, by which the kubelet knows that its machine has been started again.
+// hideSysctls makes /proc/sys read-only, except the namespaced network settings, and fakes the values that the kubelet
+// requires. A new boot ID lets the kubelet detect a reboot.
 func hideSysctls(dir string) error {
 	for _, path := range []string{"/proc/sys", "/proc/sys/net"} {
 		if err := unix.Mount(path, path, "", unix.MS_BIND, ""); err != nil {

@@ -21,7 +21,7 @@ import (
 
 const bridge = "holdfast"
 
-// hubNetwork makes the bridge that the nodes are plugged into. It runs in a network of the hub's own.
+// hubNetwork creates the node bridge in the hub's network namespace.
 func hubNetwork(c *layout.Cluster) error {
 	if err := upLoopback(); err != nil {
 		return err
@@ -40,28 +40,26 @@ func hubNetwork(c *layout.Cluster) error {
 			return err
 		}
 	}
-	// A Service's address must lead somewhere, else nothing is sent that kube-proxy could turn elsewhere.
+	// Service IPs need a route, or no packet is sent for kube-proxy to rewrite.
 	if err := addRoute(link, layout.ServiceNet, ""); err != nil {
 		return err
 	}
-	return forwarding()
+	return enableForwarding()
 }
 
-// boot starts a node's first process and plugs its network in. What an earlier life of the node left is gone
-// but for its disk.
-func (o *Orders) boot(n layout.Node) error {
-	if _, running := o.get(n.Name); running {
+// boot starts a node's init process and attaches its network. Only the disk persists from earlier boots.
+func (h *Hub) boot(n layout.Node) error {
+	if _, running := h.get(n.Name); running {
 		return fmt.Errorf("node %s is running already", n.Name)
 	}
-	if err := o.join(n); err != nil {
+	if err := h.join(n); err != nil {
 		return err
 	}
-	// The cgroups of the pods of an earlier life, empty now, would cost the kubelet many seconds of asking
-	// containerd after them.
+	// Stale Pod cgroups would delay the kubelet by many seconds.
 	if err := cgroups.Remove(n.Cgroup()); err != nil {
 		return err
 	}
-	if _, err := cgroups.Make(n.Cgroup()); err != nil {
+	if _, err := cgroups.Create(n.Cgroup()); err != nil {
 		return err
 	}
 	read, write, err := os.Pipe()
@@ -70,9 +68,9 @@ func (o *Orders) boot(n layout.Node) error {
 	}
 	defer read.Close()
 	defer write.Close()
-	p, err := o.start(components.Process{
-		Name: n.Name, Path: "/proc/self/exe", As: NodeName, Args: []string{o.cluster.Dir, n.Name},
-		Log: o.cluster.Path("logs", n.Name, "node.log"),
+	p, err := h.start(components.Process{
+		Name: n.Name, Path: "/proc/self/exe", As: NodeName, Args: []string{h.cluster.Dir, n.Name},
+		Log: h.cluster.Path("logs", n.Name, "node.log"),
 	}, true, &syscall.SysProcAttr{
 		Setsid:     true,
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
@@ -80,21 +78,21 @@ func (o *Orders) boot(n layout.Node) error {
 	if err != nil {
 		return err
 	}
-	if err := plug(n, p.pid); err != nil {
-		o.kill(p)
-		return fmt.Errorf("plugging in node %s: %w", n.Name, err)
+	if err := attach(n, p.pid); err != nil {
+		h.kill(p)
+		return fmt.Errorf("attaching node %s to the bridge: %w", n.Name, err)
 	}
 	_, err = write.Write([]byte{1})
 	return err
 }
 
-// plug connects the network of the process to the bridge.
-func plug(n layout.Node, pid int) error {
+// attach connects the process's network namespace to the bridge.
+func attach(n layout.Node, pid int) error {
 	link, err := netlink.LinkByName(bridge)
 	if err != nil {
 		return err
 	}
-	// The port of an earlier life goes away some time after it, and its name is needed now.
+	// The kernel removes the previous boot's veth asynchronously, but its name is needed now.
 	if old, err := netlink.LinkByName(n.Port()); err == nil {
 		if err := netlink.LinkDel(old); err != nil && !errors.Is(err, syscall.ENODEV) {
 			return err
@@ -137,17 +135,17 @@ func nodeNetwork(c *layout.Cluster, n layout.Node) error {
 	if err := addRoute(link, "0.0.0.0/0", layout.HubIP); err != nil {
 		return err
 	}
-	return forwarding()
+	return enableForwarding()
 }
 
-// end ends a node with a signal and waits until nothing of it is left.
-func (o *Orders) end(name string, signal syscall.Signal, patience time.Duration) error {
-	o.power.Lock()
-	defer o.power.Unlock()
-	if _, err := o.cluster.Node(name); err != nil {
+// end signals a node's init process and waits for it to exit.
+func (h *Hub) end(name string, signal syscall.Signal, timeout time.Duration) error {
+	h.power.Lock()
+	defer h.power.Unlock()
+	if _, err := h.cluster.Node(name); err != nil {
 		return err
 	}
-	p, running := o.get(name)
+	p, running := h.get(name)
 	if !running {
 		return fmt.Errorf("node %s is not running", name)
 	}
@@ -155,85 +153,84 @@ func (o *Orders) end(name string, signal syscall.Signal, patience time.Duration)
 	select {
 	case <-p.gone:
 		return nil
-	case <-time.After(patience):
-		o.kill(p)
+	case <-time.After(timeout):
+		h.kill(p)
 		<-p.gone
-		return fmt.Errorf("node %s did not shut down within %s and was killed; see logs/%s/node.log", name, patience, name)
+		return fmt.Errorf("node %s did not shut down within %s and was killed; see logs/%s/node.log", name, timeout, name)
 	}
 }
 
-// cut drops a node's traffic at its port of the bridge: both ways by taking the link down, which the node
-// sees as a pulled cable, or one way by a rule.
-func (o *Orders) cut(order CutOrder) error {
-	n, err := o.cluster.Node(order.Node)
+// cut drops a node's traffic at its bridge port: both directions by taking the link down, or one with nftables.
+func (h *Hub) cut(request CutRequest) error {
+	n, err := h.cluster.Node(request.Node)
 	if err != nil {
 		return err
 	}
-	if _, running := o.get(n.Name); !running {
+	if _, running := h.get(n.Name); !running {
 		return fmt.Errorf("node %s is not running", n.Name)
 	}
-	if err := o.join(n); err != nil {
+	if err := h.join(n); err != nil {
 		return err
 	}
-	hook := map[Direction]string{CutOut: "ingress", CutIn: "egress"}[order.Direction]
+	hook := map[Direction]string{CutOut: "ingress", CutIn: "egress"}[request.Direction]
 	switch {
-	case order.Direction == CutBoth:
+	case request.Direction == CutBoth:
 		err = setPort(n, netlink.LinkSetDown)
 	case hook != "":
 		rule := fmt.Sprintf("table netdev %s { chain cut { type filter hook %s device %q priority 0; policy drop; }; }", table(n), hook, n.Port())
-		err = o.nft(rule)
+		err = h.nft(rule)
 	default:
-		return fmt.Errorf("direction %q: use %s, %s or %s", order.Direction, CutBoth, CutIn, CutOut)
+		return fmt.Errorf("direction %q: use %s, %s or %s", request.Direction, CutBoth, CutIn, CutOut)
 	}
 	if err == nil {
-		o.setCut(n, order.Direction)
+		h.setCut(n, request.Direction)
 	}
 	return err
 }
 
-// join undoes whatever cut there is.
-func (o *Orders) join(n layout.Node) error {
-	direction := o.cutOf(n)
+// join removes any partition of the node.
+func (h *Hub) join(n layout.Node) error {
+	direction := h.cutOf(n)
 	if direction == CutIn || direction == CutOut {
-		// Its device may be gone, and the table's chain with it.
-		if err := o.nft("delete table netdev " + table(n)); err != nil {
+		// Delete the table, because the chain may have disappeared with its device.
+		if err := h.nft("delete table netdev " + table(n)); err != nil {
 			return err
 		}
 	}
-	if _, running := o.get(n.Name); running && direction == CutBoth {
+	if _, running := h.get(n.Name); running && direction == CutBoth {
 		if err := setPort(n, netlink.LinkSetUp); err != nil {
 			return err
 		}
 	}
-	o.setCut(n, "")
+	h.setCut(n, "")
 	return nil
 }
 
 func table(n layout.Node) string { return "cut-" + n.Name }
 
-func (o *Orders) nft(rule string) error {
+func (h *Hub) nft(rule string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	program, err := exec.LookPath("nft")
 	if err != nil {
 		return err
 	}
-	if out, err := o.output(ctx, program, rule); err != nil {
+	if out, err := h.output(ctx, program, rule); err != nil {
 		return fmt.Errorf("nft %s: %w\n%s", rule, err, out)
 	}
 	return nil
 }
 
-func (o *Orders) cutOf(n layout.Node) Direction {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.cuts[n.Name]
+func (h *Hub) cutOf(n layout.Node) Direction {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.cuts[n.Name]
 }
 
-func (o *Orders) setCut(n layout.Node, d Direction) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.cuts[n.Name] = d
+func (h *Hub) setCut(n layout.Node, d Direction) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.cuts[n.Name] = d
 }
 
 func setPort(n layout.Node, set func(netlink.Link) error) error {
@@ -263,7 +260,7 @@ func addAddress(link netlink.Link, ip string) error {
 	return netlink.LinkSetUp(link)
 }
 
-// addRoute routes by way of a neighbour, or to the link itself.
+// addRoute adds a route through a gateway, or a link-scoped route if via is empty.
 func addRoute(link netlink.Link, to, via string) error {
 	_, network, err := net.ParseCIDR(to)
 	if err != nil {
@@ -279,7 +276,7 @@ func addRoute(link netlink.Link, to, via string) error {
 	return nil
 }
 
-// forwarding lets the network of this process route. The switch is the network's own, not the host's.
-func forwarding() error {
+// enableForwarding enables IP forwarding in the current network namespace only.
+func enableForwarding() error {
 	return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644)
 }

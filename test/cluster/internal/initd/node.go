@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// podPatience is how long a shutdown waits for containers, systemd's usual share for its services being 90 s.
-	podPatience = 30 * time.Second
-	// servicePatience is how long it waits for each of the node's own processes.
-	servicePatience = 5 * time.Second
+	// podStopTimeout is how long a shutdown waits for containers.
+	podStopTimeout = 30 * time.Second
+	// serviceStopTimeout is how long a shutdown waits for each node service.
+	serviceStopTimeout = 5 * time.Second
 )
 
 func runNode(args []string) error {
-	if err := awaitGo(nodeGoFD); err != nil {
+	if err := awaitStart(nodeStartFD); err != nil {
 		return err
 	}
 	c, err := load(args[0])
@@ -61,36 +61,34 @@ func runNode(args []string) error {
 	return nil
 }
 
-// shutDown is what systemd does with a node whose kubelet has no grace period configured, which is
-// Kubernetes' default: the kubelet goes first, so that it does not start again what ends, then every
-// container is asked to end and given time, then the rest goes. No preStop hook runs.
+// shutDown mimics systemd on a node without graceful node shutdown, the Kubernetes default. The kubelet stops first so
+// that it restarts nothing, then containers get SIGTERM, then the other services stop. No preStop hook runs.
 func shutDown(s *supervisor) {
 	log.Print("shutting down")
-	s.stop("kubelet", servicePatience)
+	s.stop("kubelet", serviceStopTimeout)
 	for _, pid := range containers(bundles) {
 		_ = syscall.Kill(pid, syscall.SIGTERM)
 	}
-	// containerd removes a container's folder once it has noted how the container ended: ended before that,
-	// it would know nothing of it afterwards.
-	await(func() bool { return len(containers(bundles)) == 0 }, podPatience)
-	s.stop("kube-proxy", servicePatience)
-	s.stop("containerd", servicePatience)
+	// containerd removes a bundle after recording the exit status. Stopping it earlier would lose that status.
+	await(func() bool { return len(containers(bundles)) == 0 }, podStopTimeout)
+	s.stop("kube-proxy", serviceStopTimeout)
+	s.stop("containerd", serviceStopTimeout)
 	s.shutdown()
 	log.Print("off")
 }
 
-// bundles is where containerd keeps a folder for each container that runs.
+// bundles has one directory per running container.
 const bundles = "/run/containerd/io.containerd.runtime.v2.task/k8s.io"
 
-// containers reads the first process of each container. Sandboxes are left out: where a pod shares its
-// process namespace, the sandbox's end is a kill of the containers.
+// containers returns each container's init PID. It omits sandboxes, because stopping one kills the containers that
+// share its PID namespace.
 func containers(dir string) []int {
-	folders, err := os.ReadDir(dir)
+	dirs, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Printf("listing containers: %v", err)
 	}
 	var found []int
-	for _, folder := range folders {
+	for _, folder := range dirs {
 		var spec struct{ Annotations map[string]string }
 		content, err := os.ReadFile(filepath.Join(dir, folder.Name(), "config.json"))
 		if err != nil || json.Unmarshal(content, &spec) != nil || spec.Annotations["io.kubernetes.cri.container-type"] != "container" {

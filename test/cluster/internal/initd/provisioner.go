@@ -10,8 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/provisioner"
 )
 
-// runProvisioner makes and removes the volumes of PersistentVolumeClaims. It runs in the hub, whose files are
-// the host's, so it reaches the disk of a node that is off as well.
+// runProvisioner runs the volume provisioner in the hub, where the disks of stopped nodes are also accessible.
 func runProvisioner(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()

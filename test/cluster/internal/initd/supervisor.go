@@ -17,11 +17,10 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/components"
 )
 
-// restartPause is how long a process that ended is left alone before it is started again, as systemd does.
+// restartPause is the delay before an exited process is restarted.
 const restartPause = time.Second
 
-// supervisor starts processes, starts them again when they end, and reaps every process that ends below it:
-// it is process 1 of a process namespace, so shims that lose their parent become its children.
+// supervisor starts and restarts processes. As PID 1 it also reaps orphans, such as containerd shims.
 type supervisor struct {
 	mu        sync.Mutex
 	processes map[string]*process
@@ -33,7 +32,7 @@ type process struct {
 	pid  int
 	// gone is closed when this pid has been reaped.
 	gone chan struct{}
-	// once says that it is not started again.
+	// once disables restarts.
 	once bool
 	exit syscall.WaitStatus
 }
@@ -50,7 +49,7 @@ func newSupervisor() *supervisor {
 	return s
 }
 
-// run starts a process as soon as the files that it waits for are there, and keeps it running.
+// run starts a process once the files in p.After exist, and keeps it running.
 func (s *supervisor) run(p components.Process) {
 	go func() {
 		await(func() bool { return allExist(p.After) }, forever)
@@ -60,7 +59,7 @@ func (s *supervisor) run(p components.Process) {
 	}()
 }
 
-// start starts it now. The files are its descriptors from 3 on.
+// start starts a process immediately. files become its descriptors 3 and up.
 func (s *supervisor) start(p components.Process, once bool, how *syscall.SysProcAttr, files ...uintptr) (*process, error) {
 	output, err := os.OpenFile(p.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -73,7 +72,7 @@ func (s *supervisor) start(p components.Process, once bool, how *syscall.SysProc
 	}
 	defer null.Close()
 
-	// Held over the fork, so that reap, which takes it too, knows every process that can have ended.
+	// Lock across the fork, so that reap cannot see the exit of an unregistered process.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
@@ -84,7 +83,7 @@ func (s *supervisor) start(p components.Process, once bool, how *syscall.SysProc
 	}
 	pid, err := syscall.ForkExec(p.Path, append([]string{cmp.Or(p.As, p.Name)}, p.Args...), &syscall.ProcAttr{
 		Dir: "/", Sys: how,
-		// Nothing of the user's environment: a proxy setting in it would keep components from each other.
+		// Drop the user's environment: proxy settings would break connections between components.
 		Env:   []string{"PATH=" + filepath.Dir(p.Path) + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
 		Files: append([]uintptr{null.Fd(), output.Fd(), output.Fd()}, files...),
 	})
@@ -122,7 +121,7 @@ func (s *supervisor) ended(p *process, status syscall.WaitStatus) {
 	if s.stopping || p.once {
 		return
 	}
-	log.Printf("%s ended with status %d, signal %d: starting it again", p.what.Name, status.ExitStatus(), status.Signal())
+	log.Printf("%s exited with status %d, signal %d; restarting it", p.what.Name, status.ExitStatus(), status.Signal())
 	time.AfterFunc(restartPause, func() { s.run(p.what) })
 }
 
@@ -135,8 +134,8 @@ func (p *process) alive() bool {
 	}
 }
 
-// stop asks a process to end and waits, at most so long. It is not started again.
-func (s *supervisor) stop(name string, patience time.Duration) {
+// stop sends SIGTERM, disables restarts and waits up to the timeout.
+func (s *supervisor) stop(name string, timeout time.Duration) {
 	s.mu.Lock()
 	p := s.processes[name]
 	if p == nil || !p.alive() {
@@ -148,11 +147,11 @@ func (s *supervisor) stop(name string, patience time.Duration) {
 	s.mu.Unlock()
 	select {
 	case <-p.gone:
-	case <-time.After(patience):
+	case <-time.After(timeout):
 	}
 }
 
-// kill ends a process at once, if it has not ended: its number may be another's by now.
+// kill sends SIGKILL unless the process was reaped, in which case its PID may have been reused.
 func (s *supervisor) kill(p *process) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,15 +179,15 @@ func (s *supervisor) get(name string) (*process, bool) {
 	return p, p != nil && p.alive()
 }
 
-// forever is a patience without an end: what is waited for may be long in coming, and ends with this process.
+// forever is an unlimited timeout.
 const forever = 1<<63 - 1
 
-// await looks again and again until it is so, at most as long as patience lasts.
-func await(so func() bool, patience time.Duration) {
+// await polls until done returns true or the timeout expires.
+func await(done func() bool, timeout time.Duration) {
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
-	end := time.After(patience)
-	for !so() {
+	end := time.After(timeout)
+	for !done() {
 		select {
 		case <-again.C:
 		case <-end:

@@ -1,5 +1,4 @@
-// Package layout says what a cluster on this machine is made of and where its files lie. The tool, the hub
-// and the nodes are separate processes; this is what they agree on.
+// Package layout defines the addresses, paths and saved state that the launcher, the hub and the nodes share.
 package layout
 
 import (
@@ -12,7 +11,7 @@ import (
 	"time"
 )
 
-// Addresses are the same in every cluster: a cluster's network is not connected to anything else.
+// Every cluster uses the same addresses, because its network is isolated.
 const (
 	HubIP       = "172.30.0.1"
 	HubNet      = "172.30.0.0/24"
@@ -26,33 +25,32 @@ const (
 	firstNodeIP = 10
 )
 
-// Cluster is one cluster: what was asked for, and what was found out while it came up. It is kept in the
-// cluster's folder.
+// Cluster is a cluster's configuration and runtime state, saved as cluster.json.
 type Cluster struct {
 	Name string
-	// Dir is the cluster's folder, absolute.
+	// Dir is the absolute path of the state directory.
 	Dir string `json:"-"`
-	// Nodes is their number.
+	// Nodes is the number of nodes.
 	Nodes int
-	// Tools is the folder of programs of each tool.
+	// Tools maps each tool to the directory of its binaries.
 	Tools map[string]string
 	// Version is the Kubernetes version.
 	Version string
-	// APIPort is the port on the host's loopback that leads to the API server.
+	// APIPort is the API server's port on the host's loopback interface.
 	APIPort int
-	// NodeMonitorGrace is how long a node may be silent before it counts as not ready; 0 is Kubernetes' default.
+	// NodeMonitorGrace is the node monitor grace period. Zero selects the Kubernetes default.
 	NodeMonitorGrace time.Duration
-	// HubPID and HubStart tell the hub's process, as the host sees it: a number alone may have been given to another process since.
+	// HubPID and HubStart identify the hub process on the host. The start time guards against PID reuse.
 	HubPID   int
 	HubStart uint64
-	// CameUp says that it did so to the end.
-	CameUp bool
+	// Started is true once Up has completed.
+	Started bool
 }
 
-// StateVariable is the environment variable that names the folder for clusters.
+// StateVariable is the environment variable that overrides Root.
 const StateVariable = "HOLDFAST_STATE"
 
-// Root is the folder with a folder for each cluster: $HOLDFAST_STATE, or /var/lib/holdfast/clusters.
+// Root returns the parent of all state directories: $HOLDFAST_STATE or /var/lib/holdfast/clusters.
 func Root() (string, error) {
 	if dir := os.Getenv(StateVariable); dir != "" {
 		return filepath.Abs(dir)
@@ -62,13 +60,13 @@ func Root() (string, error) {
 
 var nameRule = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,28}[a-z0-9])?$`)
 
-// New is a cluster of that name whose folder need not exist yet.
+// New validates the arguments and returns a Cluster. It creates no files.
 func New(name string, nodes int) (*Cluster, error) {
 	if !nameRule.MatchString(name) {
-		return nil, fmt.Errorf("cluster name %q: use at most 30 lower-case letters, digits and dashes, a letter first", name)
+		return nil, fmt.Errorf("cluster name %q: use at most 30 lower-case letters, digits and dashes, starting with a letter", name)
 	}
 	if nodes < 1 || nodes > maxNodes {
-		return nil, fmt.Errorf("%d nodes: a cluster has 1 to %d", nodes, maxNodes)
+		return nil, fmt.Errorf("invalid node count %d: use 1 to %d", nodes, maxNodes)
 	}
 	root, err := Root()
 	if err != nil {
@@ -77,7 +75,7 @@ func New(name string, nodes int) (*Cluster, error) {
 	return &Cluster{Name: name, Dir: filepath.Join(root, name), Nodes: nodes}, nil
 }
 
-// Load reads what the cluster's folder says. The error is fs.ErrNotExist when there is no such cluster.
+// Load reads a cluster's state. The error is fs.ErrNotExist if the cluster does not exist.
 func Load(dir string) (*Cluster, error) {
 	content, err := os.ReadFile(filepath.Join(dir, "cluster.json"))
 	if err != nil {
@@ -90,7 +88,7 @@ func Load(dir string) (*Cluster, error) {
 	return c, nil
 }
 
-// Save writes it, whole or not at all.
+// Save writes the state atomically.
 func (c *Cluster) Save() error {
 	content, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
@@ -103,29 +101,29 @@ func (c *Cluster) Save() error {
 	return os.Rename(path+".part", path)
 }
 
-// Path is a path below the cluster's folder.
+// Path returns a path in the state directory.
 func (c *Cluster) Path(elements ...string) string {
 	return filepath.Join(append([]string{c.Dir}, elements...)...)
 }
 
-// PKI is the path of a certificate or key.
+// PKI returns the path of a certificate or key.
 func (c *Cluster) PKI(file string) string { return c.Path("pki", file) }
 
-// KubeconfigOf is the path of the file with which that user reaches the API server from inside the hub.
+// KubeconfigOf returns the path of a component's kubeconfig, for use inside the cluster network.
 func (c *Cluster) KubeconfigOf(user string) string { return c.Path("pki", user+".kubeconfig") }
 
-// Program is the path of one of a tool's programs.
+// Program returns the path of a tool's binary.
 func (c *Cluster) Program(tool, program string) string {
 	return filepath.Join(c.Tools[tool], program)
 }
 
-// Cgroup is the cluster's cgroup below the root of each hierarchy. The dot keeps apart the clusters "a" and "a-b".
+// Cgroup returns the cluster's top-level cgroup name.
 func (c *Cluster) Cgroup() string { return CgroupOf(c.Name) }
 
-// CgroupOf is the cgroup of the cluster with that name.
+// CgroupOf returns the cgroup name of the named cluster.
 func CgroupOf(name string) string { return "holdfast." + name }
 
-// Node is one node.
+// Node provides the addresses and paths of one node.
 type Node struct {
 	cluster *Cluster
 	Name    string
@@ -153,23 +151,23 @@ func (c *Cluster) Node(name string) (Node, error) {
 	return Node{}, fmt.Errorf("cluster %s has no node %q; it has %s", c.Name, name, strings.Join(names, ", "))
 }
 
-// Dir is a folder of the node on the host's disk. "var-lib", "var-log" and "tmp" are what the node sees as
-// /var/lib, /var/log and /tmp.
+// Dir returns a host path in the node's directory. "var-lib", "var-log" and "tmp" are mounted in the node as /var/lib,
+// /var/log and /tmp.
 func (n Node) Dir(elements ...string) string {
 	return n.cluster.Path(append([]string{"nodes", n.Name}, elements...)...)
 }
 
-// IP is the node's address on the hub's bridge.
+// IP returns the node's address on the hub's bridge.
 func (n Node) IP() string { return fmt.Sprintf("172.30.0.%d", firstNodeIP+n.index) }
 
-// MAC stays the same when the node comes up again, as a network card's does.
+// MAC returns the node's hardware address, which is stable across reboots.
 func (n Node) MAC() string { return fmt.Sprintf("02:68:66:00:00:%02x", firstNodeIP+n.index) }
 
-// Port is the name of the bridge's port that the node is plugged into.
+// Port returns the name of the node's bridge port.
 func (n Node) Port() string { return "v-" + n.Name }
 
-// PodCIDR is the range of the node's pods.
+// PodCIDR returns the node's Pod address range.
 func (n Node) PodCIDR() string { return fmt.Sprintf("10.244.%d.0/24", n.index) }
 
-// Cgroup is the node's cgroup, below which the kubelet makes those of the pods.
+// Cgroup returns the kubelet's cgroup root.
 func (n Node) Cgroup() string { return n.cluster.Cgroup() + "/" + n.Name }

@@ -1,5 +1,4 @@
-// Package pki makes the certificates of a cluster: one authority that everything trusts and everyone is
-// known by.
+// Package pki issues a cluster's certificates from a single CA.
 package pki
 
 import (
@@ -25,7 +24,7 @@ type Authority struct {
 	key         *ecdsa.PrivateKey
 }
 
-// NewAuthority makes an authority that is valid for ten years.
+// NewAuthority returns a CA that is valid for ten years.
 func NewAuthority(name string) (*Authority, error) {
 	template := template(name)
 	template.IsCA = true
@@ -40,7 +39,7 @@ func NewAuthority(name string) (*Authority, error) {
 	return &Authority{Pair: pair, certificate: certificate, key: key}, err
 }
 
-// Client makes the certificate of a user who is in the given groups.
+// Client issues a client certificate for a user and its groups.
 func (a *Authority) Client(user string, groups ...string) (Pair, error) {
 	template := template(user)
 	template.Subject.Organization = groups
@@ -49,7 +48,7 @@ func (a *Authority) Client(user string, groups ...string) (Pair, error) {
 	return pair, err
 }
 
-// Server makes the certificate of a server that is reached by these names and addresses.
+// Server issues a serving certificate for the given DNS names and IP addresses.
 func (a *Authority) Server(name string, hosts ...string) (Pair, error) {
 	template := template(name)
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
@@ -64,7 +63,7 @@ func (a *Authority) Server(name string, hosts ...string) (Pair, error) {
 	return pair, err
 }
 
-// NewKey makes a key pair that signs tokens: the private and the public part.
+// NewKey returns a PEM key pair for signing service account tokens.
 func NewKey() (private, public []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -81,13 +80,13 @@ func template(name string) *x509.Certificate {
 	now := time.Now()
 	return &x509.Certificate{
 		Subject:   pkix.Name{CommonName: name},
-		NotBefore: now.Add(-time.Hour), // a clock that is set back a little must not end the cluster
+		NotBefore: now.Add(-time.Hour), // tolerate clock adjustments
 		NotAfter:  now.AddDate(10, 0, 0),
 		KeyUsage:  x509.KeyUsageDigitalSignature,
 	}
 }
 
-// sign signs with the authority, or with the new key itself when there is none.
+// sign issues a certificate for a new key. It is self-signed if by is nil.
 func sign(template *x509.Certificate, by *Authority) (Pair, *ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

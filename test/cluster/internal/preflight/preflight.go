@@ -26,7 +26,7 @@ import (
 // CheckRoot returns an error unless the process runs as root.
 func CheckRoot() error {
 	if os.Geteuid() != 0 {
-		return errors.New("a cluster needs root, for namespaces, mounts and cgroups: run this as root")
+		return errors.New(`the local cluster requires root: put sudo env "PATH=$PATH" before the command`)
 	}
 	return nil
 }
@@ -54,25 +54,25 @@ func Check(ctx context.Context, stateDir string, nodes int, progress io.Writer) 
 		return err
 	}
 	if missing := cgroups.Missing(hierarchies); len(missing) > 0 {
-		return fmt.Errorf("this machine's cgroups lack %s: mount cgroup v2, or these v1 controllers, below /sys/fs/cgroup", strings.Join(missing, ", "))
+		return fmt.Errorf("missing cgroup controllers %s: mount them, or cgroup v2, under /sys/fs/cgroup", strings.Join(missing, ", "))
 	}
 	for _, namespace := range []string{"net", "mnt", "pid", "uts", "ipc"} {
 		if _, err := os.Stat("/proc/self/ns/" + namespace); err != nil {
-			return fmt.Errorf("this kernel has no %s namespaces: a kernel that runs containers is needed", namespace)
+			return fmt.Errorf("this kernel has no %s namespaces: use a kernel with container support", namespace)
 		}
 	}
-	if err := filterBridges(ctx, progress); err != nil {
+	if err := ensureBridgeNetfilter(ctx, progress); err != nil {
 		return err
 	}
-	if err := checkWatches(nodes); err != nil {
+	if err := checkInotify(nodes); err != nil {
 		return err
 	}
 	return checkDisk(stateDir)
 }
 
-// filterBridges has the kernel show its firewall what a bridge carries, as every node of Kubernetes needs it: without that the answer of a Pod to
-// another one of its node that asked through a Service comes from an address which that one does not know. The module stays loaded.
-func filterBridges(ctx context.Context, progress io.Writer) error {
+// ensureBridgeNetfilter loads br_netfilter, which stays loaded. Without it, Service replies between Pods on the same
+// node bypass NAT and are dropped.
+func ensureBridgeNetfilter(ctx context.Context, progress io.Writer) error {
 	const setting, module = "/proc/sys/net/bridge/bridge-nf-call-iptables", "br_netfilter"
 	if _, err := os.Stat(setting); err == nil {
 		return nil
@@ -81,14 +81,14 @@ func filterBridges(ctx context.Context, progress io.Writer) error {
 		return err
 	}
 	if out, err := exec.CommandContext(ctx, "modprobe", module).CombinedOutput(); err != nil {
-		return fmt.Errorf("the kernel's module %s is needed and cannot be loaded: modprobe %s: %w: %s", module, module, err, bytes.TrimSpace(out))
+		return fmt.Errorf("loading the required kernel module %s: modprobe %s: %w: %s", module, module, err, bytes.TrimSpace(out))
 	}
 	return nil
 }
 
-// checkWatches looks whether enough inotify instances are left, which the kernel counts per user, all
-// clusters together. Without one, containerd comes up half and its kubelet never.
-func checkWatches(nodes int) error {
+// checkInotify checks that enough inotify instances remain. The limit is per user, so all clusters share it. When it is
+// exhausted, containerd starts only partly and the kubelet not at all.
+func checkInotify(nodes int) error {
 	const setting, hub, perNode, spare = "/proc/sys/fs/inotify/max_user_instances", 8, 8, 8
 	content, err := os.ReadFile(setting)
 	if err != nil {
@@ -109,7 +109,7 @@ func checkWatches(nodes int) error {
 		}
 	}
 	if need := hub + perNode*nodes + spare; used+need > limit {
-		return fmt.Errorf("this machine lets root watch files with %d inotify instances, of which %d are in use, and this cluster needs %d: take another cluster down, or run sysctl fs.inotify.max_user_instances=%d",
+		return fmt.Errorf("the inotify instance limit is %d, %d are in use and this cluster needs %d: remove another cluster, or run sysctl fs.inotify.max_user_instances=%d",
 			limit, used, need, used+need+limit)
 	}
 	return nil
@@ -119,14 +119,14 @@ func checkDisk(dir string) error {
 	var fs syscall.Statfs_t
 	err := syscall.Statfs(dir, &fs)
 	for errors.Is(err, syscall.ENOENT) && dir != filepath.Dir(dir) {
-		dir = filepath.Dir(dir) // not made yet
+		dir = filepath.Dir(dir) // not created yet
 		err = syscall.Statfs(dir, &fs)
 	}
 	if err != nil {
-		return fmt.Errorf("looking at the disk below %s: %w", dir, err)
+		return fmt.Errorf("checking the file system of %s: %w", dir, err)
 	}
 	if fs.Type == unix.OVERLAYFS_SUPER_MAGIC {
-		return fmt.Errorf("%s lies on an overlay file system, as in a container, on which no container can be made: set HOLDFAST_STATE to a folder on a disk", dir)
+		return fmt.Errorf("%s is on overlayfs, which containerd cannot use: set HOLDFAST_STATE to a directory on another file system", dir)
 	}
 	return nil
 }

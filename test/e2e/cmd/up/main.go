@@ -48,7 +48,7 @@ func run(config cluster.Config, replace bool) error {
 	if config.Name != cluster.DefaultName {
 		down += " ARGS=--name=" + config.Name
 	}
-	if existing, err := cluster.Open(config.Name); err == nil && existing.CameUp() && !replace {
+	if existing, err := cluster.Open(config.Name); err == nil && existing.Started() && !replace {
 		return fmt.Errorf("cluster %s is already running with KUBECONFIG=%s; to start over, first run: %s",
 			config.Name, existing.Kubeconfig(), down)
 	}
