@@ -36,34 +36,34 @@ type Processes map[string]fact.Fact[Process]
 
 // Of returns the response from the named node's Pod, whichever node ID it reported.
 func (p Processes) Of(name string) fact.Fact[Process] {
-	said, asked := p[name]
+	response, asked := p[name]
 	if !asked {
 		return fact.Unknown[Process]("the node was not queried")
 	}
-	return said
+	return response
 }
 
 const idMismatch = "the reported node ID does not match status.nodeId"
 
 // Verified returns the node's response, or unknown if the reported node ID differs from the recorded one.
 func (p Processes) Own(node Node) fact.Fact[Process] {
-	said := p.Of(node.Name())
-	if process, known := said.Get(); known && process.ID != Recorded(node.GarageNode) {
+	response := p.Of(node.Name())
+	if process, known := response.Get(); known && process.ID != Recorded(node.GarageNode) {
 		return fact.Unknown[Process](idMismatch)
 	}
-	return said
+	return response
 }
 
 // StillRunning returns a copy in which a response is unknown if nodes shows that its process has since been restarted
 // or replaced.
 func (p Processes) Still(nodes Nodes) Processes {
 	found := Processes{}
-	for name, said := range p {
+	for name, response := range p {
 		node, _ := nodes.Get(name)
-		if process, known := said.Get(); known && (node.Pod == nil || node.Pod.UID != process.PodUID || node.Restarts() != process.Restarts) {
-			said = fact.Unknown[Process]("the Garage process restarted during the query")
+		if process, known := response.Get(); known && (node.Pod == nil || node.Pod.UID != process.PodUID || node.Restarts() != process.Restarts) {
+			response = fact.Unknown[Process]("the Garage process restarted during the query")
 		}
-		found[name] = said
+		found[name] = response
 	}
 	return found
 }
@@ -75,8 +75,8 @@ const AwayTooLong = 600
 // it more recently.
 func (p Processes) Away(id adminapi.NodeID, now time.Time) bool {
 	away := false
-	for _, said := range p {
-		process, known := said.Get()
+	for _, response := range p {
+		process, known := response.Get()
 		if !known {
 			continue
 		}
@@ -95,14 +95,14 @@ func (p Processes) Away(id adminapi.NodeID, now time.Time) bool {
 func (p Process) Misses(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
 	for _, seen := range p.Status.Nodes {
 		ago, known := seen.LastSeenSecondsAgo.Get()
-		runs := now.Sub(p.Started)
+		uptime := now.Sub(p.Started)
 		switch {
 		case seen.ID != id:
 		case seen.Up:
 			return fact.Known(false)
 		case known:
 			return fact.Known(ago >= AwayTooLong)
-		case p.Started.IsZero() || runs < AwayTooLong*time.Second:
+		case p.Started.IsZero() || uptime < AwayTooLong*time.Second:
 			return fact.Unknown[bool]("the member has not seen the node since its own restart")
 		default:
 			return fact.Known(true)

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-func runs(name string, pod types.UID, restarts int32) Node {
+func runningNode(name string, pod types.UID, restarts int32) Node {
 	return Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{UID: pod},
 		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: render.ContainerGarage, RestartCount: restarts}}},
@@ -24,13 +24,13 @@ func runs(name string, pod types.UID, restarts int32) Node {
 }
 
 func TestResponseIsDiscardedAfterRestart(t *testing.T) {
-	said := Processes{}
+	response := Processes{}
 	for _, name := range []string{"same", "gone", "unrun", "replaced", "restarted"} {
-		said[name] = fact.Known(Process{PodUID: "pod", Restarts: 1})
+		response[name] = fact.Known(Process{PodUID: "pod", Restarts: 1})
 	}
-	said["silent"] = fact.Unknown[Process]("no answer")
-	still := said.Still(Nodes{
-		runs("same", "pod", 1), {GarageNode: runs("unrun", "", 0).GarageNode}, runs("replaced", "other", 1), runs("restarted", "pod", 2), runs("silent", "pod", 1),
+	response["silent"] = fact.Unknown[Process]("no answer")
+	still := response.Still(Nodes{
+		runningNode("same", "pod", 1), {GarageNode: runningNode("unrun", "", 0).GarageNode}, runningNode("replaced", "other", 1), runningNode("restarted", "pod", 2), runningNode("silent", "pod", 1),
 	})
 	for name, want := range map[string]string{"same": "", "silent": "no answer"} {
 		if _, known := still.Of(name).Get(); known != (want == "") || still.Of(name).Why() != want {
@@ -46,12 +46,12 @@ func TestResponseIsDiscardedAfterRestart(t *testing.T) {
 
 func TestResponseRequiresRecordedID(t *testing.T) {
 	node := Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: v1beta1.GarageNodeStatus{NodeID: "1"}}}
-	for why, said := range map[string]fact.Fact[Process]{
+	for why, response := range map[string]fact.Fact[Process]{
 		"":          fact.Known(Process{ID: "1"}),
 		"no answer": fact.Unknown[Process]("no answer"),
 		"the reported node ID does not match status.nodeId": fact.Known(Process{ID: "2"}),
 	} {
-		own := Processes{"a": said}.Own(node)
+		own := Processes{"a": response}.Own(node)
 		if _, known := own.Get(); known != (why == "") || own.Why() != why {
 			t.Errorf("known %t, %q, want %q", known, own.Why(), why)
 		}
@@ -60,20 +60,20 @@ func TestResponseRequiresRecordedID(t *testing.T) {
 
 func TestHungProcessTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := runs("a", "pod", 0)
+		node := runningNode("a", "pod", 0)
 		node.Pod.Name, node.Pod.Status.PodIP = "a-0", "10.0.0.1"
 		begun := time.Now()
-		said := Observe(t.Context(), func(context.Context, Node) (API, error) { return &slowAPI{delay: time.Hour}, nil }, Nodes{node})
-		if took := time.Since(begun); took != 15*time.Second || said.Of("a").Why() != context.DeadlineExceeded.Error() {
-			t.Errorf("after %s: %s", took, said.Of("a").Why())
+		response := Observe(t.Context(), func(context.Context, Node) (API, error) { return &slowAPI{delay: time.Hour}, nil }, Nodes{node})
+		if took := time.Since(begun); took != 15*time.Second || response.Of("a").Why() != context.DeadlineExceeded.Error() {
+			t.Errorf("after %s: %s", took, response.Of("a").Why())
 		}
 	})
 }
 
 func TestUnreachable(t *testing.T) {
 	now := time.Unix(10000, 0)
-	sees := func(up bool, ago fact.Fact[uint64], runs time.Duration) fact.Fact[Process] {
-		return fact.Known(Process{Started: now.Add(-runs), Status: adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: "x"}, {ID: "a", Up: up, LastSeenSecondsAgo: ago}}}})
+	sees := func(up bool, ago fact.Fact[uint64], uptime time.Duration) fact.Fact[Process] {
+		return fact.Known(Process{Started: now.Add(-uptime), Status: adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: "x"}, {ID: "a", Up: up, LastSeenSecondsAgo: ago}}}})
 	}
 	never, silent := fact.Unknown[uint64]("never"), fact.Unknown[Process]("no answer")
 	for name, c := range map[string]struct {

@@ -103,8 +103,8 @@ func (s Step) eject(ctx context.Context, cluster *v1beta2.GarageCluster, node *v
 func (s Step) createWorkload(ctx context.Context, snap observe.Snapshot, node observe.Node) error {
 	desired := snap.Rendered[node.Name()]
 	if err := errors.Join(
-		refuseForeignClaims(ctx, s.Env.Live, node, desired.Claims),
-		refuseUsedClaims(ctx, s.Env.Client, node, desired.Claims),
+		rejectForeignPVCs(ctx, s.Env.Live, node, desired.Claims),
+		rejectSharedPVCs(ctx, s.Env.Client, node, desired.Claims),
 	); err != nil {
 		return err
 	}

@@ -27,46 +27,46 @@ type Plan struct {
 }
 
 // Decide returns which GarageNodes and workloads are missing, and which of them may be created now.
-func Decide(w Input) Plan {
+func Decide(in Input) Plan {
 	var plan Plan
-	plan.Add, plan.Later = w.missing()
-	for _, node := range w.Nodes {
+	plan.Add, plan.Later = in.missing()
+	for _, node := range in.Nodes {
 		switch {
 		case !controlled(node):
-		case w.Manual:
+		case in.Manual:
 			plan.Eject = append(plan.Eject, node.Name())
-		case w.surplus(node):
+		case in.surplus(node):
 			plan.Surplus = append(plan.Surplus, node.Name())
 		}
-		if w.lacks(node) {
+		if in.needsWorkload(node) {
 			plan.Create = append(plan.Create, node.Name())
 		}
-		if w.configured(node) {
+		if in.configured(node) {
 			plan.Configured = append(plan.Configured, node.Name())
 		}
 	}
 	return plan
 }
 
-func (w Input) missing() (now, later []string) {
-	for _, name := range w.Wanted {
-		if _, exists := w.Nodes.Get(name); !exists {
+func (in Input) missing() (now, later []string) {
+	for _, name := range in.Wanted {
+		if _, exists := in.Nodes.Get(name); !exists {
 			later = append(later, name)
 		}
 	}
 	switch {
-	case w.InLayout == nil:
+	case in.InLayout == nil:
 		return later, nil
-	case slices.ContainsFunc(later, w.kept): // the layout may be waiting for these nodes
-		now = slices.DeleteFunc(slices.Clone(later), func(name string) bool { return !w.kept(name) })
-		return now, slices.DeleteFunc(later, w.kept)
-	case w.Settled && w.haveRoles():
+	case slices.ContainsFunc(later, in.adoptable): // the layout may be waiting for these nodes
+		now = slices.DeleteFunc(slices.Clone(later), func(name string) bool { return !in.adoptable(name) })
+		return now, slices.DeleteFunc(later, in.adoptable)
+	case in.Settled && in.haveRoles():
 		return later, nil
 	}
 	return nil, later
 }
 
-func (w Input) kept(name string) bool { return w.Kept[name] }
+func (in Input) adoptable(name string) bool { return in.Adoptable[name] }
 
 // controlled reports whether a GarageCluster owns the node. Labels cannot show this, because an ejected node keeps
 // them.
@@ -75,33 +75,33 @@ func controlled(node observe.Node) bool {
 	return owner != nil && owner.Kind == v1beta2.KindGarageCluster
 }
 
-func (w Input) surplus(node observe.Node) bool {
+func (in Input) surplus(node observe.Node) bool {
 	_, auto := render.Ordinal(node.GarageNode)
-	return auto && !slices.Contains(w.Wanted, node.Name())
+	return auto && !slices.Contains(in.Wanted, node.Name())
 }
 
 // needsWorkload is false while a Pod outlives its workload, because that Pod still runs the node.
-func (w Input) lacks(node observe.Node) bool {
-	_, rendered := w.Rendered[node.Name()]
-	return rendered && node.Workload == nil && node.Pod == nil && w.runs(node)
+func (in Input) needsWorkload(node observe.Node) bool {
+	_, rendered := in.Rendered[node.Name()]
+	return rendered && node.Workload == nil && node.Pod == nil && in.shouldRun(node)
 }
 
-func (w Input) configured(node observe.Node) bool {
-	rendered, is := w.Rendered[node.Name()]
-	return is && w.runs(node) && node.Workload != nil && node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == rendered.ConfigHash
+func (in Input) configured(node observe.Node) bool {
+	rendered, is := in.Rendered[node.Name()]
+	return is && in.shouldRun(node) && node.Workload != nil && node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == rendered.ConfigHash
 }
 
 // shouldRun is also true for a deleted node that still has to be drained, except during foreground deletion, when
 // Kubernetes would delete a new workload again.
-func (w Input) runs(node observe.Node) bool {
+func (in Input) shouldRun(node observe.Node) bool {
 	if node.GarageNode.DeletionTimestamp == nil {
 		return true
 	}
-	return w.Stay[node.Name()] && !slices.Contains(node.GarageNode.Finalizers, metav1.FinalizerDeleteDependents)
+	return in.KeepRunning[node.Name()] && !slices.Contains(node.GarageNode.Finalizers, metav1.FinalizerDeleteDependents)
 }
 
-func (w Input) haveRoles() bool {
-	return !slices.ContainsFunc(w.Nodes, func(node observe.Node) bool {
-		return slices.Contains(w.Wanted, node.Name()) && !w.InLayout[node.Name()]
+func (in Input) haveRoles() bool {
+	return !slices.ContainsFunc(in.Nodes, func(node observe.Node) bool {
+		return slices.Contains(in.Wanted, node.Name()) && !in.InLayout[node.Name()]
 	})
 }

@@ -21,29 +21,29 @@ import (
 func name(i int) string { return fmt.Sprintf("g-storage-%d", i) }
 
 func running(exist, wanted int) *Input {
-	w := &Input{InLayout: map[string]bool{}, Settled: true, Rendered: map[string]render.Node{}}
+	in := &Input{InLayout: map[string]bool{}, Settled: true, Rendered: map[string]render.Node{}}
 	for i := range wanted {
-		w.Wanted = append(w.Wanted, name(i))
+		in.Wanted = append(in.Wanted, name(i))
 	}
 	for i := range exist {
-		w.Nodes = append(w.Nodes, observe.Node{
+		in.Nodes = append(in.Nodes, observe.Node{
 			GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{
 				Name: name(i), Labels: map[string]string{v1beta2.LabelAutoNodeSlot: fmt.Sprint(i)},
 				OwnerReferences: []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, Name: "g", UID: "u", Controller: new(true)}},
 			}, Spec: v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: "g"}}},
 			Workload: statefulset.Workload{Set: &appsv1.StatefulSet{}},
 		})
-		w.InLayout[name(i)] = true
-		w.Rendered[name(i)] = render.Node{ConfigHash: "now"}
+		in.InLayout[name(i)] = true
+		in.Rendered[name(i)] = render.Node{ConfigHash: "now"}
 	}
-	return w
+	return in
 }
 
 func deleted(finalizers []string) *Input {
-	w := running(3, 3)
-	w.Stay = map[string]bool{name(1): true}
-	w.Nodes[1].Workload, w.Nodes[1].GarageNode.DeletionTimestamp, w.Nodes[1].GarageNode.Finalizers = nil, &metav1.Time{}, finalizers
-	return w
+	in := running(3, 3)
+	in.KeepRunning = map[string]bool{name(1): true}
+	in.Nodes[1].Workload, in.Nodes[1].GarageNode.DeletionTimestamp, in.Nodes[1].GarageNode.Finalizers = nil, &metav1.Time{}, finalizers
+	return in
 }
 
 func TestDecide(t *testing.T) {
@@ -52,23 +52,23 @@ func TestDecide(t *testing.T) {
 		want  Plan
 	}{
 		"bootstrap creates all nodes": {
-			given: func() *Input { w := running(0, 3); w.InLayout, w.Settled = nil, false; return w },
+			given: func() *Input { in := running(0, 3); in.InLayout, in.Settled = nil, false; return in },
 			want:  Plan{Add: []string{name(0), name(1), name(2)}},
 		},
 		"bootstrap resumes": {
-			given: func() *Input { w := running(1, 3); w.InLayout, w.Settled = nil, false; return w },
+			given: func() *Input { in := running(1, 3); in.InLayout, in.Settled = nil, false; return in },
 			want:  Plan{Add: []string{name(1), name(2)}},
 		},
 		"Manual policy ejects nodes": {
-			given: func() *Input { w := running(2, 0); w.Manual = true; return w },
+			given: func() *Input { in := running(2, 0); in.Manual = true; return in },
 			want:  Plan{Eject: []string{name(0), name(1)}},
 		},
 		"already ejected": {
 			given: func() *Input {
-				w := running(2, 0)
-				w.Manual, w.Nodes[0].GarageNode.OwnerReferences = true, nil
-				w.Nodes[1].GarageNode.OwnerReferences[0].Kind = "Other"
-				return w
+				in := running(2, 0)
+				in.Manual, in.Nodes[0].GarageNode.OwnerReferences = true, nil
+				in.Nodes[1].GarageNode.OwnerReferences[0].Kind = "Other"
+				return in
 			},
 		},
 		"steady state": {
@@ -76,45 +76,45 @@ func TestDecide(t *testing.T) {
 		},
 		"current ConfigMap is kept": {
 			given: func() *Input {
-				w := running(2, 2)
-				w.Nodes[1].Workload.Template().Annotations = map[string]string{v1beta2.AnnotationConfigHash: "now"}
-				return w
+				in := running(2, 2)
+				in.Nodes[1].Workload.Template().Annotations = map[string]string{v1beta2.AnnotationConfigHash: "now"}
+				return in
 			},
 			want: Plan{Configured: []string{name(1)}},
 		},
 		"unrendered node has no ConfigMap": {
-			given: func() *Input { w := running(2, 2); delete(w.Rendered, name(1)); return w },
+			given: func() *Input { in := running(2, 2); delete(in.Rendered, name(1)); return in },
 		},
 		"scale-up creates nodes together": {
 			given: func() *Input { return running(3, 5) },
 			want:  Plan{Add: []string{name(3), name(4)}},
 		},
 		"waits for layout sync": {
-			given: func() *Input { w := running(3, 5); w.Settled = false; return w },
+			given: func() *Input { in := running(3, 5); in.Settled = false; return in },
 			want:  Plan{Later: []string{name(3), name(4)}},
 		},
 		"retained PVC skips the wait": {
 			given: func() *Input {
-				w := running(3, 6)
-				w.Settled, w.Kept = false, map[string]bool{name(4): true}
-				return w
+				in := running(3, 6)
+				in.Settled, in.Adoptable = false, map[string]bool{name(4): true}
+				return in
 			},
 			want: Plan{Add: []string{name(4)}, Later: []string{name(3), name(5)}},
 		},
 		"waits for earlier roles": {
-			given: func() *Input { w := running(4, 5); w.InLayout[name(3)] = false; return w },
+			given: func() *Input { in := running(4, 5); in.InLayout[name(3)] = false; return in },
 			want:  Plan{Later: []string{name(4)}},
 		},
 		"ignores user-created nodes": {
 			given: func() *Input {
-				w := running(3, 4)
-				w.Nodes = append(w.Nodes, observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "mine"}}})
-				return w
+				in := running(3, 4)
+				in.Nodes = append(in.Nodes, observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "mine"}}})
+				return in
 			},
 			want: Plan{Add: []string{name(3)}},
 		},
 		"recreates a missing node": {
-			given: func() *Input { w := running(3, 3); w.Nodes = slices.Delete(w.Nodes, 1, 2); return w },
+			given: func() *Input { in := running(3, 3); in.Nodes = slices.Delete(in.Nodes, 1, 2); return in },
 			want:  Plan{Add: []string{name(1)}},
 		},
 		"reports surplus nodes": {
@@ -122,24 +122,24 @@ func TestDecide(t *testing.T) {
 			want:  Plan{Surplus: []string{name(3)}},
 		},
 		"user-created node is not surplus": {
-			given: func() *Input { w := running(4, 3); w.Nodes[3].GarageNode.Labels = nil; return w },
+			given: func() *Input { in := running(4, 3); in.Nodes[3].GarageNode.Labels = nil; return in },
 		},
 		"creates a missing workload": {
-			given: func() *Input { w := running(3, 3); w.Nodes[1].Workload = nil; return w },
+			given: func() *Input { in := running(3, 3); in.Nodes[1].Workload = nil; return in },
 			want:  Plan{Create: []string{name(1)}},
 		},
 		"orphaned Pod still runs": {
 			given: func() *Input {
-				w := running(3, 3)
-				w.Nodes[1].Workload, w.Nodes[1].Pod = nil, &corev1.Pod{}
-				return w
+				in := running(3, 3)
+				in.Nodes[1].Workload, in.Nodes[1].Pod = nil, &corev1.Pod{}
+				return in
 			},
 		},
 		"deleted node": {
 			given: func() *Input {
-				w := running(3, 3)
-				w.Nodes[1].Workload, w.Nodes[1].GarageNode.DeletionTimestamp = nil, &metav1.Time{}
-				return w
+				in := running(3, 3)
+				in.Nodes[1].Workload, in.Nodes[1].GarageNode.DeletionTimestamp = nil, &metav1.Time{}
+				return in
 			},
 		},
 		"deleted node must keep running": {
@@ -150,10 +150,15 @@ func TestDecide(t *testing.T) {
 			given: func() *Input { return deleted([]string{metav1.FinalizerDeleteDependents}) },
 		},
 		"old Pod is terminating": {
-			given: func() *Input { w := deleted(nil); w.Nodes[1].Pod = &corev1.Pod{}; return w },
+			given: func() *Input { in := deleted(nil); in.Nodes[1].Pod = &corev1.Pod{}; return in },
 		},
 		"external node": {
-			given: func() *Input { w := running(3, 3); w.Nodes[1].Workload = nil; delete(w.Rendered, name(1)); return w },
+			given: func() *Input {
+				in := running(3, 3)
+				in.Nodes[1].Workload = nil
+				delete(in.Rendered, name(1))
+				return in
+			},
 		},
 	} {
 		t.Run(label, func(t *testing.T) {

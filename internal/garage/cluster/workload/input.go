@@ -18,9 +18,9 @@ type Input struct {
 	// Settled is true if no layout change is pending and no member is syncing one.
 	Settled bool
 	// Adoptable is the set of missing nodes for which an undrained PVC exists.
-	Kept map[string]bool
+	Adoptable map[string]bool
 	// KeepRunning is the set of deleted nodes that must run until they are drained.
-	Stay map[string]bool
+	KeepRunning map[string]bool
 	// Rendered contains the desired objects of the nodes that may be started, by name.
 	Rendered map[string]render.Node
 }

@@ -19,20 +19,20 @@ import (
 
 // rejectForeignPVCs returns an error for each existing PVC that the workload would adopt by name although it lacks the
 // labels of this cluster and node.
-func refuseForeignClaims(ctx context.Context, live client.Reader, node observe.Node, claims []render.Claim) error {
+func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Node, claims []render.Claim) error {
 	var errs []error
 	for _, claim := range claims {
 		if claim.Existing {
 			continue
 		}
-		var there corev1.PersistentVolumeClaim
-		err := live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: claim.Name}, &there)
+		var existing corev1.PersistentVolumeClaim
+		err := live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: claim.Name}, &existing)
 		switch {
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			errs = append(errs, fmt.Errorf("reading PVC %s: %w", claim.Name, err))
-		case there.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name || there.Labels[v1beta2.LabelNode] != node.Name():
-			errs = append(errs, &apply.ForeignError{Kind: "PersistentVolumeClaim", Namespace: there.Namespace, Name: there.Name})
+		case existing.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name || existing.Labels[v1beta2.LabelNode] != node.Name():
+			errs = append(errs, &apply.ForeignError{Kind: "PersistentVolumeClaim", Namespace: existing.Namespace, Name: existing.Name})
 		}
 	}
 	return errors.Join(errs...)
@@ -40,7 +40,7 @@ func refuseForeignClaims(ctx context.Context, live client.Reader, node observe.N
 
 // rejectSharedPVCs returns an error for each existingClaim PVC that another node or a running Pod uses. Garage does not
 // detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
-func refuseUsedClaims(ctx context.Context, reader client.Reader, node observe.Node, claims []render.Claim) error {
+func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.Node, claims []render.Claim) error {
 	var (
 		others v1beta1.GarageNodeList
 		pods   corev1.PodList
@@ -66,27 +66,27 @@ func refuseUsedClaims(ctx context.Context, reader client.Reader, node observe.No
 // userOf returns the kind and name of another user of the PVC, or "".
 func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, pods []corev1.Pod) string {
 	for i := range others {
-		if has(&others[i], claim) && others[i].Name != node.Name() && (node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
+		if usesPVC(&others[i], claim) && others[i].Name != node.Name() && (node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
 			return "GarageNode " + others[i].Name // a node that has run takes precedence over one that has not
 		}
 	}
 	for i := range pods {
-		if pods[i].Labels[v1beta2.LabelNode] != node.Name() && runsOn(&pods[i], claim) {
+		if pods[i].Labels[v1beta2.LabelNode] != node.Name() && mayWrite(&pods[i], claim) {
 			return "Pod " + pods[i].Name
 		}
 	}
 	return ""
 }
 
-func has(node *v1beta1.GarageNode, claim string) bool {
+func usesPVC(node *v1beta1.GarageNode, claim string) bool {
 	claims, _ := render.Claims(node) // Render reports invalid volumes
 	return slices.ContainsFunc(claims, func(one render.Claim) bool { return one.Name == claim })
 }
 
-func runsOn(pod *corev1.Pod, claim string) bool {
+func mayWrite(pod *corev1.Pod, claim string) bool {
 	ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-	looks := pod.Annotations[v1beta2.AnnotationListing] != "" // disk-scan Pods only read
-	return !ended && !looks && slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
+	readOnly := pod.Annotations[v1beta2.AnnotationListing] != "" // disk-scan Pods only read
+	return !ended && !readOnly && slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
 		return volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
-func TestUsedClaims(t *testing.T) {
+func TestSharedPVCIsRejected(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -51,12 +51,12 @@ func TestUsedClaims(t *testing.T) {
 		"completed Pod":        {[]client.Object{pod("b", "disk", func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded })}, ""},
 		"disk-scan Pod":        {[]client.Object{pod("", "disk", func(p *corev1.Pod) { p.Annotations[v1beta2.AnnotationListing] = "t" })}, ""},
 	} {
-		there := fake.NewClientBuilder().WithScheme(scheme).WithObjects(c.others...).Build()
+		existing := fake.NewClientBuilder().WithScheme(scheme).WithObjects(c.others...).Build()
 		node := garageNode("a", "disk")
 		if name == "other node never ran" {
 			node.Status.NodeID = "a"
 		}
-		err := refuseUsedClaims(t.Context(), there, observe.Node{GarageNode: node}, []render.Claim{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
+		err := rejectSharedPVCs(t.Context(), existing, observe.Node{GarageNode: node}, []render.Claim{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
 		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), "PVC disk of GarageNode a is also used by "+c.want+":") {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -19,7 +19,7 @@ import (
 //
 // A recreated GarageCluster adopts the PVCs of its predecessor, and admission cannot compare the two specs. Omitting a
 // disk on every node, or changing the database engine, would lose all replicas at once.
-func Refusal(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes, marked []corev1.PersistentVolumeClaim) string {
+func CheckRetained(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes, marked []corev1.PersistentVolumeClaim) string {
 	if left := ejected(cluster, wanted, nodes); len(left) > 0 {
 		return fmt.Sprintf("GarageNodes %s already exist and are user-managed. Set spec.layoutPolicy to Manual, "+
 			"or delete this GarageCluster, then those GarageNodes, and recreate the GarageCluster.", msgfmt.Names(left))
@@ -35,11 +35,11 @@ func Refusal(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes
 		return specs[claim.Labels[v1beta2.LabelNode]] == nil || claim.DeletionTimestamp != nil
 	})
 	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if their data is not needed."
-	if left := leftOut(specs, marked); len(left) > 0 {
+	if left := unmounted(specs, marked); len(left) > 0 {
 		return "Retained PVCs " + msgfmt.Names(left) + " may contain data, but spec.storage would not mount them" + remedy
 	}
 	engine := render.Engine(cluster)
-	if unreadable := ofAnother(engine, marked); len(unreadable) > 0 {
+	if unreadable := withOtherEngine(engine, marked); len(unreadable) > 0 {
 		return fmt.Sprintf("spec.database.engine is %s, which cannot read the metadata on %s", engine, msgfmt.Names(unreadable)) + remedy
 	}
 	return ""
@@ -50,19 +50,19 @@ func Refusal(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes
 func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes) []string {
 	var found []string
 	for _, node := range wanted {
-		there, exists := nodes.Get(node.Name)
+		existing, exists := nodes.Get(node.Name)
 		switch {
 		case !exists:
-		case metav1.IsControlledBy(there.GarageNode, cluster):
+		case metav1.IsControlledBy(existing.GarageNode, cluster):
 			return nil
-		case metav1.GetControllerOf(there.GarageNode) == nil:
+		case metav1.GetControllerOf(existing.GarageNode) == nil:
 			found = append(found, node.Name)
 		}
 	}
 	return found
 }
 
-func leftOut(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
+func unmounted(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
 	mounted := map[string]bool{}
 	for _, node := range specs {
 		claims, _ := render.Claims(node) // Render reports invalid volumes
@@ -79,7 +79,7 @@ func leftOut(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVol
 	return left
 }
 
-func ofAnother(engine v1beta2.DatabaseEngine, marked []corev1.PersistentVolumeClaim) []string {
+func withOtherEngine(engine v1beta2.DatabaseEngine, marked []corev1.PersistentVolumeClaim) []string {
 	var found []string
 	for _, claim := range marked {
 		if had := claim.Annotations[v1beta2.AnnotationDatabaseEngine]; had != "" && had != string(engine) {

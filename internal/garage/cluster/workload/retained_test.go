@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 )
 
-func TestRefusal(t *testing.T) {
+func TestCheckRetained(t *testing.T) {
 	cluster := &v1beta2.GarageCluster{}
 	one := new(resource.MustParse("1Gi"))
 	disk := v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{Size: one}}
@@ -61,18 +61,18 @@ func TestRefusal(t *testing.T) {
 		if c.there != nil {
 			nodes = append(nodes, observe.Node{GarageNode: c.there})
 		}
-		if got := Refusal(cluster, wanted, nodes, c.marked); got != c.want {
+		if got := CheckRetained(cluster, wanted, nodes, c.marked); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 	m, taken := node(same), node(users)
 	m.Name = "m"
-	if got := Refusal(cluster, []*v1beta1.GarageNode{m, taken}, observe.Nodes{{GarageNode: m}, {GarageNode: taken}}, nil); got != "" {
+	if got := CheckRetained(cluster, []*v1beta1.GarageNode{m, taken}, observe.Nodes{{GarageNode: m}, {GarageNode: taken}}, nil); got != "" {
 		t.Errorf("a user-created node next to owned nodes was rejected: %q", got)
 	}
 	going := claim("data-n-0", "n", "")
 	going.DeletionTimestamp = &metav1.Time{}
-	if got := Refusal(cluster, []*v1beta1.GarageNode{node(paths)}, nil, []corev1.PersistentVolumeClaim{going}); got != "" {
+	if got := CheckRetained(cluster, []*v1beta1.GarageNode{node(paths)}, nil, []corev1.PersistentVolumeClaim{going}); got != "" {
 		t.Errorf("a terminating PVC was rejected: %q", got)
 	}
 }

@@ -78,7 +78,7 @@ func Render(
 	if err != nil {
 		return plan, objects, step.Fail(snap.Cluster, err)
 	}
-	if problem := Refusal(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem != "" {
+	if problem := CheckRetained(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem != "" {
 		return plan, objects, step.Block(problem)
 	}
 	return plan, objects, step.Result{}
@@ -122,14 +122,14 @@ type Step struct {
 // Run applies the shared objects and creates the nodes and workloads that may be created now.
 func (s Step) Run(ctx context.Context, snap observe.Snapshot) (Plan, step.Result) {
 	plan := Decide(Input{
-		Wanted:   snap.DesiredNodes(),
-		Nodes:    snap.Nodes,
-		InLayout: nodesInLayout(snap),
-		Manual:   render.Policy(snap.Cluster) == v1beta2.LayoutPolicyManual,
-		Settled:  s.LayoutSettled,
-		Kept:     s.Retained.Adoptable,
-		Stay:     s.KeepRunning,
-		Rendered: startable(snap),
+		Wanted:      snap.DesiredNodes(),
+		Nodes:       snap.Nodes,
+		InLayout:    nodesInLayout(snap),
+		Manual:      render.Policy(snap.Cluster) == v1beta2.LayoutPolicyManual,
+		Settled:     s.LayoutSettled,
+		Adoptable:   s.Retained.Adoptable,
+		KeepRunning: s.KeepRunning,
+		Rendered:    startable(snap),
 	})
 	if err := s.act(ctx, snap, plan); err != nil {
 		return plan, step.Fail(snap.Cluster, err)

@@ -48,31 +48,31 @@ func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 		return a.patch(ctx, objects.Cluster, func(cluster client.Object) { controllerutil.AddFinalizer(cluster, v1beta2.FinalizerGarageCluster) })
 	}
 	node, _ := objects.Nodes.Get(guard.Node)
-	if guard.Claim == "" {
+	if guard.PVC == "" {
 		return a.patch(ctx, node.GarageNode, func(node client.Object) { controllerutil.AddFinalizer(node, v1beta2.FinalizerGarageNode) })
 	}
-	return a.patch(ctx, node.Claim(guard.Claim), func(claim client.Object) {
+	return a.patch(ctx, node.Claim(guard.PVC), func(claim client.Object) {
 		controllerutil.AddFinalizer(claim, v1beta2.FinalizerClaim)
 		meta := &claim.(*corev1.PersistentVolumeClaim).ObjectMeta
-		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationClusterUID, guard.Store)
+		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationClusterUID, guard.ClusterUID)
 		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationDatabaseEngine, guard.Engine)
 	})
 }
 
 // Act takes the action if live state still leads to it, and reports whether it was attempted.
 func (a *Actor) Act(ctx context.Context, action Action) (done bool, err error) {
-	world, objects, err := a.Reread(ctx)
+	in, objects, err := a.Reread(ctx)
 	if err != nil {
 		return false, err
 	}
-	if again := Decide(world).Action; again == nil || *again != action {
+	if again := Decide(in).Action; again == nil || *again != action {
 		return false, nil
 	}
-	return true, a.take(ctx, world, objects, action)
+	return true, a.take(ctx, in, objects, action)
 }
 
-func (a *Actor) take(ctx context.Context, world Input, objects Objects, action Action) error {
-	if action.Kind == FreeCluster {
+func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Action) error {
+	if action.Kind == FinalizeCluster {
 		return a.patch(ctx, objects.Cluster, func(cluster client.Object) { controllerutil.RemoveFinalizer(cluster, v1beta2.FinalizerGarageCluster) })
 	}
 	node, _ := objects.Nodes.Get(action.Node)
@@ -92,12 +92,12 @@ func (a *Actor) take(ctx context.Context, world Input, objects Objects, action A
 		return a.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
 	case Stop:
 		return node.Workload.Stop(ctx, a.Applier)
-	case DropClaim:
-		claim := node.Claim(action.Claim)
+	case DeletePVC:
+		claim := node.Claim(action.PVC)
 		return a.Applier.Delete(ctx, claim, apply.At(claim))
-	case FreeClaim:
-		empty := world.empty(action)
-		return a.patch(ctx, node.Claim(action.Claim), func(claim client.Object) {
+	case FinalizePVC:
+		empty := in.empty(action)
+		return a.patch(ctx, node.Claim(action.PVC), func(claim client.Object) {
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerClaim)
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout) // its journal may be gone
 			if empty {

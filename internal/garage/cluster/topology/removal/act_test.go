@@ -18,25 +18,25 @@ import (
 
 func TestFinalizePVCRemovesRolloutFinalizer(t *testing.T) {
 	held := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "ns", Name: "data-b", Finalizers: []string{v1beta2.FinalizerClaim, v1beta2.FinalizerStorageRollout, "example.com/somebody"},
+		Namespace: "ns", Name: "data-b", Finalizers: []string{v1beta2.FinalizerClaim, v1beta2.FinalizerStorageRollout, "example.com/other"},
 	}}
-	store := fake.NewClientBuilder().WithObjects(held).Build()
+	api := fake.NewClientBuilder().WithObjects(held).Build()
 	key := client.ObjectKeyFromObject(held)
 	actor := Actor{
-		Applier: &apply.Applier{Client: store, Reader: store, Owner: "test"},
+		Applier: &apply.Applier{Client: api, Reader: api, Owner: "test"},
 		Reread: func(ctx context.Context) (Input, Objects, error) {
 			var claim corev1.PersistentVolumeClaim
-			err := store.Get(ctx, key, &claim)
-			world := Input{Nodes: []Node{{Name: "b", Guarded: true, Deleting: true, Marked: true, Claims: []Claim{{Name: "data-b", Guarded: true}}}}}
+			err := api.Get(ctx, key, &claim)
+			in := Input{Nodes: []Node{{Name: "b", Guarded: true, Deleting: true, Marked: true, PVCs: []PVC{{Name: "data-b", Guarded: true}}}}}
 			node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, Claims: []corev1.PersistentVolumeClaim{claim}}
-			return world, Objects{Nodes: observe.Nodes{node}}, err
+			return in, Objects{Nodes: observe.Nodes{node}}, err
 		},
 	}
-	if done, err := actor.Act(t.Context(), Action{Kind: FreeClaim, Node: "b", Claim: "data-b"}); !done || err != nil {
+	if done, err := actor.Act(t.Context(), Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); !done || err != nil {
 		t.Fatalf("%v, %v", done, err)
 	}
 	var claim corev1.PersistentVolumeClaim
-	if err := store.Get(t.Context(), key, &claim); err != nil || len(claim.Finalizers) != 1 || claim.Finalizers[0] != "example.com/somebody" {
+	if err := api.Get(t.Context(), key, &claim); err != nil || len(claim.Finalizers) != 1 || claim.Finalizers[0] != "example.com/other" {
 		t.Errorf("%v, %v", claim.Finalizers, err)
 	}
 }
@@ -50,19 +50,19 @@ func TestDrainedPVCLosesClusterAnnotation(t *testing.T) {
 		if err := there.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil {
 			t.Fatal(err)
 		}
-		world := store(func(w *Input) {
-			w.Cluster.Deleting = true
-			b := &w.Nodes[1]
-			w.Nodes, b.Deleting, b.Marked, b.HasWorkload, b.HasPod, b.Proof = w.Nodes[1:], true, true, false, false, proof
+		in := twoMembers(func(in *Input) {
+			in.Cluster.Deleting = true
+			b := &in.Nodes[1]
+			in.Nodes, b.Deleting, b.Marked, b.HasWorkload, b.HasPod, b.Proof = in.Nodes[1:], true, true, false, false, proof
 		})
 		actor := Actor{
 			Applier: &apply.Applier{Client: there, Reader: there, Owner: "test"},
 			Reread: func(context.Context) (Input, Objects, error) {
 				node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, Claims: []corev1.PersistentVolumeClaim{*claim}}
-				return world, Objects{Nodes: observe.Nodes{node}}, nil
+				return in, Objects{Nodes: observe.Nodes{node}}, nil
 			},
 		}
-		if done, err := actor.Act(t.Context(), Action{Kind: FreeClaim, Node: "b", Claim: "data-b"}); !done || err != nil {
+		if done, err := actor.Act(t.Context(), Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); !done || err != nil {
 			t.Fatalf("%v, %v", done, err)
 		}
 		if err := there.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil || claim.Annotations[v1beta2.AnnotationClusterUID] != want || claim.Annotations["a"] != "b" {

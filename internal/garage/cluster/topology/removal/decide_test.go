@@ -22,28 +22,28 @@ func layoutOf(ids ...string) fact.Fact[adminapi.Layout] {
 }
 
 // twoMembers returns cluster u with running members a and b, and all finalizers set.
-func store(change func(w *Input)) Input {
-	w := Input{Cluster: &Cluster{UID: "u", Guarded: true}}
+func twoMembers(change func(in *Input)) Input {
+	in := Input{Cluster: &Cluster{UID: "u", Guarded: true}}
 	for _, c := range []string{"a", "b"} {
-		w.Nodes = append(w.Nodes, Node{
-			Name: c, Namespace: "ns", Ours: true, Guarded: true, ID: id(c), EverInLayout: true, Says: layoutOf("a", "b"), HasWorkload: true, HasPod: true,
-			Claims: []Claim{{Name: "data-" + c, Guarded: true, Recorded: true, Store: "u"}, {Name: "metadata-" + c, Guarded: true, Recorded: true, Store: "u"}},
+		in.Nodes = append(in.Nodes, Node{
+			Name: c, Namespace: "ns", Owned: true, Guarded: true, ID: id(c), EverInLayout: true, Layout: layoutOf("a", "b"), HasWorkload: true, HasPod: true,
+			PVCs: []PVC{{Name: "data-" + c, Guarded: true, Recorded: true, ClusterUID: "u"}, {Name: "metadata-" + c, Guarded: true, Recorded: true, ClusterUID: "u"}},
 		})
 	}
 	if change != nil {
-		change(&w)
+		change(&in)
 	}
-	return w
+	return in
 }
 
 // deletingB returns twoMembers with b deleted and removed from the layout.
-func drop(change func(w *Input, b *Node)) Input {
-	return store(func(w *Input) {
-		w.Nodes[1].Deleting = true
-		for i := range w.Nodes {
-			w.Nodes[i].Says = layoutOf("a")
+func deletingB(change func(in *Input, b *Node)) Input {
+	return twoMembers(func(in *Input) {
+		in.Nodes[1].Deleting = true
+		for i := range in.Nodes {
+			in.Nodes[i].Layout = layoutOf("a")
 		}
-		change(w, &w.Nodes[1])
+		change(in, &in.Nodes[1])
 	})
 }
 
@@ -58,7 +58,7 @@ func TestDecide(t *testing.T) {
 	held := func(why string) Plan { return Plan{Held: map[string]string{"b": why}} }
 	does := func(kind Kind, names ...string) Plan {
 		names = append(names, "", "")
-		return Plan{Action: &Action{Kind: kind, Node: names[0], Claim: names[1]}}
+		return Plan{Action: &Action{Kind: kind, Node: names[0], PVC: names[1]}}
 	}
 	proved := func(_ *Input, b *Node) { b.Proof = id("b") }
 	never := func(_ *Input, b *Node) { b.EverInLayout = false }
@@ -68,154 +68,159 @@ func TestDecide(t *testing.T) {
 		world Input
 		want  Plan
 	}{
-		"steady state": {world: store(nil)},
+		"steady state": {world: twoMembers(nil)},
 		"cluster finalizer": {
-			world: store(func(w *Input) { w.Cluster.Guarded = false }), want: Plan{Guards: []Guard{{}}},
+			world: twoMembers(func(in *Input) { in.Cluster.Guarded = false }), want: Plan{Guards: []Guard{{}}},
 		},
 		"node and PVC finalizers": {
-			world: store(func(w *Input) {
-				b := &w.Nodes[1]
-				b.Guarded, b.Says = false, unknown
-				b.Claims = []Claim{{Name: "data-b"}, {Name: "metadata-b", Store: "was"}}
+			world: twoMembers(func(in *Input) {
+				b := &in.Nodes[1]
+				b.Guarded, b.Layout = false, unknown
+				b.PVCs = []PVC{{Name: "data-b"}, {Name: "metadata-b", ClusterUID: "was"}}
 			}),
-			want: Plan{Guards: []Guard{{Node: "b"}, {Node: "b", Claim: "data-b", Store: "u"}, {Node: "b", Claim: "metadata-b", Store: "was"}}},
+			want: Plan{Guards: []Guard{{Node: "b"}, {Node: "b", PVC: "data-b", ClusterUID: "u"}, {Node: "b", PVC: "metadata-b", ClusterUID: "was"}}},
 		},
 		"PVC adopted with its role": {
-			world: store(func(w *Input) { w.Nodes[1].Claims[0].Store = "was" }),
-			want:  Plan{Guards: []Guard{{Node: "b", Claim: "data-b", Store: "u"}}},
+			world: twoMembers(func(in *Input) { in.Nodes[1].PVCs[0].ClusterUID = "was" }),
+			want:  Plan{Guards: []Guard{{Node: "b", PVC: "data-b", ClusterUID: "u"}}},
 		},
 		"role from another cluster": {
-			world: store(func(w *Input) {
-				w.Nodes[1].Claims[0].Store = "was"
-				w.Nodes[1].Says = fact.Known(adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id("b"), Role: adminapi.Role{Tags: []string{"cluster-uid:was"}}}}})
+			world: twoMembers(func(in *Input) {
+				in.Nodes[1].PVCs[0].ClusterUID = "was"
+				in.Nodes[1].Layout = fact.Known(adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id("b"), Role: adminapi.Role{Tags: []string{"cluster-uid:was"}}}}})
 			}),
 		},
 		"role of another node": {
-			world: store(func(w *Input) { w.Nodes[1].Claims[0].Store, w.Nodes[1].Says = "was", layoutOf("a") }),
+			world: twoMembers(func(in *Input) { in.Nodes[1].PVCs[0].ClusterUID, in.Nodes[1].Layout = "was", layoutOf("a") }),
 		},
 		"terminating PVC gets no finalizer": {
-			world: store(func(w *Input) { w.Nodes[1].Claims[0].Guarded, w.Nodes[1].Claims[0].Deleting = false, true }),
+			world: twoMembers(func(in *Input) { in.Nodes[1].PVCs[0].Guarded, in.Nodes[1].PVCs[0].Deleting = false, true }),
 		},
 		"member is blocked": {
-			world: store(func(w *Input) { w.Nodes[1].Deleting = true }), want: held(inLayout),
+			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting = true }), want: held(inLayout),
 		},
 		"forged teardown mark": {
-			world: store(func(w *Input) { w.Nodes[1].Deleting, w.Nodes[1].Marked = true, true }), want: held(inLayout),
+			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].Marked = true, true }), want: held(inLayout),
 		},
 		"blocked node's PVCs get finalizers": {
-			world: store(func(w *Input) { w.Nodes[1].Deleting, w.Nodes[1].Claims[1] = true, Claim{Name: "metadata-b"} }),
-			want:  Plan{Held: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", Claim: "metadata-b", Store: "u"}}},
+			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].PVCs[1] = true, PVC{Name: "metadata-b"} }),
+			want:  Plan{Held: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}}},
 		},
 		"drained node's PVCs get none": {
-			world: drop(func(w *Input, b *Node) {
-				proved(w, b)
+			world: deletingB(func(in *Input, b *Node) {
+				proved(in, b)
 				stopped(b)
-				w.Nodes[0].Says, b.Claims[0].Guarded = unknown, false
+				in.Nodes[0].Layout, b.PVCs[0].Guarded = unknown, false
 			}), want: held(silent),
 		},
 		"proof, but a peer shows the role": {
-			world: drop(func(w *Input, b *Node) { b.Proof, w.Nodes[0].Says = id("b"), layoutOf("a", "b") }), want: held(inLayout),
+			world: deletingB(func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = id("b"), layoutOf("a", "b") }), want: held(inLayout),
 		},
 		"proof, but the node shows the role": {
-			world: drop(func(_ *Input, b *Node) { b.Proof, b.Says = id("b"), layoutOf("a", "b") }), want: held(inLayout),
+			world: deletingB(func(_ *Input, b *Node) { b.Proof, b.Layout = id("b"), layoutOf("a", "b") }), want: held(inLayout),
 		},
 		"proof, but a member is unresponsive": {
-			world: drop(func(w *Input, b *Node) { b.Proof, w.Nodes[0].Says = id("b"), unknown }), want: held(silent),
+			world: deletingB(func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = id("b"), unknown }), want: held(silent),
 		},
-		"no role and no proof": {world: drop(func(*Input, *Node) {}), want: held(unproved)},
+		"no role and no proof": {world: deletingB(func(*Input, *Node) {}), want: held(unproved)},
 		"lost node needs the annotation": {
-			world: drop(func(_ *Input, b *Node) { b.Says, b.Away = unknown, true }),
+			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.Unreachable = unknown, true }),
 			want: held("the node had a layout role, is unreachable, and was not drained. If it is permanently lost, " +
 				"accept the loss of any data stored only there: kubectl annotate garagenode b -n ns garage.rajsingh.info/allow-missing-data=true"),
 		},
-		"loss accepted":                    {world: drop(func(_ *Input, b *Node) { b.Says, b.GivenUp, b.Away = unknown, true, true }), want: does(Stop, "b")},
-		"loss accepted, down only briefly": {world: drop(func(_ *Input, b *Node) { b.Says, b.GivenUp = unknown, true }), want: held(unproved)},
-		"loss accepted, node responds":     {world: drop(func(_ *Input, b *Node) { b.GivenUp = true }), want: held(unproved)},
-		"loss accepted, role remains":      {world: drop(func(w *Input, b *Node) { b.Says, b.GivenUp, w.Nodes[0].Says = unknown, true, layoutOf("a", "b") }), want: held(inLayout)},
-		"loss accepted, role unknown":      {world: drop(func(w *Input, b *Node) { b.Says, b.GivenUp, w.Nodes[0].Says = unknown, true, unknown }), want: held(silent)},
-		"proof for another ID":             {world: drop(func(_ *Input, b *Node) { b.Proof = id("c") }), want: held(unproved)},
-		"empty ID and empty proof":         {world: drop(func(_ *Input, b *Node) { b.ID = "" }), want: held(unproved)},
-		"drained node is stopped":          {world: drop(proved), want: does(Stop, "b")},
+		"loss accepted":                    {world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted, b.Unreachable = unknown, true, true }), want: does(Stop, "b")},
+		"loss accepted, down only briefly": {world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted = unknown, true }), want: held(unproved)},
+		"loss accepted, node responds":     {world: deletingB(func(_ *Input, b *Node) { b.LossAccepted = true }), want: held(unproved)},
+		"loss accepted, role remains": {world: deletingB(func(in *Input, b *Node) {
+			b.Layout, b.LossAccepted, in.Nodes[0].Layout = unknown, true, layoutOf("a", "b")
+		}), want: held(inLayout)},
+		"loss accepted, role unknown": {world: deletingB(func(in *Input, b *Node) { b.Layout, b.LossAccepted, in.Nodes[0].Layout = unknown, true, unknown }), want: held(silent)},
+		"proof for another ID":        {world: deletingB(func(_ *Input, b *Node) { b.Proof = id("c") }), want: held(unproved)},
+		"empty ID and empty proof":    {world: deletingB(func(_ *Input, b *Node) { b.ID = "" }), want: held(unproved)},
+		"drained node is stopped":     {world: deletingB(proved), want: does(Stop, "b")},
 		"unresponsive drained node is stopped": {
-			world: drop(func(_ *Input, b *Node) { b.Proof, b.Says = id("b"), unknown }), want: does(Stop, "b"),
+			world: deletingB(func(_ *Input, b *Node) { b.Proof, b.Layout = id("b"), unknown }), want: does(Stop, "b"),
 		},
 		"ignores an external peer": {
-			world: drop(func(w *Input, b *Node) {
+			world: deletingB(func(in *Input, b *Node) {
 				b.Proof = id("b")
-				w.Nodes = append(w.Nodes, Node{Name: "c", External: true, Guarded: true, EverInLayout: true, ID: id("c"), Says: unknown})
+				in.Nodes = append(in.Nodes, Node{Name: "c", External: true, Guarded: true, EverInLayout: true, ID: id("c"), Layout: unknown})
 			}), want: does(Stop, "b"),
 		},
 		"ignores a peer that never had a role": {
-			world: drop(func(w *Input, b *Node) {
+			world: deletingB(func(in *Input, b *Node) {
 				b.Proof = id("b")
-				w.Nodes = append(w.Nodes, Node{Name: "c", Guarded: true, ID: id("c"), Says: unknown})
+				in.Nodes = append(in.Nodes, Node{Name: "c", Guarded: true, ID: id("c"), Layout: unknown})
 			}), want: does(Stop, "b"),
 		},
 		"ignores a lost peer without a role": {
-			world: drop(func(w *Input, b *Node) {
+			world: deletingB(func(in *Input, b *Node) {
 				b.Proof = id("b")
-				w.Nodes = append(w.Nodes, Node{Name: "c", Guarded: true, EverInLayout: true, ID: id("c"), Says: unknown})
+				in.Nodes = append(in.Nodes, Node{Name: "c", Guarded: true, EverInLayout: true, ID: id("c"), Layout: unknown})
 			}), want: does(Stop, "b"),
 		},
 		"waits for the Pod": {
-			world: drop(func(_ *Input, b *Node) { b.Proof, b.HasWorkload = id("b"), false }),
+			world: deletingB(func(_ *Input, b *Node) { b.Proof, b.HasWorkload = id("b"), false }),
 			want:  Plan{Waits: []string{"the Pod of b is terminating"}},
 		},
 		"finalizes the first PVC": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b) }), want: does(FreeClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b) }), want: does(FinalizePVC, "b", "data-b"),
 		},
 		"finalizes the second PVC": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b); b.Claims[0].Guarded = false }), want: does(FreeClaim, "b", "metadata-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.PVCs[0].Guarded = false }), want: does(FinalizePVC, "b", "metadata-b"),
 		},
 		"deletes a PVC": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b); b.DropClaims = true }), want: does(DropClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs = true }), want: does(DeletePVC, "b", "data-b"),
 		},
 		"finalizes a deleted PVC": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b); b.DropClaims, b.Claims[0].Deleting = true, true }),
-			want:  does(FreeClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Deleting = true, true }),
+			want:  does(FinalizePVC, "b", "data-b"),
 		},
 		"retains an unrecorded PVC": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b); b.DropClaims, b.Claims[0].Recorded = true, false }),
-			want:  does(FreeClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Recorded = true, false }),
+			want:  does(FinalizePVC, "b", "data-b"),
 		},
 		"deletes a drained pre-existing PVC": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b); b.DropClaims, b.Claims[0].Older = true, true }),
-			want:  does(DropClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Older = true, true }),
+			want:  does(DeletePVC, "b", "data-b"),
 		},
 		"finalizes the node": {
-			world: drop(func(w *Input, b *Node) { proved(w, b); stopped(b); b.Claims = nil }), want: does(FreeNode, "b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.PVCs = nil }), want: does(FinalizeNode, "b"),
 		},
-		"never had a role": {world: drop(never), want: does(Stop, "b")},
+		"never had a role": {world: deletingB(never), want: does(Stop, "b")},
 		"never had a role, deletes PVCs": {
-			world: drop(func(w *Input, b *Node) { never(w, b); stopped(b); b.DropClaims = true }), want: does(DropClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { never(in, b); stopped(b); b.DeletePVCs = true }), want: does(DeletePVC, "b", "data-b"),
 		},
 		"never had a role, retains a pre-existing PVC": {
-			world: drop(func(w *Input, b *Node) { never(w, b); stopped(b); b.DropClaims, b.Claims[0].Older = true, true }),
-			want:  does(FreeClaim, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { never(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Older = true, true }),
+			want:  does(FinalizePVC, "b", "data-b"),
 		},
 		"no ID, new disk": {
-			world: drop(func(w *Input, b *Node) { never(w, b); b.ID, b.Says, w.Nodes[0].Says = "", unknown, layoutOf("a", "x") }),
-			want:  does(Stop, "b"),
+			world: deletingB(func(in *Input, b *Node) {
+				never(in, b)
+				b.ID, b.Layout, in.Nodes[0].Layout = "", unknown, layoutOf("a", "x")
+			}),
+			want: does(Stop, "b"),
 		},
 		"no ID, existing disk, unmatched role": {
-			world: drop(func(w *Input, b *Node) {
-				never(w, b)
-				b.ID, b.Says, w.Nodes[0].Says, b.Claims[1].Older = "", unknown, layoutOf("a", "x"), true
+			world: deletingB(func(in *Input, b *Node) {
+				never(in, b)
+				b.ID, b.Layout, in.Nodes[0].Layout, b.PVCs[1].Older = "", unknown, layoutOf("a", "x"), true
 			}),
 			want: held(noName),
 		},
 		"no ID, user PVC, unmatched role": {
-			world: drop(func(w *Input, b *Node) {
-				never(w, b)
-				b.ID, b.Says, w.Nodes[0].Says, b.Brought = "", unknown, layoutOf("a", "x"), true
+			world: deletingB(func(in *Input, b *Node) {
+				never(in, b)
+				b.ID, b.Layout, in.Nodes[0].Layout, b.UserMetadata = "", unknown, layoutOf("a", "x"), true
 			}),
 			want: held(noName),
 		},
 		"no ID, all roles matched": {
-			world: drop(func(w *Input, b *Node) { never(w, b); b.ID, b.Says, b.Brought = "", unknown, true }), want: does(Stop, "b"),
+			world: deletingB(func(in *Input, b *Node) { never(in, b); b.ID, b.Layout, b.UserMetadata = "", unknown, true }), want: does(Stop, "b"),
 		},
 		"no finalizer": {
-			world: store(func(w *Input) { w.Nodes[1].Deleting, w.Nodes[1].Guarded = true, false }),
+			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].Guarded = true, false }),
 		},
 	} {
 		if diff := cmp.Diff(c.want, Decide(c.world), cmpopts.EquateEmpty()); diff != "" {
@@ -227,59 +232,59 @@ func TestDecide(t *testing.T) {
 func TestKeepRunning(t *testing.T) {
 	unknown := fact.Unknown[adminapi.Layout]("no answer")
 	for name, c := range map[string]struct {
-		change func(w *Input, b *Node)
+		change func(in *Input, b *Node)
 		want   bool
 	}{
 		"not drained":                         {func(*Input, *Node) {}, true},
-		"not drained, peer unresponsive":      {func(w *Input, _ *Node) { w.Nodes[0].Says = unknown }, true},
+		"not drained, peer unresponsive":      {func(in *Input, _ *Node) { in.Nodes[0].Layout = unknown }, true},
 		"drained":                             {func(_ *Input, b *Node) { b.Proof = b.ID }, false},
-		"drained, peer unresponsive":          {func(w *Input, b *Node) { b.Proof, w.Nodes[0].Says = b.ID, unknown }, false},
-		"drained, role still visible":         {func(w *Input, b *Node) { b.Proof, w.Nodes[0].Says = b.ID, layoutOf("a", "b") }, false},
+		"drained, peer unresponsive":          {func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = b.ID, unknown }, false},
+		"drained, role still visible":         {func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = b.ID, layoutOf("a", "b") }, false},
 		"never had a role":                    {func(_ *Input, b *Node) { b.EverInLayout = false }, false},
-		"never had a role, peer unresponsive": {func(w *Input, b *Node) { b.EverInLayout, w.Nodes[0].Says = false, unknown }, false},
-		"unrecorded role":                     {func(w *Input, b *Node) { b.EverInLayout, w.Nodes[0].Says = false, layoutOf("a", "b") }, true},
-		"unrecorded role, peer unresponsive": {func(w *Input, b *Node) {
-			b.EverInLayout, b.Says, w.Nodes[0].Says = false, layoutOf("a", "b"), unknown
+		"never had a role, peer unresponsive": {func(in *Input, b *Node) { b.EverInLayout, in.Nodes[0].Layout = false, unknown }, false},
+		"unrecorded role":                     {func(in *Input, b *Node) { b.EverInLayout, in.Nodes[0].Layout = false, layoutOf("a", "b") }, true},
+		"unrecorded role, peer unresponsive": {func(in *Input, b *Node) {
+			b.EverInLayout, b.Layout, in.Nodes[0].Layout = false, layoutOf("a", "b"), unknown
 		}, true},
 		"may own an unmatched role": {func(_ *Input, b *Node) {
-			*b = Node{Name: "b", Guarded: true, Deleting: true, Brought: true, Says: layoutOf("x")}
+			*b = Node{Name: "b", Guarded: true, Deleting: true, UserMetadata: true, Layout: layoutOf("x")}
 		}, true},
 		"not deleted":     {func(_ *Input, b *Node) { b.Deleting = false }, false},
-		"cluster deleted": {func(w *Input, _ *Node) { w.Cluster.Deleting = true }, false},
+		"cluster deleted": {func(in *Input, _ *Node) { in.Cluster.Deleting = true }, false},
 	} {
-		if got := drop(c.change).Stay()["b"]; got != c.want {
+		if got := deletingB(c.change).KeepRunning()["b"]; got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}
 }
 
 func TestClusterTeardownSequence(t *testing.T) {
-	w := store(func(w *Input) {
-		w.Cluster.Deleting = true
-		w.Nodes[0].DropClaims = true
-		w.Nodes[1].Ours = false // a user's
-		w.Nodes[1].Claims = w.Nodes[1].Claims[:1]
+	in := twoMembers(func(in *Input) {
+		in.Cluster.Deleting = true
+		in.Nodes[0].DeletePVCs = true
+		in.Nodes[1].Owned = false // a user's
+		in.Nodes[1].PVCs = in.Nodes[1].PVCs[:1]
 	})
 	var steps []string
 	for range 40 {
-		plan := Decide(w)
+		plan := Decide(in)
 		if len(plan.Guards)+len(plan.Held) > 0 {
 			t.Fatalf("%+v", plan)
 		}
 		if len(plan.Waits) > 0 {
 			steps = append(steps, plan.Waiting())
-			for i := range w.Nodes {
-				w.Nodes[i].HasPod = w.Nodes[i].HasPod && w.Nodes[i].HasWorkload
+			for i := range in.Nodes {
+				in.Nodes[i].HasPod = in.Nodes[i].HasPod && in.Nodes[i].HasWorkload
 			}
 		}
 		if plan.Action == nil {
 			continue
 		}
-		steps = append(steps, strings.TrimSpace(strings.Join([]string{string(plan.Action.Kind), plan.Action.Node, plan.Action.Claim}, " ")))
-		if plan.Action.Kind == FreeCluster {
+		steps = append(steps, strings.TrimSpace(strings.Join([]string{string(plan.Action.Kind), plan.Action.Node, plan.Action.PVC}, " ")))
+		if plan.Action.Kind == FinalizeCluster {
 			break
 		}
-		carryOut(&w, *plan.Action)
+		simulate(&in, *plan.Action)
 	}
 	want := []string{
 		"Mark a", "DeleteNode a", "Stop a", "the Pod of a is terminating", "Mark b", "DeletePVC a data-a", "FinalizePVC a data-a", "DeletePVC a metadata-a",
@@ -288,8 +293,8 @@ func TestClusterTeardownSequence(t *testing.T) {
 	if diff := cmp.Diff(want, steps); diff != "" {
 		t.Errorf("steps (-want +got):\n%s", diff)
 	}
-	if len(w.Nodes) != 1 || w.Nodes[0].Deleting || !w.Nodes[0].Guarded {
-		t.Errorf("the user's GarageNode was changed: %+v", w.Nodes)
+	if len(in.Nodes) != 1 || in.Nodes[0].Deleting || !in.Nodes[0].Guarded {
+		t.Errorf("the user's GarageNode was changed: %+v", in.Nodes)
 	}
 }
 
@@ -298,21 +303,21 @@ func TestPreexistingPVCsAreRetained(t *testing.T) {
 		change func(b *Node)
 		want   Kind
 	}{
-		"role from this cluster":            {func(*Node) {}, DropClaim},
-		"no role":                           {func(b *Node) { b.EverInLayout = false }, FreeClaim},
-		"role from a previous cluster":      {func(b *Node) { b.Claims[0].Store = "was" }, FreeClaim},
-		"node outlived a previous cluster":  {func(b *Node) { b.Claims[0].Store, b.Claims[0].Older = "was", false }, FreeClaim},
-		"other PVC from a previous cluster": {func(b *Node) { b.Claims[1].Store = "was" }, FreeClaim},
-		"created for the node":              {func(b *Node) { b.EverInLayout, b.Claims[0].Older = false, false }, DropClaim},
-		"drained":                           {func(b *Node) { b.Claims[0].Store, b.Proof = "was", b.ID }, DropClaim},
+		"role from this cluster":            {func(*Node) {}, DeletePVC},
+		"no role":                           {func(b *Node) { b.EverInLayout = false }, FinalizePVC},
+		"role from a previous cluster":      {func(b *Node) { b.PVCs[0].ClusterUID = "was" }, FinalizePVC},
+		"node outlived a previous cluster":  {func(b *Node) { b.PVCs[0].ClusterUID, b.PVCs[0].Older = "was", false }, FinalizePVC},
+		"other PVC from a previous cluster": {func(b *Node) { b.PVCs[1].ClusterUID = "was" }, FinalizePVC},
+		"created for the node":              {func(b *Node) { b.EverInLayout, b.PVCs[0].Older = false, false }, DeletePVC},
+		"drained":                           {func(b *Node) { b.PVCs[0].ClusterUID, b.Proof = "was", b.ID }, DeletePVC},
 	} {
-		w := store(func(w *Input) {
-			w.Cluster.Deleting, w.Nodes = true, w.Nodes[1:]
-			b := &w.Nodes[0]
-			b.Marked, b.Deleting, b.HasWorkload, b.HasPod, b.DropClaims, b.Claims[0].Older = true, true, false, false, true, true
+		in := twoMembers(func(in *Input) {
+			in.Cluster.Deleting, in.Nodes = true, in.Nodes[1:]
+			b := &in.Nodes[0]
+			b.Marked, b.Deleting, b.HasWorkload, b.HasPod, b.DeletePVCs, b.PVCs[0].Older = true, true, false, false, true, true
 			c.change(b)
 		})
-		if plan := Decide(w); plan.Action == nil || *plan.Action != (Action{Kind: c.want, Node: "b", Claim: "data-b"}) {
+		if plan := Decide(in); plan.Action == nil || *plan.Action != (Action{Kind: c.want, Node: "b", PVC: "data-b"}) {
 			t.Errorf("%s: %+v, want %s", name, plan.Action, c.want)
 		}
 	}
@@ -320,43 +325,43 @@ func TestPreexistingPVCsAreRetained(t *testing.T) {
 
 func TestEmpty(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(w *Input, b *Node)
+		change func(in *Input, b *Node)
 		want   bool
 	}{
 		"had a role":                            {func(*Input, *Node) {}, false},
 		"drained":                               {func(_ *Input, b *Node) { b.Proof = b.ID }, true},
 		"proof for another ID":                  {func(_ *Input, b *Node) { b.Proof = id("c") }, false},
 		"never had a role":                      {func(_ *Input, b *Node) { b.EverInLayout = false }, true},
-		"no role, PVC not annotated":            {func(_ *Input, b *Node) { b.EverInLayout, b.Claims[0].Store = false, "" }, true},
-		"no role, cluster gone":                 {func(w *Input, b *Node) { w.Cluster, b.EverInLayout = nil, false }, false},
-		"no role, pre-existing PVC":             {func(_ *Input, b *Node) { b.EverInLayout, b.Claims[0].Older = false, true }, false},
-		"no role, PVC of another cluster":       {func(_ *Input, b *Node) { b.EverInLayout, b.Claims[0].Store = false, "was" }, false},
-		"no role, other PVC of another cluster": {func(_ *Input, b *Node) { b.EverInLayout, b.Claims[1].Store = false, "was" }, true},
+		"no role, PVC not annotated":            {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].ClusterUID = false, "" }, true},
+		"no role, cluster gone":                 {func(in *Input, b *Node) { in.Cluster, b.EverInLayout = nil, false }, false},
+		"no role, pre-existing PVC":             {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].Older = false, true }, false},
+		"no role, PVC of another cluster":       {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].ClusterUID = false, "was" }, false},
+		"no role, other PVC of another cluster": {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[1].ClusterUID = false, "was" }, true},
 	} {
-		w := store(func(w *Input) { c.change(w, &w.Nodes[1]) })
-		if got := w.empty(Action{Kind: FreeClaim, Node: "b", Claim: "data-b"}); got != c.want {
+		in := twoMembers(func(in *Input) { c.change(in, &in.Nodes[1]) })
+		if got := in.empty(Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}
 }
 
-func carryOut(w *Input, action Action) {
-	for i := range w.Nodes {
-		node := &w.Nodes[i]
+func simulate(in *Input, action Action) {
+	for i := range in.Nodes {
+		node := &in.Nodes[i]
 		if node.Name != action.Node {
 			continue
 		}
-		for j := range node.Claims {
-			if node.Claims[j].Name == action.Claim {
-				node.Claims[j].Deleting = node.Claims[j].Deleting || action.Kind == DropClaim
-				node.Claims[j].Guarded = node.Claims[j].Guarded && action.Kind != FreeClaim
+		for j := range node.PVCs {
+			if node.PVCs[j].Name == action.PVC {
+				node.PVCs[j].Deleting = node.PVCs[j].Deleting || action.Kind == DeletePVC
+				node.PVCs[j].Guarded = node.PVCs[j].Guarded && action.Kind != FinalizePVC
 			}
 		}
 		node.Marked = node.Marked || action.Kind == Mark
 		node.Deleting = node.Deleting || action.Kind == DeleteNode
 		node.HasWorkload = node.HasWorkload && action.Kind != Stop
-		if action.Kind == FreeNode {
-			w.Nodes = append(w.Nodes[:i:i], w.Nodes[i+1:]...)
+		if action.Kind == FinalizeNode {
+			in.Nodes = append(in.Nodes[:i:i], in.Nodes[i+1:]...)
 			return
 		}
 	}
@@ -364,16 +369,16 @@ func carryOut(w *Input, action Action) {
 
 func TestOrphanedNodes(t *testing.T) {
 	gone := func(change func(b *Node)) Input {
-		return store(func(w *Input) {
-			w.Cluster, w.Nodes = nil, w.Nodes[1:]
-			w.Nodes[0].Ours, w.Nodes[0].Left, w.Nodes[0].Marked = false, true, true
-			change(&w.Nodes[0])
+		return twoMembers(func(in *Input) {
+			in.Cluster, in.Nodes = nil, in.Nodes[1:]
+			in.Nodes[0].Owned, in.Nodes[0].Orphaned, in.Nodes[0].Marked = false, true, true
+			change(&in.Nodes[0])
 		})
 	}
 	there := func(change func(b *Node)) Input {
-		w := gone(change)
-		w.Cluster = &Cluster{UID: "new", Guarded: true}
-		return w
+		in := gone(change)
+		in.Cluster = &Cluster{UID: "new", Guarded: true}
+		return in
 	}
 	for name, c := range map[string]struct {
 		world Input
@@ -381,7 +386,7 @@ func TestOrphanedNodes(t *testing.T) {
 	}{
 		"is marked":                                  {world: gone(func(b *Node) { b.Marked = false }), want: &Action{Kind: Mark, Node: "b"}},
 		"keeps running":                              {world: gone(func(*Node) {})},
-		"user-created node keeps running":            {world: gone(func(b *Node) { b.Left = false })},
+		"user-created node keeps running":            {world: gone(func(b *Node) { b.Orphaned = false })},
 		"deleted node is stopped":                    {world: gone(func(b *Node) { b.Deleting = true }), want: &Action{Kind: Stop, Node: "b"}},
 		"cluster recreated: is marked":               {world: there(func(b *Node) { b.Marked = false }), want: &Action{Kind: Mark, Node: "b"}},
 		"cluster recreated: keeps running":           {world: there(func(*Node) {})},
@@ -392,17 +397,17 @@ func TestOrphanedNodes(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	stopped := there(func(b *Node) { b.Deleting, b.DropClaims, b.HasWorkload, b.HasPod = true, true, false, false })
-	if plan := Decide(stopped); plan.Action == nil || plan.Action.Kind != FreeClaim {
+	stopped := there(func(b *Node) { b.Deleting, b.DeletePVCs, b.HasWorkload, b.HasPod = true, true, false, false })
+	if plan := Decide(stopped); plan.Action == nil || plan.Action.Kind != FinalizePVC {
 		t.Errorf("the retention policy was applied to a previous cluster's PVCs: %+v", plan.Action)
 	}
-	ends := store(func(w *Input) {
-		w.Cluster = &Cluster{UID: "u", Deleting: true, Guarded: true}
-		for i := range w.Nodes {
-			w.Nodes[i].Ours, w.Nodes[i].Left, w.Nodes[i].Marked = false, true, true
+	ends := twoMembers(func(in *Input) {
+		in.Cluster = &Cluster{UID: "u", Deleting: true, Guarded: true}
+		for i := range in.Nodes {
+			in.Nodes[i].Owned, in.Nodes[i].Orphaned, in.Nodes[i].Marked = false, true, true
 		}
 	})
-	if plan := Decide(ends); plan.Action == nil || plan.Action.Kind != FreeCluster {
+	if plan := Decide(ends); plan.Action == nil || plan.Action.Kind != FinalizeCluster {
 		t.Errorf("deletion waits for a previous cluster's nodes: %+v", plan)
 	}
 	ends.Cluster.Guarded = false
@@ -417,23 +422,23 @@ func TestTeardownComplete(t *testing.T) {
 		want  bool
 	}{
 		"no nodes":                  {nil, true},
-		"owned node, stopped":       {[]Node{{Name: "a", Ours: true}}, false},
+		"owned node, stopped":       {[]Node{{Name: "a", Owned: true}}, false},
 		"user node with a Pod":      {[]Node{{Name: "a", HasPod: true}}, false},
 		"user node with a workload": {[]Node{{Name: "a", HasWorkload: true}}, false},
 		"user node, stopped":        {[]Node{{Name: "a"}}, true},
-		"running orphan":            {[]Node{{Name: "a", Left: true, HasWorkload: true, HasPod: true}}, true},
+		"running orphan":            {[]Node{{Name: "a", Orphaned: true, HasWorkload: true, HasPod: true}}, true},
 	} {
-		w := Input{Cluster: &Cluster{UID: "u", Deleting: true, Guarded: true}, Nodes: c.nodes}
-		if got := w.ended(); got != c.want {
+		in := Input{Cluster: &Cluster{UID: "u", Deleting: true, Guarded: true}, Nodes: c.nodes}
+		if got := in.teardownComplete(); got != c.want {
 			t.Errorf("%s: ended is %t, want %t", name, got, c.want)
 		}
 	}
 }
 
 func TestExternalNodeDoesNotHideRole(t *testing.T) {
-	w := store(func(w *Input) { w.Nodes = append([]Node{{Name: "0", External: true}}, w.Nodes...) })
-	if shown, unknown := w.role(w.Nodes[1]); !shown || len(unknown) > 0 {
-		t.Errorf("the role of %s is shown: %t, %v", w.Nodes[1].Name, shown, unknown)
+	in := twoMembers(func(in *Input) { in.Nodes = append([]Node{{Name: "0", External: true}}, in.Nodes...) })
+	if shown, unknown := in.role(in.Nodes[1]); !shown || len(unknown) > 0 {
+		t.Errorf("the role of %s is shown: %t, %v", in.Nodes[1].Name, shown, unknown)
 	}
 }
 
@@ -442,13 +447,13 @@ func TestPreexistingPVCIsAnnotatedOnlyAfterRole(t *testing.T) {
 		ever  bool
 		store string
 	}{"it never had a role": {false, ""}, "it is given one": {true, "u"}} {
-		w := store(func(w *Input) {
-			b := &w.Nodes[1]
-			b.EverInLayout, b.Says, b.Claims = c.ever, layoutOf("a"), []Claim{{Name: "data-b", Older: true}}
-			w.Nodes[0].Says = layoutOf("a")
+		in := twoMembers(func(in *Input) {
+			b := &in.Nodes[1]
+			b.EverInLayout, b.Layout, b.PVCs = c.ever, layoutOf("a"), []PVC{{Name: "data-b", Older: true}}
+			in.Nodes[0].Layout = layoutOf("a")
 		})
-		want := []Guard{{Node: "b", Claim: "data-b", Store: c.store}}
-		if diff := cmp.Diff(want, Decide(w).Guards); diff != "" {
+		want := []Guard{{Node: "b", PVC: "data-b", ClusterUID: c.store}}
+		if diff := cmp.Diff(want, Decide(in).Guards); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}

@@ -26,9 +26,9 @@ type Cluster struct {
 type Node struct {
 	Name, Namespace string
 	// Owned is true if this GarageCluster controls the GarageNode.
-	Ours bool
+	Owned bool
 	// Orphaned is true if the controlling GarageCluster no longer exists.
-	Left bool
+	Orphaned bool
 	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
 	Guarded, Deleting bool
 	// Marked is true if status.teardownSince is set.
@@ -43,17 +43,17 @@ type Node struct {
 	Proof adminapi.NodeID
 	// LossAccepted is true if the node has the allow-missing-data annotation. Unreachable is true if no member has seen
 	// the node for ten minutes.
-	GivenUp, Away bool
+	LossAccepted, Unreachable bool
 	// Layout is the layout that the node reports. It is unknown if the reported node ID differs from ID.
-	Says fact.Fact[adminapi.Layout]
+	Layout fact.Fact[adminapi.Layout]
 	// HasWorkload and HasPod are true while those objects exist.
 	HasWorkload, HasPod bool
 	// UserMetadata is true if the metadata volume is a user-supplied PVC.
-	Brought bool
+	UserMetadata bool
 	// PVCs are the operator-created PVCs, sorted by name.
-	Claims []Claim
+	PVCs []PVC
 	// DeletePVCs is true if the retention policy deletes the PVCs with the node.
-	DropClaims bool
+	DeletePVCs bool
 }
 
 // Proved reports whether a drain has verified that the node's data is on the other nodes.
@@ -61,12 +61,12 @@ func (n Node) Proved() bool { return n.ID != "" && n.Proof == n.ID }
 
 // lost reports whether a managed node does not respond, and has been unreachable for long or never had an ID.
 func (n Node) lost() bool {
-	_, answers := n.Says.Get()
-	return !answers && (n.Away || n.ID == "") && !n.External
+	_, answers := n.Layout.Get()
+	return !answers && (n.Unreachable || n.ID == "") && !n.External
 }
 
 // A PVC is the state of an operator-created PersistentVolumeClaim.
-type Claim struct {
+type PVC struct {
 	Name string
 	// Guarded is true if the object has the finalizer, and Deleting if it has a deletion timestamp.
 	Guarded, Deleting bool
@@ -75,7 +75,7 @@ type Claim struct {
 	// Older is true if the PVC predates the GarageNode, so it may contain another node's data.
 	Older bool
 	// ClusterUID is the annotation that identifies the GarageCluster whose data is on the PVC, or empty.
-	Store string
+	ClusterUID string
 	// Engine is the annotation that names the database engine of that data, or empty.
 	Engine string
 }

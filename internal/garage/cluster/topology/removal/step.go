@@ -50,7 +50,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Report, step
 	if err := actor.Guard(ctx, current.objects, plan.Guards); err != nil {
 		return Report{}, step.Fail(snap.Cluster, err)
 	}
-	report := Report{Plan: plan, KeepRunning: current.input.Stay()}
+	report := Report{Plan: plan, KeepRunning: current.input.KeepRunning()}
 	if plan.Action == nil {
 		return report, step.Result{}
 	}
@@ -86,7 +86,7 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingF
 		if err := actAndEmit(ctx, env, actor, objects, *plan.Action); err != nil {
 			return "", outcome.Failed(err)
 		}
-		if plan.Action.Kind == FreeCluster {
+		if plan.Action.Kind == FinalizeCluster {
 			return "", outcome.Continue()
 		}
 	}
@@ -129,21 +129,21 @@ func actAndEmit(ctx context.Context, env step.Env, actor *Actor, objects Objects
 	if done, err := actor.Act(ctx, action); err != nil || !done {
 		return err
 	}
-	if action.Kind == FreeCluster {
+	if action.Kind == FinalizeCluster {
 		env.Events.Action(objects.Cluster, nil, "ClusterRemoval", string(action.Kind),
 			"Removed the finalizer from the GarageCluster")
 		return nil
 	}
 	note := map[Kind]string{
-		Mark:       "Marked the node for teardown because its GarageCluster was deleted",
-		DeleteNode: "Deleted the GarageNode together with its GarageCluster",
-		Stop:       "Stopped the node's workload",
-		DropClaim:  "Deleted PVC " + action.Claim + " according to spec.storage.pvcRetentionPolicy",
-		FreeClaim:  "Removed the finalizers from PVC " + action.Claim,
-		FreeNode:   "Removed the finalizer from the GarageNode",
+		Mark:         "Marked the node for teardown because its GarageCluster was deleted",
+		DeleteNode:   "Deleted the GarageNode together with its GarageCluster",
+		Stop:         "Stopped the node's workload",
+		DeletePVC:    "Deleted PVC " + action.PVC + " according to spec.storage.pvcRetentionPolicy",
+		FinalizePVC:  "Removed the finalizers from PVC " + action.PVC,
+		FinalizeNode: "Removed the finalizer from the GarageNode",
 	}[action.Kind]
 	node, _ := objects.Nodes.Get(action.Node)
-	env.Events.Action(node.GarageNode, node.Claim(action.Claim), "NodeRemoval", string(action.Kind), note)
+	env.Events.Action(node.GarageNode, node.Claim(action.PVC), "NodeRemoval", string(action.Kind), note)
 	return nil
 }
 
@@ -169,7 +169,7 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 			return observed{}, err
 		}
 		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Own(nodes[i]))
-		built.Away = snap.Processes.Away(built.ID, env.Clock.Now())
+		built.Unreachable = snap.Processes.Away(built.ID, env.Clock.Now())
 		in.Nodes = append(in.Nodes, built)
 	}
 	return observed{in, Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
@@ -209,29 +209,29 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		HasPod:       node.Pod != nil,
 		HasWorkload:  node.Workload != nil,
 		Proof:        drain.ProvedNodeID(cluster, object.Status),
-		Brought:      object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
-		GivenUp:      object.Annotations[v1beta2.AnnotationAllowMissingData] == "true",
-		Says:         fact.Unknown[adminapi.Layout](response.Why()),
+		UserMetadata: object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
+		LossAccepted: object.Annotations[v1beta2.AnnotationAllowMissingData] == "true",
+		Layout:       fact.Unknown[adminapi.Layout](response.Why()),
 	}
 	if owner := metav1.GetControllerOf(object); owner != nil && owner.Kind == v1beta2.KindGarageCluster {
-		built.Ours = cluster != nil && owner.UID == cluster.UID
-		built.Left = !built.Ours
+		built.Owned = cluster != nil && owner.UID == cluster.UID
+		built.Orphaned = !built.Owned
 	}
-	if cluster != nil && (built.Proved() || !built.GivenUp) { // the PVCs of a lost node are always retained
-		built.DropClaims = render.DropsClaims(cluster, isScaledDown(cluster, object, built.Proved()))
+	if cluster != nil && (built.Proved() || !built.LossAccepted) { // the PVCs of a lost node are always retained
+		built.DeletePVCs = render.DropsClaims(cluster, isScaledDown(cluster, object, built.Proved()))
 	}
 	if process, known := response.Get(); known {
-		built.Says = fact.Known(process.Layout)
+		built.Layout = fact.Known(process.Layout)
 	}
 	for _, pvc := range node.OwnClaims() {
-		built.Claims = append(built.Claims, Claim{
-			Name:     pvc.Name,
-			Deleting: pvc.DeletionTimestamp != nil,
-			Store:    pvc.Annotations[v1beta2.AnnotationClusterUID],
-			Engine:   pvc.Annotations[v1beta2.AnnotationDatabaseEngine],
-			Guarded:  slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim),
-			Recorded: slices.Contains(object.Status.ManagedPVCs, v1beta1.ManagedPVC{Name: pvc.Name, UID: pvc.UID}),
-			Older:    pvc.CreationTimestamp.Before(&object.CreationTimestamp),
+		built.PVCs = append(built.PVCs, PVC{
+			Name:       pvc.Name,
+			Deleting:   pvc.DeletionTimestamp != nil,
+			ClusterUID: pvc.Annotations[v1beta2.AnnotationClusterUID],
+			Engine:     pvc.Annotations[v1beta2.AnnotationDatabaseEngine],
+			Guarded:    slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim),
+			Recorded:   slices.Contains(object.Status.ManagedPVCs, v1beta1.ManagedPVC{Name: pvc.Name, UID: pvc.UID}),
+			Older:      pvc.CreationTimestamp.Before(&object.CreationTimestamp),
 		})
 	}
 	return built

@@ -52,7 +52,7 @@ func TestUnlabelledObjectsAreFinalized(t *testing.T) {
 		Applier: &apply.Applier{Client: api, Reader: api, Owner: "test"},
 	}
 	actor := teardownActor(env, client.ObjectKey{Namespace: "ns", Name: "garage"})
-	for _, want := range []Action{{Kind: Stop, Node: "n"}, {Kind: FreeClaim, Node: "n", Claim: "data-n-0"}, {Kind: FreeNode, Node: "n"}} {
+	for _, want := range []Action{{Kind: Stop, Node: "n"}, {Kind: FinalizePVC, Node: "n", PVC: "data-n-0"}, {Kind: FinalizeNode, Node: "n"}} {
 		if done, err := actor.Act(t.Context(), want); !done || err != nil {
 			t.Fatalf("%+v: %t, %v", want, done, err)
 		}
@@ -116,7 +116,7 @@ func TestRetentionPolicySelection(t *testing.T) {
 				Status: v1beta1.GarageNodeStatus{NodeID: "id"},
 			}
 			c.change(cluster, node)
-			got := buildNode(cluster, observe.Node{GarageNode: node}, fact.Unknown[observe.Process]("not queried")).DropClaims
+			got := buildNode(cluster, observe.Node{GarageNode: node}, fact.Unknown[observe.Process]("not queried")).DeletePVCs
 			if want := c.scaled == whenScaled; got != want {
 				t.Errorf("%s, with %+v: PVCs are deleted: %t, want %t", name, policy, got, want)
 			}

@@ -18,24 +18,24 @@ type Actor struct {
 	Live   client.Reader
 }
 
-var errMoved = errors.New("the PVC changed since it was read")
+var errChanged = errors.New("the PVC changed since it was read")
 
 // Act raises one PVC's storage request and returns the patched PVC. It fails if the live PVC no longer matches the
 // decision.
-func (a *Actor) Act(ctx context.Context, w Input, growth Growth, namespace string) (*corev1.PersistentVolumeClaim, error) {
+func (a *Actor) Act(ctx context.Context, in Input, resize Resize, namespace string) (*corev1.PersistentVolumeClaim, error) {
 	live := &corev1.PersistentVolumeClaim{}
-	if err := a.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: growth.Claim.Name}, live); err != nil {
-		return nil, fmt.Errorf("expanding PVC %s: %w", growth.Claim.Name, err)
+	if err := a.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: resize.PVC.Name}, live); err != nil {
+		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, err)
 	}
-	at, _ := w.look(w.node(growth.Node), growth.Claim, live)
-	if at != due || live.UID != growth.UID || live.Spec.Resources.Requests.Storage().Cmp(growth.From) != 0 {
-		return nil, fmt.Errorf("expanding PVC %s: %w", growth.Claim.Name, errMoved)
+	at, _ := in.classify(in.node(resize.Node), resize.PVC, live)
+	if at != due || live.UID != resize.UID || live.Spec.Resources.Requests.Storage().Cmp(resize.From) != 0 {
+		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, errChanged)
 	}
 	grown, err := apply.Patch(ctx, a.Client, live, func(claim *corev1.PersistentVolumeClaim) {
-		claim.Spec.Resources.Requests[corev1.ResourceStorage] = growth.Claim.Size
+		claim.Spec.Resources.Requests[corev1.ResourceStorage] = resize.PVC.Size
 	})
 	if err != nil {
-		return nil, fmt.Errorf("expanding PVC %s: %w", growth.Claim.Name, err)
+		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, err)
 	}
 	return grown, nil
 }

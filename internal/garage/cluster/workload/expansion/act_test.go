@@ -16,29 +16,29 @@ import (
 )
 
 func TestAct(t *testing.T) {
-	grows := func(b *bench, size string) {
+	grows := func(b *fixture, size string) {
 		b.change(func(c *corev1.PersistentVolumeClaim) { c.Spec.Resources.Requests = storage(size) })
 	}
 	for name, c := range map[string]struct {
 		// before runs between the decision and the re-read, and meanwhile between the re-read and the patch.
-		before, meanwhile func(*bench)
+		before, meanwhile func(*fixture)
 		asks              string
 		fails             func(error) bool
 	}{
 		"raises the request":     {asks: "2Gi"},
-		"PVC recreated":          {before: func(b *bench) { b.replace() }, asks: "1Gi", fails: moved},
-		"request partly raised":  {before: func(b *bench) { grows(b, "1536Mi") }, asks: "1536Mi", fails: moved},
-		"request already raised": {before: func(b *bench) { grows(b, "2Gi") }, asks: "2Gi", fails: moved},
-		"new owner":              {before: func(b *bench) { b.change(owned("Database")) }, asks: "1Gi", fails: moved},
-		"PVC deleted":            {before: func(b *bench) { b.remove() }, fails: apierrors.IsNotFound},
-		"concurrent write":       {meanwhile: func(b *bench) { grows(b, "3Gi") }, asks: "3Gi", fails: apierrors.IsConflict},
+		"PVC recreated":          {before: func(b *fixture) { b.replace() }, asks: "1Gi", fails: moved},
+		"request partly raised":  {before: func(b *fixture) { grows(b, "1536Mi") }, asks: "1536Mi", fails: moved},
+		"request already raised": {before: func(b *fixture) { grows(b, "2Gi") }, asks: "2Gi", fails: moved},
+		"new owner":              {before: func(b *fixture) { b.change(owned("Database")) }, asks: "1Gi", fails: moved},
+		"PVC deleted":            {before: func(b *fixture) { b.remove() }, fails: apierrors.IsNotFound},
+		"concurrent write":       {meanwhile: func(b *fixture) { grows(b, "3Gi") }, asks: "3Gi", fails: apierrors.IsConflict},
 	} {
 		t.Run(name, func(t *testing.T) {
 			live := claim("data-a", "1Gi", "1Gi")
-			b := &bench{T: t, store: fake.NewClientBuilder().WithObjects(&live).Build()}
+			b := &fixture{T: t, store: fake.NewClientBuilder().WithObjects(&live).Build()}
 			b.change(func(*corev1.PersistentVolumeClaim) {}) // assigns a resourceVersion
-			w := Input{Nodes: []Node{node("0"), node("a", b.claim())}, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}}
-			plan := Decide(w)
+			in := Input{Nodes: []Node{node("0"), node("a", b.claim())}, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}}
+			plan := Decide(in)
 			if c.before != nil {
 				c.before(b)
 			}
@@ -50,7 +50,7 @@ func TestAct(t *testing.T) {
 					return under.Patch(ctx, obj, patch, options...)
 				},
 			})}
-			got, err := actor.Act(t.Context(), w, plan.Grow[0], "ns")
+			got, err := actor.Act(t.Context(), in, plan.Grow[0], "ns")
 			if c.fails != nil && (err == nil || !c.fails(err)) || c.fails == nil && (err != nil || got.Name != "data-a") {
 				t.Errorf("%v", err)
 			}
@@ -61,14 +61,14 @@ func TestAct(t *testing.T) {
 	}
 }
 
-func moved(err error) bool { return errors.Is(err, errMoved) }
+func moved(err error) bool { return errors.Is(err, errChanged) }
 
-type bench struct {
+type fixture struct {
 	*testing.T
 	store client.WithWatch
 }
 
-func (b *bench) claim() corev1.PersistentVolumeClaim {
+func (b *fixture) claim() corev1.PersistentVolumeClaim {
 	var live corev1.PersistentVolumeClaim
 	if err := b.store.Get(b.Context(), client.ObjectKey{Namespace: "ns", Name: "data-a"}, &live); client.IgnoreNotFound(err) != nil {
 		b.Fatal(err)
@@ -76,7 +76,7 @@ func (b *bench) claim() corev1.PersistentVolumeClaim {
 	return live
 }
 
-func (b *bench) change(do func(*corev1.PersistentVolumeClaim)) {
+func (b *fixture) change(do func(*corev1.PersistentVolumeClaim)) {
 	live := b.claim()
 	do(&live)
 	if err := b.store.Update(b.Context(), &live); err != nil {
@@ -84,14 +84,14 @@ func (b *bench) change(do func(*corev1.PersistentVolumeClaim)) {
 	}
 }
 
-func (b *bench) remove() {
+func (b *fixture) remove() {
 	live := b.claim()
 	if err := b.store.Delete(b.Context(), &live); err != nil {
 		b.Fatal(err)
 	}
 }
 
-func (b *bench) replace() {
+func (b *fixture) replace() {
 	live := b.claim()
 	b.remove()
 	live.UID, live.ResourceVersion = "another", ""

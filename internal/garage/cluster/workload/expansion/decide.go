@@ -14,10 +14,10 @@ import (
 )
 
 // A Resize is an increase of one PVC's storage request.
-type Growth struct {
+type Resize struct {
 	// Node names the GarageNode, and PVC is the desired state.
-	Node  string
-	Claim render.Claim
+	Node string
+	PVC  render.Claim
 	// UID is the UID of the existing PVC.
 	UID types.UID
 	// From is the current storage request.
@@ -27,7 +27,7 @@ type Growth struct {
 // Plan lists the PVCs to expand now and describes the state of the others.
 type Plan struct {
 	// Grow lists the resizes to request now. They all belong to one node.
-	Grow []Growth
+	Grow []Resize
 	// Growing has one message for each PVC that is expanding or queued for expansion.
 	Growing []string
 	// Stuck has one message for each PVC that cannot reach the size in the spec.
@@ -43,9 +43,9 @@ type state int
 
 const (
 	// complete: the PVC has the requested size.
-	whole state = iota
+	complete state = iota
 	// blocked: the PVC cannot be expanded and was not changed.
-	held
+	blocked
 	// due: the storage request must be raised.
 	due
 	// growing: the expansion is in progress.
@@ -54,7 +54,7 @@ const (
 	failing
 )
 
-type seen struct {
+type volume struct {
 	node  string
 	claim render.Claim
 	live  *corev1.PersistentVolumeClaim
@@ -63,24 +63,24 @@ type seen struct {
 }
 
 // Decide returns the PVCs to expand now. Only the first node with a due, running or failed expansion may proceed.
-func Decide(w Input) Plan {
+func Decide(in Input) Plan {
 	plan := Plan{Cramped: map[string]string{}, Share: map[string]float64{}}
-	all := w.all()
-	turn := first(all, func(at state) bool { return at > held })
+	all := in.all()
+	turn := first(all, func(at state) bool { return at > blocked })
 	failed := first(all, func(at state) bool { return at == failing })
 	for _, one := range all {
-		if one.claim.Data && !roomy(one.claim, one.live) && plan.Cramped[one.node] == "" {
+		if one.claim.Data && !hasCapacity(one.claim, one.live) && plan.Cramped[one.node] == "" {
 			plan.Cramped[one.node] = one.why
 		}
 		switch {
-		case one.at == held || one.at == failing:
+		case one.at == blocked || one.at == failing:
 			plan.Stuck = append(plan.Stuck, one.why)
 		case one.at == due && one.node == turn:
-			plan.Grow = append(plan.Grow, Growth{Node: one.node, Claim: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage()})
+			plan.Grow = append(plan.Grow, Resize{Node: one.node, PVC: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage()})
 			plan.Growing = append(plan.Growing, one.why)
 		case one.at == due && failed != "":
 			plan.Stuck = append(plan.Stuck, one.why+", once "+failed+" has finished expanding")
-		case one.at != whole:
+		case one.at != complete:
 			plan.Growing = append(plan.Growing, one.why)
 		}
 	}
@@ -88,7 +88,7 @@ func Decide(w Input) Plan {
 	return plan
 }
 
-func (p *Plan) share(all []seen) {
+func (p *Plan) share(all []volume) {
 	if len(p.Growing) > 0 {
 		return
 	}
@@ -108,15 +108,15 @@ func (p *Plan) share(all []seen) {
 	}
 }
 
-func (w Input) all() []seen {
-	var all []seen
-	for _, node := range w.Nodes {
-		for _, claim := range node.Claims {
+func (in Input) all() []volume {
+	var all []volume
+	for _, node := range in.Nodes {
+		for _, claim := range node.PVCs {
 			if claim.Existing {
 				continue
 			}
-			one := seen{node: node.Name, claim: claim, live: node.claim(claim.Name)}
-			one.at, one.why = w.look(node, claim, one.live)
+			one := volume{node: node.Name, claim: claim, live: node.claim(claim.Name)}
+			one.at, one.why = in.classify(node, claim, one.live)
 			one.why = node.Name + ": " + one.why
 			all = append(all, one)
 		}
@@ -124,7 +124,7 @@ func (w Input) all() []seen {
 	return all
 }
 
-func first(all []seen, is func(state) bool) string {
+func first(all []volume, is func(state) bool) string {
 	for _, one := range all {
 		if is(one.at) {
 			return one.node
@@ -134,37 +134,37 @@ func first(all []seen, is func(state) bool) string {
 }
 
 // classify returns the PVC's state and, unless it is complete, an explanation.
-func (w Input) look(node Node, claim render.Claim, live *corev1.PersistentVolumeClaim) (state, string) {
+func (in Input) classify(node Node, claim render.Claim, live *corev1.PersistentVolumeClaim) (state, string) {
 	if live == nil {
-		return held, fmt.Sprintf("PVC %s is missing or has lost its labels", claim.Name)
+		return blocked, fmt.Sprintf("PVC %s is missing or has lost its labels", claim.Name)
 	}
-	asks := live.Spec.Resources.Requests.Storage()
-	switch asks.Cmp(claim.Size) {
+	requested := live.Spec.Resources.Requests.Storage()
+	switch requested.Cmp(claim.Size) {
 	case -1:
-		if why := w.refuses(node, live); why != "" {
-			return held, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, asks, &claim.Size, why)
+		if why := in.blocker(node, live); why != "" {
+			return blocked, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
 		}
-		if why := w.Refused[claim.Name]; why != "" { // a quota, for example, would also reject the other nodes
-			return failing, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, asks, &claim.Size, why)
+		if why := in.Refused[claim.Name]; why != "" { // a quota, for example, would also reject the other nodes
+			return failing, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
 		}
-		return due, fmt.Sprintf("PVC %s will expand from %s to %s", claim.Name, asks, &claim.Size)
+		return due, fmt.Sprintf("PVC %s will expand from %s to %s", claim.Name, requested, &claim.Size)
 	case 1:
-		return held, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the current request", claim.Name, asks, &claim.Size, claim.Path)
+		return blocked, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the current request", claim.Name, requested, &claim.Size, claim.Path)
 	}
-	if roomy(claim, live) {
-		return whole, ""
+	if hasCapacity(claim, live) {
+		return complete, ""
 	}
-	at, stage := follow(live)
-	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), asks, stage)
+	at, stage := resizeProgress(live)
+	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), requested, stage)
 }
 
-func (w Input) refuses(node Node, live *corev1.PersistentVolumeClaim) string {
+func (in Input) blocker(node Node, live *corev1.PersistentVolumeClaim) string {
 	class := ptr.Deref(live.Spec.StorageClassName, "")
-	lets, known := w.Classes[class].Get()
+	expandable, known := in.Classes[class].Get()
 	owner := metav1.GetControllerOf(live)
 	switch {
-	case node.Leave != "":
-		return node.Leave
+	case node.Blocked != "":
+		return node.Blocked
 	case live.DeletionTimestamp != nil:
 		return "the PVC is being deleted"
 	case owner != nil && owner.Kind != "StatefulSet":
@@ -174,39 +174,39 @@ func (w Input) refuses(node Node, live *corev1.PersistentVolumeClaim) string {
 	case class == "":
 		return "the PVC has no StorageClass, and only dynamically provisioned volumes can expand"
 	case !known:
-		return fmt.Sprintf("cannot read StorageClass %s: %s", class, w.Classes[class].Why())
-	case !lets:
+		return fmt.Sprintf("cannot read StorageClass %s: %s", class, in.Classes[class].Why())
+	case !expandable:
 		return fmt.Sprintf("StorageClass %s does not allow expansion; set allowVolumeExpansion if its driver supports it", class)
 	}
 	return ""
 }
 
 // hasCapacity is false while a file system resize is pending, whatever capacity the PVC reports.
-func roomy(claim render.Claim, live *corev1.PersistentVolumeClaim) bool {
+func hasCapacity(claim render.Claim, live *corev1.PersistentVolumeClaim) bool {
 	return live != nil && live.Status.Capacity.Storage().Cmp(claim.Size) >= 0 && condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
 }
 
-func follow(live *corev1.PersistentVolumeClaim) (state, string) {
+func resizeProgress(live *corev1.PersistentVolumeClaim) (state, string) {
 	if live.Status.Phase != corev1.ClaimBound {
-		return held, "the PVC is not bound yet"
+		return blocked, "the PVC is not bound yet"
 	}
 	status := live.Status.AllocatedResourceStatuses[corev1.ResourceStorage]
-	told := ""
+	detail := ""
 	for _, kind := range []corev1.PersistentVolumeClaimConditionType{corev1.PersistentVolumeClaimControllerResizeError, corev1.PersistentVolumeClaimNodeResizeError} {
 		if found := condition(live, kind); found != nil && found.Message != "" {
-			told = ": " + msgfmt.UpTo(found.Message, 256)
+			detail = ": " + msgfmt.UpTo(found.Message, 256)
 		}
 	}
 	switch {
 	case status == corev1.PersistentVolumeClaimControllerResizeInfeasible || status == corev1.PersistentVolumeClaimNodeResizeInfeasible:
-		return failing, "the storage driver cannot provide that size" + told
+		return failing, "the storage driver cannot provide that size" + detail
 	case status == corev1.PersistentVolumeClaimNodeResizePending || status == corev1.PersistentVolumeClaimNodeResizeInProgress ||
 		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) != nil:
-		return growing, "waiting for the kubelet to resize the file system; some drivers need a Pod restart" + told
+		return growing, "waiting for the kubelet to resize the file system; some drivers need a Pod restart" + detail
 	case status == corev1.PersistentVolumeClaimControllerResizeInProgress || condition(live, corev1.PersistentVolumeClaimResizing) != nil:
-		return growing, "the storage driver is resizing the volume" + told
+		return growing, "the storage driver is resizing the volume" + detail
 	}
-	return growing, "waiting for the storage driver to start the resize" + told
+	return growing, "waiting for the storage driver to start the resize" + detail
 }
 
 // condition returns the condition of the given type if it is true, or nil.

@@ -17,10 +17,10 @@ func storage(size string) corev1.ResourceList {
 	return corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
 }
 
-func claim(name, asks, has string, changes ...func(*corev1.PersistentVolumeClaim)) corev1.PersistentVolumeClaim {
+func claim(name, requested, has string, changes ...func(*corev1.PersistentVolumeClaim)) corev1.PersistentVolumeClaim {
 	live := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, UID: types.UID("uid-" + name)}}
 	live.Spec.StorageClassName = new("fast")
-	live.Spec.Resources.Requests = storage(asks)
+	live.Spec.Resources.Requests = storage(requested)
 	live.Status.Phase, live.Status.Capacity = corev1.ClaimBound, storage(has)
 	for _, change := range changes {
 		change(&live)
@@ -48,20 +48,20 @@ func status(word corev1.ClaimResourceStatus) func(*corev1.PersistentVolumeClaim)
 	}
 }
 
-func says(kind corev1.PersistentVolumeClaimConditionType, value corev1.ConditionStatus, message string) func(*corev1.PersistentVolumeClaim) {
+func withCondition(kind corev1.PersistentVolumeClaimConditionType, value corev1.ConditionStatus, message string) func(*corev1.PersistentVolumeClaim) {
 	return func(c *corev1.PersistentVolumeClaim) {
 		c.Status.Conditions = append(c.Status.Conditions, corev1.PersistentVolumeClaimCondition{Type: kind, Status: value, Message: message})
 	}
 }
 
 func node(name string, live ...corev1.PersistentVolumeClaim) Node {
-	return Node{Name: name, Live: live, Claims: []render.Claim{
+	return Node{Name: name, Live: live, PVCs: []render.Claim{
 		{Name: "data-" + name, Volume: "data", Size: resource.MustParse("2Gi"), Path: "spec.storage.data.size", Data: true},
 	}}
 }
 
 func withMetadata(n Node) Node {
-	n.Claims = append([]render.Claim{{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")}}, n.Claims...)
+	n.PVCs = append([]render.Claim{{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")}}, n.PVCs...)
 	return n
 }
 
@@ -73,7 +73,7 @@ type expected struct {
 
 func TestDecide(t *testing.T) {
 	const due = ": PVC data-a will expand from 1Gi to 2Gi"
-	leave := func(n Node) Node { n.Leave = "its node is being deleted"; return n }
+	leave := func(n Node) Node { n.Blocked = "its node is being deleted"; return n }
 	one := func(changes ...func(*corev1.PersistentVolumeClaim)) []Node {
 		return []Node{node("a", claim("data-a", "1Gi", "1Gi", changes...))}
 	}
@@ -106,7 +106,7 @@ func TestDecide(t *testing.T) {
 		"at size":           {nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi"))}},
 		"overprovisioned":   {nodes: []Node{node("a", claim("data-a", "2Gi", "3Gi"))}},
 		"external node":     {nodes: []Node{{Name: "a"}}},
-		"user-supplied PVC": {nodes: []Node{{Name: "a", Claims: []render.Claim{{Name: "mine", Existing: true, Data: true}}}}},
+		"user-supplied PVC": {nodes: []Node{{Name: "a", PVCs: []render.Claim{{Name: "mine", Existing: true, Data: true}}}}},
 		"too small": {
 			nodes: one(owned("StatefulSet")),
 			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
@@ -127,7 +127,7 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"first problem is reported": {
-			nodes: []Node{{Name: "a", Claims: []render.Claim{{Name: "x", Data: true}, {Name: "y", Data: true}}}},
+			nodes: []Node{{Name: "a", PVCs: []render.Claim{{Name: "x", Data: true}, {Name: "y", Data: true}}}},
 			want: expected{
 				stuck:   []string{"a: PVC x is missing or has lost its labels", "a: PVC y is missing or has lost its labels"},
 				cramped: map[string]string{"a": "a: PVC x is missing or has lost its labels"},
@@ -161,7 +161,7 @@ func TestDecide(t *testing.T) {
 		},
 
 		"after a user-supplied PVC": {
-			nodes: []Node{{Name: "a", Live: one()[0].Live, Claims: append([]render.Claim{{Name: "mine", Existing: true}}, one()[0].Claims...)}},
+			nodes: []Node{{Name: "a", Live: one()[0].Live, PVCs: append([]render.Claim{{Name: "mine", Existing: true}}, one()[0].PVCs...)}},
 			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
 		},
 
@@ -192,19 +192,19 @@ func TestDecide(t *testing.T) {
 		},
 
 		"resize not started":            {nodes: asked(), want: grows("waiting for the storage driver to start the resize")},
-		"Resizing is true":              {nodes: asked(says(resizing, yes, "")), want: grows("the storage driver is resizing the volume")},
-		"Resizing is false":             {nodes: asked(says(resizing, corev1.ConditionFalse, "")), want: grows("waiting for the storage driver to start the resize")},
+		"Resizing is true":              {nodes: asked(withCondition(resizing, yes, "")), want: grows("the storage driver is resizing the volume")},
+		"Resizing is false":             {nodes: asked(withCondition(resizing, corev1.ConditionFalse, "")), want: grows("waiting for the storage driver to start the resize")},
 		"controller resize in progress": {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInProgress)), want: grows("the storage driver is resizing the volume")},
-		"file system resize pending":    {nodes: asked(says(resizing, yes, ""), says(pending, yes, "")), want: grows(kubelet)},
+		"file system resize pending":    {nodes: asked(withCondition(resizing, yes, ""), withCondition(pending, yes, "")), want: grows(kubelet)},
 		"node resize pending":           {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizePending)), want: grows(kubelet)},
 		"node resize in progress":       {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInProgress)), want: grows(kubelet)},
-		"controller error":              {nodes: asked(says(corev1.PersistentVolumeClaimControllerResizeError, yes, "quota")), want: grows("waiting for the storage driver to start the resize: quota")},
-		"node error":                    {nodes: asked(says(pending, yes, "wait"), says(corev1.PersistentVolumeClaimNodeResizeError, yes, "busy")), want: grows(kubelet + ": busy")},
-		"error without a message":       {nodes: asked(says(corev1.PersistentVolumeClaimNodeResizeError, yes, "")), want: grows("waiting for the storage driver to start the resize")},
-		"controller resize infeasible":  {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible), says(corev1.PersistentVolumeClaimControllerResizeError, yes, "full")), want: fails(no + ": full")},
+		"controller error":              {nodes: asked(withCondition(corev1.PersistentVolumeClaimControllerResizeError, yes, "quota")), want: grows("waiting for the storage driver to start the resize: quota")},
+		"node error":                    {nodes: asked(withCondition(pending, yes, "wait"), withCondition(corev1.PersistentVolumeClaimNodeResizeError, yes, "busy")), want: grows(kubelet + ": busy")},
+		"error without a message":       {nodes: asked(withCondition(corev1.PersistentVolumeClaimNodeResizeError, yes, "")), want: grows("waiting for the storage driver to start the resize")},
+		"controller resize infeasible":  {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible), withCondition(corev1.PersistentVolumeClaimControllerResizeError, yes, "full")), want: fails(no + ": full")},
 		"node resize infeasible":        {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInfeasible)), want: fails(no)},
 		"capacity reported before file system resize": {
-			nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi", says(pending, yes, "")))},
+			nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi", withCondition(pending, yes, "")))},
 			want: expected{
 				growing: []string{"a: PVC data-a has 2Gi of 2Gi: " + kubelet}, cramped: map[string]string{"a": "a: PVC data-a has 2Gi of 2Gi: " + kubelet},
 			},
@@ -216,7 +216,7 @@ func TestDecide(t *testing.T) {
 			}})
 			got := expected{growing: plan.Growing, stuck: plan.Stuck, cramped: plan.Cramped}
 			for _, one := range plan.Grow {
-				got.grow = append(got.grow, one.Node+" "+one.Claim.Name+" "+string(one.UID)+" "+one.From.String()+" "+one.Claim.Size.String())
+				got.grow = append(got.grow, one.Node+" "+one.PVC.Name+" "+string(one.UID)+" "+one.From.String()+" "+one.PVC.Size.String())
 			}
 			if c.want.cramped == nil {
 				c.want.cramped = map[string]string{}
@@ -241,7 +241,7 @@ func TestShare(t *testing.T) {
 	slow := node("a", claim("data-a", "1Gi", "1Gi", class("slow")))
 	classes := map[string]fact.Fact[bool]{"fast": fact.Known(true), "slow": fact.Known(false)}
 	paths := withMetadata(node("c", claim("metadata-c", "1Gi", "1Gi"), claim("data-c", "2Gi", "3Gi"), claim("x", "1Gi", "1Gi", class("slow"))))
-	paths.Claims = append(paths.Claims, render.Claim{Name: "x", Size: resource.MustParse("2Gi"), Data: true})
+	paths.PVCs = append(paths.PVCs, render.Claim{Name: "x", Size: resource.MustParse("2Gi"), Data: true})
 	unbound := node("d", claim("data-d", "2Gi", "2Gi", unbound))
 	for name, c := range map[string]struct {
 		nodes []Node
@@ -262,9 +262,9 @@ func TestClasses(t *testing.T) {
 	n := node("a", claim("data-a", "1Gi", "1Gi"), claim("x", "1Gi", "1Gi", class("x")), claim("whole", "2Gi", "2Gi", class("whole")),
 		claim("none", "1Gi", "1Gi", class("")), claim("unset", "1Gi", "1Gi", func(c *corev1.PersistentVolumeClaim) { c.Spec.StorageClassName = nil }))
 	for _, name := range []string{"whole", "none", "unset", "not-there"} {
-		n.Claims = append(n.Claims, render.Claim{Name: name, Size: resource.MustParse("2Gi")})
+		n.PVCs = append(n.PVCs, render.Claim{Name: name, Size: resource.MustParse("2Gi")})
 	}
-	n.Claims = append(n.Claims, render.Claim{Name: "x", Existing: true, Size: resource.MustParse("2Gi")})
+	n.PVCs = append(n.PVCs, render.Claim{Name: "x", Existing: true, Size: resource.MustParse("2Gi")})
 	if diff := cmp.Diff(map[string]bool{"fast": true}, Classes([]Node{n})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -23,16 +23,16 @@ type Input struct {
 type Node struct {
 	Name string
 	// PVCs are the desired PVCs.
-	Claims []render.Claim
+	PVCs []render.Claim
 	// Live are the existing PVCs that carry the node's label.
 	Live []corev1.PersistentVolumeClaim
 	// Blocked explains why the node's PVCs must not be expanded now. It is empty if they may be.
-	Leave string
+	Blocked string
 }
 
-func (w Input) node(name string) Node {
-	i := slices.IndexFunc(w.Nodes, func(n Node) bool { return n.Name == name })
-	return w.Nodes[i]
+func (in Input) node(name string) Node {
+	i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.Name == name })
+	return in.Nodes[i]
 }
 
 func (n Node) claim(name string) *corev1.PersistentVolumeClaim {
@@ -48,7 +48,7 @@ func (n Node) claim(name string) *corev1.PersistentVolumeClaim {
 func Classes(nodes []Node) map[string]bool {
 	wanted := map[string]bool{}
 	for _, node := range nodes {
-		for _, claim := range node.Claims {
+		for _, claim := range node.PVCs {
 			live := node.claim(claim.Name)
 			if claim.Existing || live == nil || live.Spec.StorageClassName == nil || *live.Spec.StorageClassName == "" {
 				continue

@@ -41,7 +41,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (State, step.
 	for _, resize := range Decide(in).Grow {
 		pvc, err := actor.Act(ctx, in, resize, snap.Cluster.Namespace)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
-			state.rejected[resize.Claim.Name] = err.Error() // a quota, for example, must not stop the other steps
+			state.rejected[resize.PVC.Name] = err.Error() // a quota, for example, must not stop the other steps
 			continue
 		}
 		if err != nil {
@@ -50,7 +50,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (State, step.
 		result.Acted = true
 		node, _ := snap.Nodes.Get(resize.Node)
 		env.Events.Action(node.GarageNode, pvc, "PVCExpanding", "Expand",
-			fmt.Sprintf("Expanding PVC %s from %s to %s", resize.Claim.Name, &resize.From, &resize.Claim.Size))
+			fmt.Sprintf("Expanding PVC %s from %s to %s", resize.PVC.Name, &resize.From, &resize.PVC.Size))
 	}
 	state.Plan = state.Replan(snap)
 	return state, result
@@ -92,16 +92,16 @@ func buildNodes(snap observe.Snapshot) []Node {
 	var nodes []Node
 	for _, node := range snap.Nodes {
 		desired, err := render.Claims(node.GarageNode)
-		built := Node{Name: node.Name(), Claims: desired, Live: node.Claims}
+		built := Node{Name: node.Name(), PVCs: desired, Live: node.Claims}
 		switch {
 		case err != nil:
-			built.Leave = err.Error()
+			built.Blocked = err.Error()
 		case node.GarageNode.DeletionTimestamp != nil:
-			built.Leave = "the GarageNode is being deleted"
+			built.Blocked = "the GarageNode is being deleted"
 		case snap.Draining() != "":
-			built.Leave = snap.Draining() + " is draining"
+			built.Blocked = snap.Draining() + " is draining"
 		default:
-			built.Leave = node.Suspended()
+			built.Blocked = node.Suspended()
 		}
 		nodes = append(nodes, built)
 	}
