@@ -2,13 +2,13 @@
 //
 // The types contain only the nats-server 2.15 fields that Holdfast uses, and unknown fields are ignored. Each call
 // sends one request, without retries or caching. A late, oversized, malformed or non-200 reply is an error.
+//
+// Replies are decoded incrementally under a process-wide memory budget, which package sysapi shares; see Decode.
 package monitorapi
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,14 +23,9 @@ const (
 	requestTimeout = 2 * time.Second
 	// GroupsTimeout bounds the request for one /jsz page. A server with thousands of streams needs several seconds.
 	GroupsTimeout = 10 * time.Second
-	// maxReply bounds the memory one reply may take. A server with 20,000 streams of three consumers each stays below.
-	maxReply = 128 << 20
 	// idleTimeout keeps a connection open within one observation. By the next one the Pod's IP may have changed.
 	idleTimeout = 5 * time.Second
 )
-
-// ErrTooLarge is what a reply beyond 128 MiB reads as.
-var ErrTooLarge = errors.New("the reply is too large to be read")
 
 // direct ignores any proxy in the environment.
 var direct = &http.Client{Transport: &http.Transport{IdleConnTimeout: idleTimeout}}
@@ -103,28 +98,8 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 		message, _ := io.ReadAll(io.LimitReader(response.Body, 200))
 		return fmt.Errorf("query nats-server at %s: %s returned %s: %q", base, path, response.Status, message)
 	}
-	body := &bounded{from: response.Body, left: cmp.Or(c.maxReply, maxReply)}
-	if err := json.NewDecoder(body).Decode(reply); err != nil {
+	if err := decode(ctx, response.Body, 0, cmp.Or(c.maxReply, maxReply), reply); err != nil {
 		return fmt.Errorf("query nats-server at %s: read the reply of %s: %w", base, path, err)
 	}
 	return nil
-}
-
-// bounded fails, unlike io.LimitReader, which would let a reply that was cut off read as one that ended.
-type bounded struct {
-	from io.Reader
-	left int64
-}
-
-// Read implements io.Reader.
-func (b *bounded) Read(p []byte) (int, error) {
-	if b.left <= 0 {
-		return 0, ErrTooLarge
-	}
-	if int64(len(p)) > b.left {
-		p = p[:b.left]
-	}
-	n, err := b.from.Read(p)
-	b.left -= int64(n)
-	return n, err
 }

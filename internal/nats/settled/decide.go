@@ -56,7 +56,7 @@ func Judge(o Observation) Verdict {
 	v := Verdict{Servers: make(map[string]ServerFacts, len(o.Servers))}
 	answers := v.collectAnswers(o.Servers)
 	if len(answers) == 0 {
-		v.Reason, v.Message = v1beta1.ReasonObservationFailed, "no server answers"
+		v.Reason, v.Message = v1beta1.ReasonObservationFailed, "no server answers"+v.Cause
 		return v
 	}
 	v.Known = true

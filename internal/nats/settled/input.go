@@ -33,7 +33,7 @@ type Server struct {
 	Answer fact.Fact[Answer]
 	// ContainerStart is copied from the Target.
 	ContainerStart time.Time
-	// Cause is a stable description of a failure that retrying will not fix, or "".
+	// Cause is a stable description of a failure other than an unreachable server, or "".
 	Cause string
 }
 

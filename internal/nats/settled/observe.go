@@ -34,7 +34,15 @@ type MonitorAPI interface {
 // Observe queries the targets concurrently, including their Raft groups if jetstream is true. A target that cannot be
 // read has an unknown Answer.
 func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Observation {
-	return reader{api: api, jetstream: jetstream, page: accountsPerPage}.observe(ctx, targets)
+	observed, release := observeLeased(ctx, api, targets, jetstream)
+	release()
+	return observed
+}
+
+// observeLeased is like Observe, but the result counts against the memory budget until the returned function is called.
+func observeLeased(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) (Observation, func()) {
+	ctx, release := monitorapi.WithLease(ctx)
+	return reader{api: api, jetstream: jetstream, page: accountsPerPage}.observe(ctx, targets), release
 }
 
 // reader holds the parameters of one observation.
@@ -72,6 +80,9 @@ func (r reader) observeServer(ctx context.Context, target Target) Server {
 	switch {
 	case errors.Is(err, monitorapi.ErrTooLarge):
 		server.Cause = "its JetStream report exceeds the controller's size limit"
+	case errors.Is(err, monitorapi.ErrMemoryBudget):
+		server.Cause = "its JetStream report does not fit in the controller's memory budget " +
+			"(with several large clusters, lower --max-concurrent-reconciles)"
 	case errors.As(err, &other):
 		server.Cause = fmt.Sprintf("a different server, %q, responds at its address", string(other))
 	}
@@ -186,18 +197,27 @@ const (
 // Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, it
 // polls for about a second and merges the observations; see Observation.Merge.
 func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
-	observed := Observe(ctx, api, targets, jetstream)
+	start := time.Now()
+	observed, release := observeLeased(ctx, api, targets, jetstream)
+	defer func() { release() }()
+	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
 	for range maxPolls - 1 {
 		if verdict.Reason != v1beta1.ReasonGroupsLeaderless && verdict.Reason != v1beta1.ReasonGroupsCatchingUp {
 			break
+		}
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime {
+			break // an interrupted poll would report slow servers as silent
 		}
 		select {
 		case <-ctx.Done():
 			return verdict
 		case <-time.After(pollInterval):
 		}
-		observed = Observe(ctx, api, targets, jetstream).Merge(observed)
+		next, releaseNext := observeLeased(ctx, api, targets, jetstream)
+		observed = next.Merge(observed)
+		release()
+		release = releaseNext
 		verdict = Judge(observed)
 	}
 	return verdict

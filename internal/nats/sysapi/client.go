@@ -31,8 +31,6 @@ const (
 	requestTimeout = 2 * time.Second
 	// reloadTimeout is longer, because the server replies only after applying the configuration.
 	reloadTimeout = 10 * time.Second
-	// maxReply bounds the memory one reply may take once it is unpacked.
-	maxReply = 128 << 20
 	// inbox is the reply prefix, the only subject that the system user needs to subscribe to.
 	inbox = "_INBOX.cluster-controller"
 )
@@ -109,23 +107,15 @@ func (c *Client) request(ctx context.Context, subject string, body map[string]an
 	if err != nil {
 		return failed(err)
 	}
-	var envelope struct {
-		Data  json.RawMessage `json:"data"`
-		Error *struct {
-			Description string `json:"description"`
-		} `json:"error"`
+	var refusal *struct {
+		Description string `json:"description"`
 	}
-	if err := json.Unmarshal(data, &envelope); err != nil {
+	envelope := monitorapi.Fields{"data": reply, "error": &refusal}
+	if err := monitorapi.Decode(ctx, data, len(answer.Data), envelope); err != nil {
 		return failed(fmt.Errorf("read the reply: %w", err))
 	}
-	if envelope.Error != nil {
-		return failed(fmt.Errorf("%w: %s", ErrRefused, envelope.Error.Description))
-	}
-	if reply == nil {
-		return nil
-	}
-	if err := json.Unmarshal(envelope.Data, reply); err != nil {
-		return failed(fmt.Errorf("read the reply: %w", err))
+	if refusal != nil {
+		return failed(fmt.Errorf("%w: %s", ErrRefused, refusal.Description))
 	}
 	return nil
 }
@@ -160,28 +150,21 @@ func (c *Client) Denied() string {
 // because the connected server may be the one that is partitioned.
 func (c *Client) MarkSuspect() { c.suspect.Store(true) }
 
-// unpack is the message's content, of at most maxReply bytes.
-func unpack(message *nats.Msg) ([]byte, error) {
+// unpack returns a reader of the uncompressed message.
+func unpack(message *nats.Msg) (io.Reader, error) {
 	switch encoding := message.Header.Get("Content-Encoding"); encoding {
 	case "":
-		return message.Data, nil
+		return bytes.NewReader(message.Data), nil
 	case "gzip":
 		zipped, err := gzip.NewReader(bytes.NewReader(message.Data))
 		if err != nil {
 			return nil, fmt.Errorf("unpack the reply: %w", err)
 		}
-		data, err := io.ReadAll(io.LimitReader(zipped, maxReply+1))
-		if err != nil {
-			return nil, fmt.Errorf("unpack the reply: %w", err)
-		}
-		if len(data) > maxReply {
-			return nil, monitorapi.ErrTooLarge
-		}
-		return data, nil
+		return zipped, nil
 	default:
-		return nil, fmt.Errorf("the reply is encoded as %q, which was not asked for", encoding)
+		return nil, fmt.Errorf("the reply has the unsupported encoding %q", encoding)
 	}
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (c *Client) Close() { c.conn.Close() }
