@@ -51,13 +51,14 @@ func run(ctx context.Context, args []string) error {
 			Client: mgr.GetClient(),
 			Live:   mgr.GetAPIReader(),
 			// Connect to Pod IPs directly, ignoring any proxy in the environment.
-			Monitor:   &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}}},
-			System:    clustercontroller.Pooled(pool),
-			Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},
-			Metrics:   kitmetrics.New(metrics.Registry, "nats_operator"),
-			Clock:     clock.RealClock{},
-			Namespace: os.Getenv("POD_NAMESPACE"),
-			Exporter:  exporter,
+			Monitor:    &monitorapi.Client{HTTP: &http.Client{Transport: &http.Transport{IdleConnTimeout: time.Minute}}},
+			System:     clustercontroller.Pooled(pool),
+			Disconnect: pool.Forget,
+			Events:     events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()},
+			Metrics:    kitmetrics.New(metrics.Registry, "nats_operator"),
+			Clock:      clock.RealClock{},
+			Namespace:  os.Getenv("POD_NAMESPACE"),
+			Exporter:   exporter,
 
 			ResyncPeriod: options.ResyncPeriod,
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -79,15 +80,20 @@ func (p *Pool) entry(key string) *pooled {
 }
 
 // Close closes every connection.
-func (p *Pool) Close() {
+func (p *Pool) Close() { p.Forget("") }
+
+// Forget closes and removes the connections whose keys start with prefix.
+func (p *Pool) Forget(prefix string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, entry := range p.open {
-		entry.mu.Lock()
-		entry.close()
-		entry.mu.Unlock()
+	for key, entry := range p.open {
+		if strings.HasPrefix(key, prefix) {
+			entry.mu.Lock()
+			entry.close()
+			entry.mu.Unlock()
+			delete(p.open, key)
+		}
 	}
-	p.open = nil
 }
 
 func (e *pooled) close() {

@@ -407,3 +407,17 @@ func TestPoolLeavesFrozenServer(t *testing.T) {
 		return err == nil
 	})
 }
+
+func TestPoolForgetsDeletedCluster(t *testing.T) {
+	p := start(t, 1)
+	p.dial()
+	pool, user := p.pool(), p.operator.System.User("one")
+	deleted, other := pool.get("ns/a/uid", user), pool.get("ns/ab/uid", user)
+	pool.Forget("ns/a/")
+	if _, err := deleted.Varz(t.Context(), "demo-0"); !errors.Is(err, nats.ErrConnectionClosed) {
+		t.Errorf("query on the deleted cluster's connection: %v, want it closed", err)
+	}
+	if pool.get("ns/ab/uid", user) != other {
+		t.Error("another cluster's connection was replaced")
+	}
+}

@@ -58,6 +58,7 @@ type lab struct {
 	namespace string
 	kubelet   *kubelet.Kubelet
 	versions  *versions
+	log       eventLog
 	// stopControllers stops the controller that start launched.
 	stopControllers func()
 }
@@ -138,10 +139,11 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 
 // reconciler builds the production reconciler with the test's overrides.
 func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clustercontroller.Reconciler {
+	pool := l.systemPool()
 	reconciler := &clustercontroller.Reconciler{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Monitor: o.monitor, Clock: o.clock,
-		System:    clustercontroller.Pooled(l.systemPool()),
-		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner)},
+		System: clustercontroller.Pooled(pool), Disconnect: pool.Forget,
+		Events:    events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: l.log.logger()},
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,
 		Exporter:  render.ExporterDefaults{Repository: "natsio/prometheus-nats-exporter", Tag: "0.20.2"},

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
-// TestMemoryChange restarts three servers with a stream on them, one at a time.
+// TestMemoryChange restarts three servers with a stream on them, one at a time, and checks the controller's log.
 func TestMemoryChange(t *testing.T) {
 	t.Parallel()
 	l := start(t)
@@ -41,7 +41,10 @@ func TestMemoryChange(t *testing.T) {
 		t.Errorf("%+v", cluster.Status)
 	}
 	l.Eventually(func() []string { return l.steps("demo") }).Should(gomega.ConsistOf(
-		"Restart of demo-0", "Restart of demo-1", "Restart of demo-2"))
+		"Restarting server demo-0: the StatefulSet spec is restart-only",
+		"Restarting server demo-1: the StatefulSet spec is restart-only",
+		"Restarting server demo-2: the StatefulSet spec is restart-only"))
+	l.checkRolloutLog(order)
 	checkMessages(t, l.clientURL("demo-0"))
 }
 

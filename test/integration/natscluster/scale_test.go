@@ -138,5 +138,7 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 		t.Error("the removal was not journalled")
 	}
 	l.Eventually(func() []string { return l.steps("relay") }).Should(gomega.ConsistOf(
-		"Remove of relay-2", "Remove of relay-2", "Restart of relay-1", "Restart of relay-0"))
+		"Removing server relay-2", "Removing server relay-2",
+		"Restarting server relay-1: cluster.routes is restart-only without auth.systemCredentials",
+		"Restarting server relay-0: cluster.routes is restart-only without auth.systemCredentials"))
 }

@@ -149,7 +149,7 @@ type overMemory struct {
 
 func (o overMemory) Reload(ctx context.Context, id string) error { return o.system.Reload(ctx, id) }
 func (o overMemory) Denied() string                              { return o.system.Denied() }
-func (o overMemory) Doubt()                                      { o.system.MarkSuspect() }
+func (o overMemory) MarkSuspect()                                { o.system.MarkSuspect() }
 
 // withRefusedReloads reports every successful reload as refused.
 func withRefusedReloads(c Clients) Clients {

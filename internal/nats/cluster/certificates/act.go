@@ -9,7 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"math/big"
+	"io"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -34,7 +35,7 @@ const (
 // Ensure creates or renews the self-signed route certificate and returns the certificates to mount. It returns an
 // *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if another
 // client wrote the Secret concurrently.
-func Ensure(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, now time.Time) (Result, error) {
+func Ensure(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time) (Result, error) {
 	for range maxSteps {
 		in := readInput(ctx, applier.Client, applier.Reader, cluster)
 		if in.SelfSigned != nil {
@@ -49,7 +50,7 @@ func Ensure(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCl
 		if plan.Action == nil {
 			return plan.Result, nil
 		}
-		if err := act(ctx, applier, cluster, in, *plan.Action, now); err != nil {
+		if err := act(ctx, applier, recorder, cluster, in, *plan.Action, now); err != nil {
 			return plan.Result, err
 		}
 	}
@@ -58,8 +59,8 @@ func Ensure(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCl
 }
 
 // act writes one Secret. The write fails if the Secret changed after it was read.
-func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, in Input, action Action, now time.Time) error {
-	name, data, err := in.data(action, now)
+func act(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, in Input, action Action, now time.Time) error {
+	name, data, err := in.data(rand.Reader, action, now)
 	if err != nil {
 		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
 	}
@@ -75,23 +76,35 @@ func act(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsClust
 			at = apply.At(seen)
 		}
 	}
-	return applier.ApplyAt(ctx, cluster, secret, at)
+	if err := applier.ApplyAt(ctx, cluster, secret, at); err != nil {
+		return err
+	}
+	note := actionNotes[action.Kind] + " in Secret " + name
+	recorder.Action(cluster, secret, "RouteCertificateUpdated", string(action.Kind), note)
+	return nil
+}
+
+var actionNotes = map[ActionKind]string{
+	CreateCA: "Created the route CA",
+	RenewCA:  "Renewed the route CA",
+	Trust:    "Added the new route CA to ca.crt",
+	Issue:    "Issued the route certificate",
 }
 
 // data returns the name and new content of the Secret that the action writes.
-func (in Input) data(action Action, now time.Time) (name string, data map[string][]byte, err error) {
+func (in Input) data(random io.Reader, action Action, now time.Time) (name string, data map[string][]byte, err error) {
 	caSecret, _ := in.SelfSigned.CA.Secret.Get()
 	ca := authorityOf(caSecret)
 	switch action.Kind {
 	case CreateCA:
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		key, err := ecdsa.GenerateKey(elliptic.P256(), random)
 		if err != nil {
 			return "", nil, err
 		}
-		data, err = in.signCA(key, nil, now)
+		data, err = in.signCA(random, key, nil, now)
 		return in.SelfSigned.CA.Name, data, err
 	case RenewCA:
-		data, err = in.signCA(ca.key, in.subjectOf(ca), now)
+		data, err = in.signCA(random, ca.key, in.subjectOf(ca), now)
 		return in.SelfSigned.CA.Name, data, err
 	case Trust:
 		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
@@ -100,7 +113,7 @@ func (in Input) data(action Action, now time.Time) (name string, data map[string
 			corev1.TLSPrivateKeyKey: tlsSecret.Data[corev1.TLSPrivateKeyKey],
 		}
 	case Issue:
-		if data, err = in.signLeaf(ca, now); err != nil {
+		if data, err = in.signLeaf(random, ca, now); err != nil {
 			return "", nil, err
 		}
 	}
@@ -127,7 +140,7 @@ func (in Input) subjectOf(ca authority) []byte {
 }
 
 // signCA self-signs a CA certificate for key. subject is DER-encoded; nil selects the default subject.
-func (in Input) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
+func (in Input) signCA(random io.Reader, key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: in.Cluster + " route CA"},
 		RawSubject:            subject,
@@ -138,11 +151,11 @@ func (in Input) signCA(key *ecdsa.PrivateKey, subject []byte, now time.Time) (ma
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 	}
-	return sign(template, template, key, key)
+	return sign(random, template, template, key, key)
 }
 
-func (in Input) signLeaf(ca authority, now time.Time) (map[string][]byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+func (in Input) signLeaf(random io.Reader, ca authority, now time.Time) (map[string][]byte, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), random)
 	if err != nil {
 		return nil, err
 	}
@@ -154,17 +167,12 @@ func (in Input) signLeaf(ca authority, now time.Time) (map[string][]byte, error)
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	return sign(template, ca.certificate, key, ca.key)
+	return sign(random, template, ca.certificate, key, ca.key)
 }
 
-// sign assigns a random serial number and returns the certificate and key as Secret data.
-func sign(template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) (map[string][]byte, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, err
-	}
-	template.SerialNumber = serial.Add(serial, big.NewInt(1)) // zero is not allowed
-	certificate, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), by)
+// sign returns the certificate and key as Secret data. x509.CreateCertificate picks a random serial number.
+func sign(random io.Reader, template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) (map[string][]byte, error) {
+	certificate, err := x509.CreateCertificate(random, template, parent, key.Public(), by)
 	if err != nil {
 		return nil, err
 	}

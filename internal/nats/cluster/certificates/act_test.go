@@ -11,13 +11,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	k8sevents "k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
 )
+
+var discardEvents = events.Recorder{Events: &k8sevents.FakeRecorder{}}
 
 // fixture is a three-server NatsCluster and a fake API server that counts requests.
 type fixture struct {
@@ -80,7 +84,7 @@ func newFixture(t *testing.T) *fixture {
 func (b *fixture) ensure() (Result, error) {
 	b.Helper()
 	b.gets, b.writes = nil, 0
-	return Ensure(b.Context(), b.applier, b.cluster, startTime)
+	return Ensure(b.Context(), b.applier, discardEvents, b.cluster, startTime)
 }
 
 func (b *fixture) mustEnsure() Result {
@@ -235,7 +239,7 @@ func TestEnsureWithTwoLeaders(t *testing.T) {
 				if number > 1 {
 					return nil
 				}
-				_, err := Ensure(t.Context(), &other, b.cluster, startTime)
+				_, err := Ensure(t.Context(), &other, discardEvents, b.cluster, startTime)
 				return err
 			}
 			_, err := b.ensure()

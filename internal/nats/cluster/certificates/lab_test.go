@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -107,7 +108,7 @@ func (l *lab) step() Plan {
 	if plan.Action == nil {
 		return plan
 	}
-	name, data, err := in.data(*plan.Action, l.now)
+	name, data, err := in.data(rand.Reader, *plan.Action, l.now)
 	if err != nil {
 		l.Fatalf("%s: %v", plan.Action.Kind, err)
 	}

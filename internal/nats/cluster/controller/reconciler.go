@@ -65,6 +65,8 @@ type Reconciler struct {
 	Monitor settled.MonitorAPI
 	// System connects to clusters with spec.auth.systemCredentials.
 	System SystemAccounts
+	// Disconnect, if set, closes the System connections of a deleted cluster. Their keys start with keyPrefix.
+	Disconnect func(keyPrefix string)
 	// Events and Metrics report actions and conditions.
 	Events  events.Recorder
 	Metrics *metrics.Recorder
@@ -81,6 +83,9 @@ type Reconciler struct {
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster) (reconcile.Result, error) {
 	rc := newReconciliation(r, cluster)
+	rc.timeouts = timeoutsFor(ctx)
+	stepsCtx, cancel := withTimeout(ctx, rc.timeouts.steps)
+	defer cancel()
 	steps := []func(context.Context) outcome.Outcome{
 		rc.readDeleting,
 		rc.syncFinalizer, // before any server is created
@@ -93,7 +98,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 		rc.reload,
 		rc.advanceRollout,
 	}
-	out := outcome.InTurn(ctx, steps...)
+	out := outcome.InTurn(stepsCtx, steps...)
 	if discarded := rc.discardForceStep(ctx, out); discarded.Stops() {
 		return outcome.Result(discarded)
 	}

@@ -63,7 +63,7 @@ func (rc *reconciliation) rolloutInterval() time.Duration {
 	return busyInterval
 }
 
-// writeStatus writes the status if it changed and updates the metrics.
+// writeStatus writes the status if it changed, updates the metrics, and reports changes to the closed gates.
 func (rc *reconciliation) writeStatus(ctx context.Context) error {
 	next := status.Build(rc.report, rc.Clock.Now())
 	key := client.ObjectKeyFromObject(rc.cluster)
@@ -74,7 +74,10 @@ func (rc *reconciliation) writeStatus(ctx context.Context) error {
 			if journal := rc.report.Rollout.Journal; journal != nil {
 				pending = len(journal.Pending)
 			}
-			rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, pending, gates.Names(rc.report.Rollout.Gates)...)
+			closed := rc.report.Rollout.Gates
+			if rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, pending, gates.Names(closed)...) {
+				rc.Events.Gates(rc.cluster, "Rollout", closed)
+			}
 		}
 	}()
 	return kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)

@@ -38,6 +38,7 @@ type reconciliation struct {
 	// compared is set by reload and also used by advanceRollout.
 	compared reload.Input
 	report   status.Report
+	timeouts timeouts
 }
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
@@ -98,12 +99,22 @@ func (rc *reconciliation) syncFinalizer(ctx context.Context) outcome.Outcome {
 		if err := deletion.Act(ctx, rc.Client, rc.cluster, plan.Action); client.IgnoreNotFound(err) != nil {
 			return outcome.Failed(err)
 		}
+		rc.recordFinalizer(plan.Action, in.Forced)
 	}
 	rc.released = in.Deleting && plan.Reason == ""
-	if rc.released && plan.Action != "" && in.Forced {
-		rc.Events.Action(rc.cluster, nil, "DeletionForced", string(plan.Action), "Removed the finalizer without checking for streams, as requested by "+v1beta1.AnnotationForceDelete)
-	}
 	return rc.deletionOutcome(plan)
+}
+
+func (rc *reconciliation) recordFinalizer(action deletion.Action, forced bool) {
+	reason, note := "FinalizerRemoved", "Removed the finalizer: no server is serving streams"
+	switch {
+	case action == deletion.AddFinalizer:
+		reason, note = "FinalizerAdded", "Added the finalizer that blocks deletion while streams exist"
+	case forced:
+		reason = "DeletionForced"
+		note = "Removed the finalizer without checking for streams, as requested by " + v1beta1.AnnotationForceDelete
+	}
+	rc.Events.Action(rc.cluster, nil, reason, string(action), note)
 }
 
 // deletionOutcome stops the reconcile once the cluster is released or the garbage collector handles its dependents.
@@ -236,7 +247,7 @@ func (rc *reconciliation) edited(servers fact.Fact[observe.Servers]) map[string]
 }
 
 func (rc *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcome {
-	certs, err := certificates.Ensure(ctx, rc.applier(), rc.cluster, rc.Clock.Now())
+	certs, err := certificates.Ensure(ctx, rc.applier(), rc.Events, rc.cluster, rc.Clock.Now())
 	switch {
 	case len(apply.Foreign(err)) > 0: // ensureWorkloads reports all foreign objects together
 		rc.foreign = err
@@ -276,7 +287,7 @@ func (rc *reconciliation) ensureWorkloads(ctx context.Context) outcome.Outcome {
 		return outcome.Retry(busyInterval, plan.Unknown)
 	}
 	servers, _ := rc.report.Servers.Get() // known, or plan.Unknown would be set
-	err := errors.Join(rc.foreign, workload.Act(ctx, rc.applier(), rc.cluster, *rc.report.Rendered, servers, plan))
+	err := errors.Join(rc.foreign, workload.Act(ctx, rc.applier(), rc.Events, rc.cluster, *rc.report.Rendered, servers, plan))
 	if err != nil {
 		return rc.failed(err)
 	}

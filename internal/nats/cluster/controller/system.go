@@ -26,6 +26,8 @@ import (
 // ports otherwise. It never falls back: the ports may be closed, and a credentials problem would then be reported as
 // unresponsive servers.
 func (rc *reconciliation) observe(ctx context.Context, servers observe.Servers) settled.Verdict {
+	ctx, cancel := withTimeout(ctx, rc.timeouts.observation)
+	defer cancel()
 	api, targets, err := rc.api(ctx, servers)
 	if err != nil {
 		return settled.NotObserved(err.Error())
@@ -45,6 +47,8 @@ func (rc *reconciliation) observe(ctx context.Context, servers observe.Servers) 
 
 // streams lists the streams on all servers.
 func (rc *reconciliation) streams(ctx context.Context, servers observe.Servers) fact.Fact[[]string] {
+	ctx, cancel := withTimeout(ctx, rc.timeouts.observation)
+	defer cancel()
 	api, targets, err := rc.api(ctx, servers)
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
@@ -84,6 +88,9 @@ func (rc *reconciliation) hasSystemUser() bool {
 	return rc.cluster.Spec.Auth != nil && rc.cluster.Spec.Auth.SystemCredentials != nil
 }
 
+// connectionPrefix starts every connection key of a cluster. It omits the UID, which is unknown after deletion.
+func connectionPrefix(cluster client.ObjectKey) string { return cluster.String() + "/" }
+
 // connect connects to the system account with the credentials in the spec.
 func (rc *reconciliation) connect(ctx context.Context, servers observe.Servers) (System, error) {
 	dial := func(ctx context.Context, key, cluster string, to observe.Servers) (System, error) {
@@ -98,7 +105,7 @@ func (rc *reconciliation) connect(ctx context.Context, servers observe.Servers) 
 		}
 		return system, err
 	}
-	key := string(rc.cluster.UID)
+	key := connectionPrefix(client.ObjectKeyFromObject(rc.cluster)) + string(rc.cluster.UID)
 	if rc.cluster.Spec.Replicas == 1 {
 		return dial(ctx, key, "", servers.Running())
 	}

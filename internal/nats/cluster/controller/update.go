@@ -3,16 +3,16 @@ package controller
 import (
 	"context"
 	"fmt"
+	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
@@ -36,6 +36,8 @@ func (rc *reconciliation) advanceRollout(ctx context.Context) outcome.Outcome {
 		if err := actor.Fence(ctx, rc.cluster, plan.Fence); err != nil {
 			return outcome.Failed(err) // the journal stays as it is
 		}
+		rc.Events.Action(rc.cluster, nil, "RolloutStepCancelled", "Fence",
+			"Cancelled the pending step for server "+plan.Fence+" and invalidated its in-flight writes")
 	}
 	rc.report.Rollout = &plan
 	if plan.Next != nil {
@@ -57,8 +59,8 @@ func (rc *reconciliation) advanceRollout(ctx context.Context) outcome.Outcome {
 	case out.Stops():
 		rc.report.Failure.Untried()
 		if plan.Forced {
-			rc.Events.Report(rc.cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "OrderFailed", Note: fmt.Sprintf(
-				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.", plan.Step.Server, v1beta1.AnnotationForceStep)}})
+			rc.Events.Warning(rc.cluster, nil, "ForceStepFailed", "ForceStep", fmt.Sprintf(
+				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.", plan.Step.Server, v1beta1.AnnotationForceStep))
 		}
 		return out
 	}
@@ -108,16 +110,20 @@ func (rc *reconciliation) confirmPods(ctx context.Context, observed fact.Fact[ob
 }
 
 func (rc *reconciliation) recordStep(plan rollout.Plan) {
-	note := fmt.Sprintf("%s of %s", plan.Step.Kind, plan.Step.Server)
+	note := "Removing server " + plan.Step.Server
+	if plan.Step.Kind == rollout.Restart {
+		note = msgfmt.Because("Restarting server "+plan.Step.Server, rc.report.RestartReason)
+	}
 	if plan.Forced {
-		note += ", requested by " + v1beta1.AnnotationForceStep
+		note += " (forced by " + v1beta1.AnnotationForceStep + ")"
 	}
 	rc.Events.Action(rc.cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
 }
 
 // consumeForceStep removes the force-step annotation, whatever its value.
 func (rc *reconciliation) consumeForceStep(ctx context.Context) outcome.Outcome {
-	if _, requested := rc.cluster.Annotations[v1beta1.AnnotationForceStep]; !requested {
+	server, requested := rc.cluster.Annotations[v1beta1.AnnotationForceStep]
+	if !requested {
 		return outcome.Continue()
 	}
 	without, err := apply.Patch(ctx, rc.Client, rc.cluster, func(cluster *v1beta1.NatsCluster) { delete(cluster.Annotations, v1beta1.AnnotationForceStep) })
@@ -125,6 +131,10 @@ func (rc *reconciliation) consumeForceStep(ctx context.Context) outcome.Outcome 
 		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep, rc.cluster.Name, err))
 	}
 	rc.cluster.ResourceVersion = without.ResourceVersion
+	if rc.report.Rollout == nil || !rc.report.Rollout.Forced {
+		rc.Events.Warning(rc.cluster, nil, "ForceStepIgnored", "ForceStep", fmt.Sprintf(
+			"Ignored and removed %s: no restart of server %q is pending.", v1beta1.AnnotationForceStep, server))
+	}
 	return outcome.Continue()
 }
 
@@ -161,11 +171,11 @@ func (rc *reconciliation) reload(ctx context.Context) outcome.Outcome {
 	rc.compared = rc.compareServers(rc.report.Servers, rc.report.Settled)
 	plan := reload.Decide(rc.compared, rc.Clock.Now())
 	rc.report.Reload = plan
-	var reloader reload.Reloader
+	actor := reload.Actor{Applier: rc.applier(), Events: rc.Events}
 	if rc.system != nil {
-		reloader = rc.system
+		actor.Reloader = timedReloader{rc.system, rc.timeouts.reloads / time.Duration(max(1, len(plan.Changes)))}
 	}
-	if err := reload.Act(ctx, rc.applier(), reloader, rc.cluster, rc.compared, plan, rc.Clock.Now()); err != nil {
+	if err := actor.Act(ctx, rc.cluster, rc.compared, plan, rc.Clock.Now()); err != nil {
 		return rc.failed(err)
 	}
 	return outcome.Continue()

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -22,50 +24,88 @@ type Reloader interface {
 	Reload(ctx context.Context, id string) error
 }
 
-// Act applies every change in the plan except restarts. It continues after an error on one server. reloader is nil
-// without system credentials, and no reload is requested then.
-func Act(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, in Input, plan Plan, now time.Time) error {
+// Actor updates ConfigMaps and requests reloads.
+type Actor struct {
+	// Applier writes the ConfigMaps.
+	Applier *apply.Applier
+	// Reloader is nil without system credentials, and no reload is requested then.
+	Reloader Reloader
+	// Events reports each ConfigMap write.
+	Events events.Recorder
+}
+
+// Act applies every change in the plan except restarts. It continues after an error on one server.
+func (a Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, plan Plan, now time.Time) error {
 	var errs []error
 	for _, change := range plan.Changes {
-		server := in.Servers.Get(change.Server)
-		wanted, _ := in.Rendered.Server(change.Server) // changes exist only for planned servers
-		switch change.Need {
-		case Rewrite:
-			errs = append(errs, put(ctx, applier, cluster, WithApplyState(wanted.ConfigMap, server.ConfigMap), server))
-		case Reload:
-			errs = append(errs, put(ctx, applier, cluster, toReload(wanted.ConfigMap, now), server))
-		case Confirm:
-			errs = append(errs, requestReload(ctx, applier, reloader, cluster, in, wanted, server))
-		case Restart:
-			if change.Renew && reloader != nil {
-				_ = reloader.Reload(ctx, in.Processes[change.Server].ID) // best effort: the pending restart also loads it
-			}
-		case Nothing:
-		}
+		errs = append(errs, a.applyChange(ctx, cluster, in, change, now))
 	}
 	return errors.Join(errs...)
 }
 
-func put(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server) error {
+func (a Actor) applyChange(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, change Change, now time.Time) error {
+	server := in.Servers.Get(change.Server)
+	wanted, _ := in.Rendered.Server(change.Server) // changes exist only for planned servers
+	config := wanted.ConfigMap
+	switch change.Need {
+	case Rewrite:
+		if err := a.put(ctx, cluster, WithApplyState(config, server.ConfigMap), server); err != nil {
+			return err
+		}
+		a.Events.Action(cluster, config, "ObjectApplied", "Apply", "Applied ConfigMap "+config.Name)
+	case Reload:
+		if err := a.put(ctx, cluster, toReload(config, now), server); err != nil {
+			return err
+		}
+		note := fmt.Sprintf("Reloading server %s to revision %s", server.Name, in.Rendered.Revision)
+		a.Events.Action(cluster, config, "ReloadStarted", "Reload", note)
+	case Confirm:
+		return a.confirm(ctx, cluster, in, wanted, server)
+	case Restart:
+		if change.Renew {
+			_ = a.requestReload(ctx, in, server.Name) // best effort: the pending restart also loads the certificate
+		}
+	case Nothing:
+	}
+	return nil
+}
+
+func (a Actor) put(ctx context.Context, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server) error {
 	at := apply.Precondition{}
 	if server.ConfigMap != nil {
 		at = apply.At(server.ConfigMap)
 	}
-	return applier.ApplyAt(ctx, cluster, desired, at)
+	return a.Applier.ApplyAt(ctx, cluster, desired, at)
 }
 
-// requestReload reloads the server. An unanswered request is retried on the next reconcile until the window ends. A
+// requestReload reloads the server if it is reachable. It logs at debug level, because the request is repeated on every
+// reconcile until the kubelet has updated the files.
+func (a Actor) requestReload(ctx context.Context, in Input, server string) error {
+	process, answers := in.Processes[server]
+	if a.Reloader == nil || !answers {
+		return nil
+	}
+	err := a.Reloader.Reload(ctx, process.ID)
+	log.FromContext(ctx).V(1).Info("Sent reload request", "server", server, "error", err)
+	return err
+}
+
+// confirm requests a pending reload. An unanswered request is retried on the next reconcile until the window ends. A
 // rejection is recorded on the ConfigMap, which schedules a restart.
-func requestReload(ctx context.Context, applier *apply.Applier, reloader Reloader, cluster *v1beta1.NatsCluster, in Input, wanted render.Server, server observe.Server) error {
-	process, answers := in.Processes[server.Name]
-	if reloader == nil || !answers {
+func (a Actor) confirm(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, wanted render.Server, server observe.Server) error {
+	process := in.Processes[server.Name]
+	upToDate := process.ConfigRevision == in.Rendered.Revision && in.certificatesCurrent(process)
+	rejection := a.requestReload(ctx, in, server.Name)
+	if !errors.Is(rejection, sysapi.ErrRefused) || upToDate {
 		return nil
 	}
-	err := reloader.Reload(ctx, process.ID)
-	if err == nil || !errors.Is(err, sysapi.ErrRefused) || process.ConfigRevision == in.Rendered.Revision && in.certificatesCurrent(process) {
-		return nil
+	config := toRestart(wanted.ConfigMap, fmt.Sprintf("reload failed: %v", rejection))
+	if err := a.put(ctx, cluster, config, server); err != nil {
+		return err
 	}
-	return put(ctx, applier, cluster, toRestart(wanted.ConfigMap, fmt.Sprintf("reload failed: %v", err)), server)
+	note := fmt.Sprintf("Server %s rejected the reload and will be restarted instead: %v", server.Name, rejection)
+	a.Events.Warning(cluster, config, "ReloadRejected", "Reload", note)
+	return nil
 }
 
 // WithApplyState returns a copy of rendered with the reload and restart annotations of present, provided that both have

@@ -61,7 +61,11 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 	case r.Workload.Unknown != "":
 		return is(metav1.ConditionUnknown, v1beta1.ReasonObservationFailed, r.Workload.Unknown)
 	case len(r.Waiting) > 0:
-		return is(metav1.ConditionTrue, r.Waiting[0].Reason, r.Waiting[0].Message)
+		var messages []string
+		for _, wait := range r.Waiting {
+			messages = append(messages, wait.Message)
+		}
+		return is(metav1.ConditionTrue, r.Waiting[0].Reason, msgfmt.Reasons(messages))
 	case len(r.Workload.Terminating) > 0:
 		return is(metav1.ConditionTrue, v1beta1.ReasonClaimTerminating, fmt.Sprintf(
 			"Waiting for the PVC of %s to be deleted. To see what still uses it, run: kubectl describe pvc data-%s-0 -n %s",

@@ -225,8 +225,8 @@ func TestConditions(t *testing.T) {
 			r.Blocker, r.Waiting = &workload.Blocker{Reason: "UnsupportedSpec", Message: "m"}, []certificates.Wait{{Reason: "x"}}
 		}), "Progressing", brief{"False", "UnsupportedSpec", "m"}},
 		"a certificate is missing": {healthy(func(r *Report) {
-			r.Waiting, r.Workload.Terminating = []certificates.Wait{{Reason: "ClientCertificateNotReady", Message: "m"}, {Reason: "x"}}, []string{"demo-0"}
-		}), "Progressing", brief{"True", "ClientCertificateNotReady", "m"}},
+			r.Waiting, r.Workload.Terminating = []certificates.Wait{{Reason: "ClientCertificateNotReady", Message: "m"}, {Reason: "x", Message: "n"}}, []string{"demo-0"}
+		}), "Progressing", brief{"True", "ClientCertificateNotReady", "m; n"}},
 		"the objects are unknown, so nothing was decided": {healthy(func(r *Report) { r.Workload.Unknown, r.Rollout = "no list", nil }), "Progressing",
 			brief{"Unknown", "ObservationFailed", "no list"}},
 		"an old PVC": {healthy(func(r *Report) { r.Workload.Terminating, r.Settled.Servers = []string{"demo-0", "demo-1"}, nil }), "Progressing",

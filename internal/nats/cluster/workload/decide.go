@@ -29,7 +29,7 @@ type Plan struct {
 	Blocker *Blocker
 	// Unknown explains why the servers could not be read. Nothing is created if it is set.
 	Unknown string
-	// Create are the servers to create, or whose creation is to be completed, lowest ordinal first.
+	// Create lists the missing and partially created servers, sorted by ordinal.
 	Create []string
 	// Terminating lists the servers whose creation waits for their old PVC to be deleted.
 	Terminating []string
