@@ -119,10 +119,10 @@ func StaticName(cluster string, data map[string][]byte) string {
 }
 
 // Decide returns the next Secret to create, a reason to wait, or the credentials to use.
-func Decide(w World) Plan {
-	plan := Plan{RPC: RPCName(w.Cluster, w.RPC != nil)}
-	for _, step := range []func(World, *Plan) bool{rpc, static} {
-		if !step(w, &plan) {
+func Decide(in World) Plan {
+	plan := Plan{RPC: RPCName(in.Cluster, in.RPC != nil)}
+	for _, step := range []func(World, *Plan) bool{planRPC, planTokens} {
+		if !step(in, &plan) {
 			break
 		}
 	}
@@ -132,18 +132,18 @@ func Decide(w World) Plan {
 var rpcForm = regexp.MustCompile(`^[0-9a-fA-F]{64}$`)
 
 // planRPC plans the RPC secret and reports whether it is ready.
-func rpc(w World, plan *Plan) bool {
-	kept, ok := own(w, plan, w.OwnRPC, plan.RPC)
+func planRPC(in World, plan *Plan) bool {
+	stored, ok := owned(in, plan, in.OwnRPC, plan.RPC)
 	if !ok {
 		return false
 	}
-	named, problem := w.RPC.value(rpcForm, "64 hexadecimal digits")
+	named, problem := in.RPC.value(rpcForm, "64 hexadecimal digits")
 	switch {
-	case kept != nil:
-		return rpcKept(plan, string(kept.Data[render.KeyRPCSecret]), named, w.RPC)
-	case w.NodesMayRun:
+	case stored != nil:
+		return checkStoredRPC(plan, string(stored.Data[render.KeyRPCSecret]), named, in.RPC)
+	case in.NodesMayRun:
 		plan.Wait = fmt.Sprintf("Secret %s is missing, and nodes may still use its RPC secret: restore the Secret", plan.RPC)
-	case w.RPC == nil:
+	case in.RPC == nil:
 		plan.Action = &Action{Kind: GenerateRPC, Name: plan.RPC}
 	case problem != "":
 		plan.Wait = problem
@@ -154,12 +154,12 @@ func rpc(w World, plan *Plan) bool {
 }
 
 // checkStoredRPC validates the stored RPC secret, and warns if the referenced one has changed.
-func rpcKept(plan *Plan, kept, named string, ref *Reference) bool {
-	if !rpcForm.MatchString(kept) {
+func checkStoredRPC(plan *Plan, stored, named string, ref *Reference) bool {
+	if !rpcForm.MatchString(stored) {
 		plan.Wait = fmt.Sprintf("key %s of Secret %s is not 64 hexadecimal digits: restore the original value", render.KeyRPCSecret, plan.RPC)
 		return false
 	}
-	if ref != nil && named != "" && named != kept {
+	if ref != nil && named != "" && named != stored {
 		plan.Warning = fmt.Sprintf("key %s of Secret %s changed, but the RPC secret cannot be rotated and nodes keep using the old one: restore the original value", ref.Key, ref.Name)
 	}
 	return true
@@ -171,18 +171,18 @@ var bearer = regexp.MustCompile(`^[A-Za-z0-9_~-]{1,512}$`)
 const bearerForm = "up to 512 letters, digits, -, _ or ~"
 
 // planTokens plans the token Secret and reports whether it is ready.
-func static(w World, plan *Plan) bool {
-	data, ok := tokens(w, plan)
+func planTokens(in World, plan *Plan) bool {
+	data, ok := tokens(in, plan)
 	if !ok {
 		return false
 	}
-	plan.Static, plan.Token = StaticName(w.Cluster, data), string(data[render.KeyAdminToken])
+	plan.Static, plan.Token = StaticName(in.Cluster, data), string(data[render.KeyAdminToken])
 	_, plan.Metrics = data[render.KeyMetricsToken]
-	kept, ok := own(w, plan, w.Static(plan.Static), plan.Static)
+	stored, ok := owned(in, plan, in.Static(plan.Static), plan.Static)
 	if !ok {
 		return false
 	}
-	if kept == nil {
+	if stored == nil {
 		plan.Action = &Action{Kind: Publish, Name: plan.Static, Data: data}
 		return false
 	}
@@ -190,24 +190,24 @@ func static(w World, plan *Plan) bool {
 }
 
 // tokens returns the current tokens, or false if they are not available yet.
-func tokens(w World, plan *Plan) (map[string][]byte, bool) {
+func tokens(in World, plan *Plan) (map[string][]byte, bool) {
 	data := map[string][]byte{}
-	admin := w.Admin
+	admin := in.Admin
 	if admin == nil {
-		kept, ok := own(w, plan, w.OwnAdmin, AdminName(w.Cluster))
+		stored, ok := owned(in, plan, in.OwnAdmin, AdminName(in.Cluster))
 		if !ok {
 			return nil, false
 		}
-		if kept == nil {
-			plan.Action = &Action{Kind: GenerateAdmin, Name: AdminName(w.Cluster)}
+		if stored == nil {
+			plan.Action = &Action{Kind: GenerateAdmin, Name: AdminName(in.Cluster)}
 			return nil, false
 		}
-		admin = &Reference{Name: kept.Name, Key: render.KeyAdminToken, Secret: fact.Known(kept)}
+		admin = &Reference{Name: stored.Name, Key: render.KeyAdminToken, Secret: fact.Known(stored)}
 	}
 	for _, of := range []struct {
 		key string
 		ref *Reference
-	}{{render.KeyAdminToken, admin}, {render.KeyMetricsToken, w.Metrics}} {
+	}{{render.KeyAdminToken, admin}, {render.KeyMetricsToken, in.Metrics}} {
 		value, problem := of.ref.value(bearer, bearerForm)
 		if problem != "" {
 			plan.Wait = problem
@@ -222,7 +222,7 @@ func tokens(w World, plan *Plan) (map[string][]byte, bool) {
 
 // owned returns the Secret, or nil if it does not exist. It returns false if the Secret is unreadable or not controlled
 // by the GarageCluster.
-func own(w World, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
+func owned(in World, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
 	secret, known := of.Get()
 	switch {
 	case !known:
@@ -231,7 +231,7 @@ func own(w World, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev
 	case secret == nil:
 		return nil, true
 	}
-	if owner := metav1.GetControllerOf(secret); owner == nil || owner.UID != w.UID {
+	if owner := metav1.GetControllerOf(secret); owner == nil || owner.UID != in.UID {
 		plan.Foreign = append(plan.Foreign, name)
 		return nil, false
 	}
@@ -297,18 +297,18 @@ func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageClu
 		}
 		return &Reference{Name: ref.Name, Key: key, Secret: read(ref.Name)}
 	}
-	w := World{Cluster: cluster.Name, UID: cluster.UID, NodesMayRun: nodesMayRun, Static: read}
+	in := World{Cluster: cluster.Name, UID: cluster.UID, NodesMayRun: nodesMayRun, Static: read}
 	if network := cluster.Spec.Network; network != nil {
-		w.RPC = named(network.RPCSecretRef, render.KeyRPCSecret)
+		in.RPC = named(network.RPCSecretRef, render.KeyRPCSecret)
 	}
 	if admin := cluster.Spec.Admin; admin != nil {
-		w.Admin, w.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken), named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
+		in.Admin, in.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken), named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
 	}
-	w.OwnRPC = read(RPCName(cluster.Name, w.RPC != nil))
-	if w.Admin == nil {
-		w.OwnAdmin = read(AdminName(cluster.Name))
+	in.OwnRPC = read(RPCName(cluster.Name, in.RPC != nil))
+	if in.Admin == nil {
+		in.OwnAdmin = read(AdminName(cluster.Name))
 	}
-	return w
+	return in
 }
 
 // create creates the Secret. It is immutable, so that a restarted container reads the same values.

@@ -55,7 +55,7 @@ func Why(members []Member, without string) string {
 		if member.External || member.Name == without {
 			continue
 		}
-		says, known := member.Says.Get()
+		report, known := member.Says.Get()
 		if !Counts(members, *member) {
 			continue
 		}
@@ -66,7 +66,7 @@ func Why(members []Member, without string) string {
 		if first == nil {
 			first = member
 		}
-		why = append(why, lacks(members, *member, says, *first, without)...)
+		why = append(why, problems(members, *member, report, *first, without)...)
 	}
 	if first == nil && len(why) == 0 {
 		why = append(why, "cluster health is unknown: no node reported its status")
@@ -82,33 +82,33 @@ func Counts(members []Member, one Member) bool {
 	}
 	var shown []adminapi.Layout
 	for _, member := range members {
-		if says, known := member.Says.Get(); known {
-			shown = append(shown, says.Layout)
+		if report, known := member.Says.Get(); known {
+			shown = append(shown, report.Layout)
 		}
 	}
 	return layout.MayHave(shown, one.ID)
 }
 
 // problems lists the health problems in one member's report, comparing its layout with that of first.
-func lacks(members []Member, member Member, says Says, first Member, without string) []string {
+func problems(members []Member, member Member, report Says, first Member, without string) []string {
 	var why []string
 	other, _ := first.Says.Get()
 	switch {
-	case says.Layout.Version == 0:
+	case report.Layout.Version == 0:
 		why = append(why, member.Name+" has no layout")
-	case says.Layout.Version != other.Layout.Version:
-		why = append(why, fmt.Sprintf("%s reports layout version %d, but %s reports version %d", member.Name, says.Layout.Version, first.Name, other.Layout.Version))
-	case !layout.SameRoles(says.Layout, other.Layout):
-		why = append(why, fmt.Sprintf("%s reports different roles in layout version %d than %s", member.Name, says.Layout.Version, first.Name))
-	case !layout.Settled(says.History):
-		why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", member.Name, says.Layout.Version))
+	case report.Layout.Version != other.Layout.Version:
+		why = append(why, fmt.Sprintf("%s reports layout version %d, but %s reports version %d", member.Name, report.Layout.Version, first.Name, other.Layout.Version))
+	case !layout.SameRoles(report.Layout, other.Layout):
+		why = append(why, fmt.Sprintf("%s reports different roles in layout version %d than %s", member.Name, report.Layout.Version, first.Name))
+	case !layout.Settled(report.History):
+		why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", member.Name, report.Layout.Version))
 	}
-	if missing := unseen(members, says, without); len(missing) > 0 {
+	if missing := unseen(members, report, without); len(missing) > 0 {
 		why = append(why, fmt.Sprintf("%s does not see %s", member.Name, msgfmt.Names(missing)))
 	}
-	if without == "" && !healthy(says.Health) {
-		why = append(why, fmt.Sprintf("%s reports %s: %d of %d storage nodes up, %d of %d partitions fully available", member.Name, says.Health.Status,
-			says.Health.StorageNodesUp, says.Health.StorageNodes, says.Health.PartitionsAllOK, says.Health.Partitions))
+	if without == "" && !healthy(report.Health) {
+		why = append(why, fmt.Sprintf("%s reports %s: %d of %d storage nodes up, %d of %d partitions fully available", member.Name, report.Health.Status,
+			report.Health.StorageNodesUp, report.Health.StorageNodes, report.Health.PartitionsAllOK, report.Health.Partitions))
 	}
 	return why
 }
@@ -119,9 +119,9 @@ func healthy(h adminapi.ClusterHealth) bool {
 }
 
 // unseen returns the display names of the layout's nodes that the report does not list as up.
-func unseen(members []Member, says Says, without string) []string {
+func unseen(members []Member, report Says, without string) []string {
 	wanted := map[adminapi.NodeID]string{}
-	for _, role := range says.Layout.Roles {
+	for _, role := range report.Layout.Roles {
 		wanted[role.ID] = fmt.Sprintf("node %.16s", role.ID)
 	}
 	for _, member := range members {
@@ -132,7 +132,7 @@ func unseen(members []Member, says Says, without string) []string {
 			delete(wanted, member.ID)
 		}
 	}
-	for _, seen := range says.Status.Nodes {
+	for _, seen := range report.Status.Nodes {
 		if seen.Up {
 			delete(wanted, seen.ID)
 		}
@@ -149,25 +149,25 @@ type Memory struct {
 
 // run is an unbroken series of healthy observations of the same processes.
 type run struct {
-	lives string
-	since time.Time
+	processes string
+	since     time.Time
 }
 
 // Observe records an observation and returns the time since which the cluster has been healthy, or zero if it is
 // unhealthy. processes is a fingerprint of the running Garage processes; a change resets the time.
-func (m *Memory) Look(cluster types.UID, lives string, isWhole bool, now time.Time) time.Time {
+func (m *Memory) Look(cluster types.UID, processes string, isHealthy bool, now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !isWhole {
+	if !isHealthy {
 		delete(m.found, cluster)
 		return time.Time{}
 	}
-	if was, found := m.found[cluster]; found && was.lives == lives {
+	if was, found := m.found[cluster]; found && was.processes == processes {
 		return was.since
 	}
 	if m.found == nil {
 		m.found = map[types.UID]run{}
 	}
-	m.found[cluster] = run{lives: lives, since: now}
+	m.found[cluster] = run{processes: processes, since: now}
 	return now
 }

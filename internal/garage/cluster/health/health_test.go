@@ -15,22 +15,22 @@ import (
 func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
 
 // healthyCluster returns n connected members at layout version 2, applying change to each report.
-func store(n int, change func(i int, says *Says)) []Member {
+func healthyCluster(n int, change func(i int, report *Says)) []Member {
 	var members []Member
 	for i := range n {
-		says := Says{
+		report := Says{
 			Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
 			Layout:  adminapi.Layout{Version: 2},
 			History: adminapi.LayoutHistory{CurrentVersion: 2},
 		}
 		for j := range n {
-			says.Layout.Roles = append(says.Layout.Roles, adminapi.NodeRole{ID: id(j)})
-			says.Status.Nodes = append(says.Status.Nodes, adminapi.NodeStatus{ID: id(j), Up: true})
+			report.Layout.Roles = append(report.Layout.Roles, adminapi.NodeRole{ID: id(j)})
+			report.Status.Nodes = append(report.Status.Nodes, adminapi.NodeStatus{ID: id(j), Up: true})
 		}
 		if change != nil {
-			change(i, &says)
+			change(i, &report)
 		}
-		members = append(members, Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Says: fact.Known(says)})
+		members = append(members, Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Says: fact.Known(report)})
 	}
 	return members
 }
@@ -42,34 +42,34 @@ func silence(members []Member, i int) []Member {
 
 func TestWhy(t *testing.T) {
 	second := func(change func(*Says)) []Member {
-		return store(3, func(i int, says *Says) {
+		return healthyCluster(3, func(i int, report *Says) {
 			if i == 1 {
-				change(says)
+				change(report)
 			}
 		})
 	}
-	away := func(says *Says) { says.Status.Nodes[2].Up = false }
+	away := func(report *Says) { report.Status.Nodes[2].Up = false }
 	for name, c := range map[string]struct {
 		members []Member
 		without string
 		want    string
 	}{
-		"healthy":               {members: store(3, nil)},
+		"healthy":               {members: healthyCluster(3, nil)},
 		"no members":            {want: "cluster health is unknown: no node reported its status"},
 		"only external members": {members: []Member{{Name: "x", External: true}}, want: "cluster health is unknown: no node reported its status"},
-		"member unreachable":    {members: silence(store(3, nil), 0), want: "g-0 did not report its status: no answer"},
+		"member unreachable":    {members: silence(healthyCluster(3, nil), 0), want: "g-0 did not report its status: no answer"},
 		"unreachable members with and without a role": {
-			members: silence(silence(store(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }), 0), 1), want: "g-1 did not report its status: no answer",
+			members: silence(silence(healthyCluster(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }), 0), 1), want: "g-1 did not report its status: no answer",
 		},
-		"ignored member and unreachable member": {members: silence(store(3, nil), 1), without: "g-0", want: "g-1 did not report its status: no answer"},
+		"ignored member and unreachable member": {members: silence(healthyCluster(3, nil), 1), without: "g-0", want: "g-1 did not report its status: no answer"},
 		"unreachable member without a role": {
-			members: silence(store(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[:3] }), 3),
+			members: silence(healthyCluster(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[:3] }), 3),
 		},
 		"unreachable member without an ID": {
-			members: append(store(3, nil), Member{Name: "g-3", Says: fact.Unknown[Says]("no answer")}), want: "g-3 did not report its status: no answer",
+			members: append(healthyCluster(3, nil), Member{Name: "g-3", Says: fact.Unknown[Says]("no answer")}), want: "g-3 did not report its status: no answer",
 		},
 		"unreachable member before the first layout": {
-			members: silence(store(2, func(_ int, s *Says) { s.Layout = adminapi.Layout{} }), 0), want: "g-0 did not report its status: no answer; g-1 has no layout",
+			members: silence(healthyCluster(2, func(_ int, s *Says) { s.Layout = adminapi.Layout{} }), 0), want: "g-0 did not report its status: no answer; g-1 has no layout",
 		},
 		"member without layout": {members: second(func(s *Says) { s.Layout = adminapi.Layout{} }), want: "g-1 has no layout"},
 		"layout versions differ": {
@@ -108,7 +108,7 @@ func TestWhy(t *testing.T) {
 			want:    "g-1 reports different roles in layout version 2 than g-0; g-1 does not see node 0909090909090909",
 		},
 		"ignored member down": {
-			members: silence(store(3, func(_ int, s *Says) { away(s); s.Health.Status = adminapi.Degraded }), 2), without: "g-2",
+			members: silence(healthyCluster(3, func(_ int, s *Says) { away(s); s.Health.Status = adminapi.Degraded }), 2), without: "g-2",
 		},
 		"ignored member and peer down": {
 			members: silence(second(func(s *Says) { s.Status.Nodes[0].Up = false }), 2), without: "g-2", want: "g-1 does not see g-0",
@@ -125,7 +125,7 @@ func TestWhy(t *testing.T) {
 			}(),
 			want: "g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available",
 		},
-		"only member is ignored": {members: silence(store(1, nil), 0), without: "g-0", want: "cluster health is unknown: no node reported its status"},
+		"only member is ignored": {members: silence(healthyCluster(1, nil), 0), without: "g-0", want: "cluster health is unknown: no node reported its status"},
 	} {
 		if got := Why(c.members, c.without); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
@@ -136,7 +136,7 @@ func TestWhy(t *testing.T) {
 func TestMemory(t *testing.T) {
 	var m Memory
 	at := func(seconds int) time.Time { return time.Unix(int64(seconds), 0) }
-	for _, look := range []struct {
+	for _, step := range []struct {
 		cluster, lives string
 		whole          bool
 		now            int
@@ -151,8 +151,8 @@ func TestMemory(t *testing.T) {
 		{"a", "2", true, 8, at(8)},
 		{"b", "1", true, 9, at(2)},
 	} {
-		if got := m.Look(types.UID(look.cluster), look.lives, look.whole, at(look.now)); !got.Equal(look.want) {
-			t.Errorf("%+v: since %v", look, got)
+		if got := m.Look(types.UID(step.cluster), step.lives, step.whole, at(step.now)); !got.Equal(step.want) {
+			t.Errorf("%+v: since %v", step, got)
 		}
 	}
 }

@@ -17,14 +17,14 @@ import (
 
 // Run executes the request on all members concurrently and returns their joined errors. The caller must first record
 // the start of the operation in status.
-func Tell(ctx context.Context, of func(node string) (API, error), order Order, members []string) error {
+func Tell(ctx context.Context, clientFor func(node string) (API, error), request Order, members []string) error {
 	errs := make([]error, len(members))
 	var wait sync.WaitGroup
 	for i, member := range members {
 		wait.Go(func() {
-			api, err := of(member)
+			api, err := clientFor(member)
 			if err == nil {
-				err = tell(ctx, api, order)
+				err = runOnNode(ctx, api, request)
 			}
 			if err != nil {
 				errs[i] = fmt.Errorf("%s: %w", member, err)
@@ -35,32 +35,32 @@ func Tell(ctx context.Context, of func(node string) (API, error), order Order, m
 	return errors.Join(errs...)
 }
 
-func tell(ctx context.Context, api API, order Order) error {
+func runOnNode(ctx context.Context, api API, request Order) error {
 	switch {
-	case order.Snapshot:
+	case request.Snapshot:
 		return writeSnapshot(ctx, api)
-	case order.Repair != "":
-		return launch(ctx, api, order.Repair)
+	case request.Repair != "":
+		return launch(ctx, api, request.Repair)
 	}
-	connections, err := api.ConnectClusterNodes(ctx, order.Peers...)
+	connections, err := api.ConnectClusterNodes(ctx, request.Peers...)
 	errs := []error{err}
 	for i, connection := range connections {
 		if !connection.Connected {
-			errs = append(errs, fmt.Errorf("%.80s: %s", order.Peers[i], connection.Problem))
+			errs = append(errs, fmt.Errorf("%.80s: %s", request.Peers[i], connection.Problem))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // snapshotTimeout bounds how long a reconcile waits for a snapshot. Garage finishes it even if the client disconnects.
-const copying = 30 * time.Second
+const snapshotTimeout = 30 * time.Second
 
 func writeSnapshot(ctx context.Context, api API) error {
-	within, stop := context.WithTimeout(ctx, copying)
+	within, stop := context.WithTimeout(ctx, snapshotTimeout)
 	defer stop()
 	_, err := api.CreateMetadataSnapshot(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("the snapshot is still running after %s and continues in the background; check the snapshots directory on the metadata volume before requesting another, because Garage keeps only two", copying)
+		return fmt.Errorf("the snapshot is still running after %s and continues in the background; check the snapshots directory on the metadata volume before requesting another, because Garage keeps only two", snapshotTimeout)
 	}
 	return err
 }
@@ -83,14 +83,14 @@ func launch(ctx context.Context, api API, repair adminapi.Repair) error {
 }
 
 // RemoveAnnotations removes the request's annotations. It returns a conflict error if cluster is out of date.
-func TakeAway(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, order Order) error {
+func TakeAway(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, request Order) error {
 	err := apply.Edit(ctx, c, cluster, func(cluster *v1beta2.GarageCluster) {
-		for _, annotation := range order.Annotations {
+		for _, annotation := range request.Annotations {
 			delete(cluster.Annotations, annotation)
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("removing annotation %s: %w", strings.Join(order.Annotations, " and "), err)
+		return fmt.Errorf("removing annotation %s: %w", strings.Join(request.Annotations, " and "), err)
 	}
 	return nil
 }

@@ -21,35 +21,35 @@ import (
 )
 
 // fakeCluster is an in-memory Garage cluster.
-type store struct {
+type fakeCluster struct {
 	*testing.T
 	*garagefake.Cluster
 	clock *clocktesting.FakeClock
 }
 
-func start(t *testing.T) store {
+func start(t *testing.T) fakeCluster {
 	t.Helper()
 	clock := clocktesting.NewFakeClock(now)
 	cluster, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: 2, ReplicationFactor: 1, Clock: clock, DisableScrub: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return store{t, cluster, clock}
+	return fakeCluster{t, cluster, clock}
 }
 
-func (s store) of(node string) (API, error) {
+func (s fakeCluster) of(node string) (API, error) {
 	if node == "c" {
 		return nil, errors.New("no address")
 	}
 	return s.api(node)
 }
 
-func (s store) api(node string) (*adminapi.Client, error) {
+func (s fakeCluster) api(node string) (*adminapi.Client, error) {
 	return adminapi.New(s.Admin(strings.Index("ab", node)), garagefake.Token, s.Cluster)
 }
 
 // workers counts the node's workers with the given name.
-func (s store) workers(node, name string) int {
+func (s fakeCluster) workers(node, name string) int {
 	s.Helper()
 	api, err := s.api(node)
 	if err != nil {
@@ -69,14 +69,14 @@ func (s store) workers(node, name string) int {
 }
 
 // run executes a request and checks the error's prefix and suffix. If both are empty, it expects success.
-func (s store) tell(order Order, members, begins, ends string) {
+func (s fakeCluster) run(request Order, members, begins, ends string) {
 	s.Helper()
 	why := ""
-	if err := Tell(s.Context(), s.of, order, strings.Split(members, "")); err != nil {
+	if err := Tell(s.Context(), s.of, request, strings.Split(members, "")); err != nil {
 		why = err.Error()
 	}
 	if begins+ends == "" && why != "" || !strings.HasPrefix(why, begins) || !strings.HasSuffix(why, ends) {
-		s.Errorf("%+v of %s: %q", order, members, why)
+		s.Errorf("%+v of %s: %q", request, members, why)
 	}
 }
 
@@ -84,53 +84,53 @@ func TestRepairs(t *testing.T) {
 	s := start(t)
 	blocks, _ := adminapi.RepairBlocks.Worker()
 	repair := Order{Repair: adminapi.RepairBlocks}
-	s.tell(repair, "ab", "", "")
+	s.run(repair, "ab", "", "")
 	s.clock.Step(100 * time.Millisecond)
 	if a, b := s.workers("a", blocks), s.workers("b", blocks); a != 1 || b != 1 {
 		t.Errorf("%d and %d repairs", a, b)
 	}
-	s.tell(repair, "a", "", "")
+	s.run(repair, "a", "", "")
 	if n := s.workers("a", blocks); n != 1 {
 		t.Errorf("got %d repairs while the first is running, want 1", n)
 	}
 	s.clock.Step(time.Second)
-	s.tell(repair, "a", "", "")
+	s.run(repair, "a", "", "")
 	s.clock.Step(100 * time.Millisecond)
 	if n := s.workers("a", blocks); n != 2 {
 		t.Errorf("got %d repairs after the first finished, want 2", n)
 	}
-	s.tell(Order{Repair: adminapi.ScrubStart}, "ac", "a: call LaunchRepairOperation on Garage", "\nc: no address")
+	s.run(Order{Repair: adminapi.ScrubStart}, "ac", "a: call LaunchRepairOperation on Garage", "\nc: no address")
 }
 
-func TestOtherOrders(t *testing.T) {
+func TestSnapshotAndConnect(t *testing.T) {
 	s := start(t)
-	s.tell(Order{Snapshot: true}, "ab", "", "")
-	s.tell(Order{Peers: []string{s.ID(1) + "@" + s.RPC(1)}}, "a", "", "")
-	s.tell(Order{Peers: []string{s.ID(1) + "@nowhere:1"}}, "a", "a: "+s.ID(1), "Connection refused")
+	s.run(Order{Snapshot: true}, "ab", "", "")
+	s.run(Order{Peers: []string{s.ID(1) + "@" + s.RPC(1)}}, "a", "", "")
+	s.run(Order{Peers: []string{s.ID(1) + "@nowhere:1"}}, "a", "a: "+s.ID(1), "Connection refused")
 	s.Stop(1)
-	for _, order := range []Order{{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}}} {
-		s.tell(order, "b", "b: call ", "connection refused")
+	for _, request := range []Order{{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}}} {
+		s.run(request, "b", "b: call ", "connection refused")
 	}
 }
 
 // slowSnapshot is a node whose snapshot never finishes.
-type copies struct{ API }
+type slowSnapshot struct{ API }
 
-func (copies) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID, error) {
+func (slowSnapshot) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID, error) {
 	<-ctx.Done()
 	return "", ctx.Err()
 }
 
 func TestLongSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := Tell(t.Context(), func(string) (API, error) { return copies{}, nil }, Order{Snapshot: true}, []string{"a"})
+		err := Tell(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil }, Order{Snapshot: true}, []string{"a"})
 		if err == nil || !strings.HasPrefix(err.Error(), "a: the snapshot is still running after 30s and continues in the background") {
 			t.Error(err)
 		}
 	})
 }
 
-func TestTakeAway(t *testing.T) {
+func TestRemoveAnnotations(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := v1beta2.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -150,12 +150,12 @@ func TestTakeAway(t *testing.T) {
 	if err := c.Update(t.Context(), theirs); err != nil {
 		t.Fatal(err)
 	}
-	order := Order{Annotations: []string{"a", "c"}}
-	if err := TakeAway(t.Context(), c, mine, order); !apierrors.IsConflict(err) || len(read().Annotations) != 3 {
+	request := Order{Annotations: []string{"a", "c"}}
+	if err := TakeAway(t.Context(), c, mine, request); !apierrors.IsConflict(err) || len(read().Annotations) != 3 {
 		t.Errorf("stale object: got %v, want a conflict and no change", err)
 	}
 	mine = read()
-	if err := TakeAway(t.Context(), c, mine, order); err != nil {
+	if err := TakeAway(t.Context(), c, mine, request); err != nil {
 		t.Fatal(err)
 	}
 	if live := read(); len(live.Annotations) != 1 || live.Annotations["b"] != "2" || mine.ResourceVersion != live.ResourceVersion || len(mine.Annotations) != 1 {

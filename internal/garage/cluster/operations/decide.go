@@ -35,29 +35,29 @@ type Plan struct {
 }
 
 // Decide returns the next step for the operation in progress or, if there is none, for the first requested one.
-func Decide(w World, now time.Time) Plan {
-	order, given := find(w.Annotations, w.Last)
-	last := w.Last
+func Decide(in World, now time.Time) Plan {
+	request, given := find(in.Annotations, in.Last)
+	last := in.Last
 	switch {
-	case open(last) && (!given || !order.is(last)):
+	case open(last) && (!given || !request.matches(last)):
 		return Plan{Step: Record, Last: withdrawn(last)}
 	case !given:
 		return Plan{}
 	case open(last):
-		return w.resume(order)
+		return in.resume(request)
 	}
-	begun := &v1beta2.LastOperation{Type: order.Type, Value: &order.Value, TriggeredAt: metav1.NewTime(now.Truncate(time.Second))}
-	why := order.Bad
+	begun := &v1beta2.LastOperation{Type: request.Type, Value: &request.Value, TriggeredAt: metav1.NewTime(now.Truncate(time.Second))}
+	why := request.Bad
 	if why == "" {
-		why = w.refuses(order)
+		why = in.rejection(request)
 	}
 	switch {
 	case why != "":
-		return Plan{Step: Consume, Order: order, Last: Ended(begun, why)}
-	case order.Layout == nil:
-		return Plan{Step: CarryOut, Order: order, Last: begun}
+		return Plan{Step: Consume, Order: request, Last: Ended(begun, why)}
+	case request.Layout == nil:
+		return Plan{Step: CarryOut, Order: request, Last: begun}
 	}
-	return judged(order, begun, w.Layout(*order.Layout))
+	return planLayoutRequest(request, begun, in.Layout(*request.Layout))
 }
 
 // open reports whether an operation has started and its annotation has not been consumed yet.
@@ -65,56 +65,56 @@ func open(last *v1beta2.LastOperation) bool {
 	return last != nil && (last.Consumed == nil || !*last.Consumed)
 }
 
-func (w World) resume(order Order) Plan {
+func (in World) resume(request Order) Plan {
 	switch {
-	case w.Last.Succeeded != nil:
-		return Plan{Step: Consume, Order: order, Last: w.Last}
-	case order.Layout != nil:
-		about := *order.Layout
-		about.Hash = w.Last.Hash
-		return judged(order, w.Last, w.Layout(about))
-	case order.once():
-		return Plan{Step: Consume, Order: order, Last: Ended(w.Last, "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed")}
+	case in.Last.Succeeded != nil:
+		return Plan{Step: Consume, Order: request, Last: in.Last}
+	case request.Layout != nil:
+		layoutRequest := *request.Layout
+		layoutRequest.Hash = in.Last.Hash
+		return planLayoutRequest(request, in.Last, in.Layout(layoutRequest))
+	case request.unsafeToRepeat():
+		return Plan{Step: Consume, Order: request, Last: Ended(in.Last, "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed")}
 	}
-	if why := w.refuses(order); why != "" {
-		return Plan{Step: Consume, Order: order, Last: Ended(w.Last, "the operator was interrupted and cannot resume the operation: "+why)}
+	if why := in.rejection(request); why != "" {
+		return Plan{Step: Consume, Order: request, Last: Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why)}
 	}
-	return Plan{Step: CarryOut, Order: order, Last: w.Last}
+	return Plan{Step: CarryOut, Order: request, Last: in.Last}
 }
 
 // planLayoutRequest maps the verdict on a layout request to a plan.
-func judged(order Order, last *v1beta2.LastOperation, verdict layout.Verdict) Plan {
+func planLayoutRequest(request Order, last *v1beta2.LastOperation, verdict layout.Verdict) Plan {
 	switch {
 	case verdict.Done:
-		return Plan{Step: Consume, Order: order, Last: Ended(last, "")}
+		return Plan{Step: Consume, Order: request, Last: Ended(last, "")}
 	case verdict.Refused != "":
-		return Plan{Step: Consume, Order: order, Last: Ended(last, verdict.Refused)}
+		return Plan{Step: Consume, Order: request, Last: Ended(last, verdict.Refused)}
 	case last.Hash == verdict.Hash:
-		return Plan{Order: order, Last: last} // package layout is executing it
+		return Plan{Order: request, Last: last} // package layout is executing it
 	}
 	last = last.DeepCopy()
 	last.Hash = verdict.Hash
-	return Plan{Step: Record, Order: order, Last: last}
+	return Plan{Step: Record, Order: request, Last: last}
 }
 
 // rejection returns why the request cannot run on the members now, or "".
-func (w World) refuses(order Order) string {
+func (in World) rejection(request Order) string {
 	var silent []string
-	for _, member := range w.Members {
+	for _, member := range in.Members {
 		if member.Silent != "" {
 			silent = append(silent, member.Name+": "+member.Silent)
 		}
 	}
 	switch {
-	case order.Layout != nil:
+	case request.Layout != nil:
 		return ""
-	case len(silent) == len(w.Members):
+	case len(silent) == len(in.Members):
 		return "no node is reachable"
-	case order.Type == typeRepair && len(w.Draining) > 0:
-		return msgfmt.Names(w.Draining) + " is draining, and a manual repair would interfere; retry after the drain completes"
-	case w.Inconsistent != "" && order.judgesByRows():
-		return "this repair could delete data that has not reached every node: " + w.Inconsistent
-	case order.Peers == nil && len(silent) > 0:
+	case request.Type == typeRepair && len(in.Draining) > 0:
+		return msgfmt.Names(in.Draining) + " is draining, and a manual repair would interfere; retry after the drain completes"
+	case in.Inconsistent != "" && request.deletesOrphans():
+		return "this repair could delete data that has not reached every node: " + in.Inconsistent
+	case request.Peers == nil && len(silent) > 0:
 		return "all nodes must be reachable: " + msgfmt.Reasons(silent)
 	}
 	return ""

@@ -71,7 +71,7 @@ func TestDecide(t *testing.T) {
 		oneOf  = "the value must be one of "
 	)
 	silent := []Member{{Name: "a"}, {Name: "b", Silent: "no answer"}}
-	nobody := []Member{{Name: "b", Silent: "no answer"}}
+	allDown := []Member{{Name: "b", Silent: "no answer"}}
 	for name, c := range map[string]struct {
 		annotations map[string]string
 		last        *v1beta2.LastOperation
@@ -104,7 +104,7 @@ func TestDecide(t *testing.T) {
 
 		"repair with an unreachable node":  {annotations: map[string]string{"trigger-repair": "Blocks"}, members: silent, want: "Consume trigger-repair=Blocks begins ended false: all nodes must be reachable: b: no answer"},
 		"connect with an unreachable node": {annotations: map[string]string{"connect-nodes": peer}, members: silent, want: "Execute connect-nodes=" + peer + " begins"},
-		"connect with no reachable node":   {annotations: map[string]string{"connect-nodes": peer}, members: nobody, want: "Consume connect-nodes=" + peer + " begins ended false: no node is reachable"},
+		"connect with no reachable node":   {annotations: map[string]string{"connect-nodes": peer}, members: allDown, want: "Consume connect-nodes=" + peer + " begins ended false: no node is reachable"},
 		"no repair during a drain": {annotations: map[string]string{"trigger-repair": "Blocks"}, draining: []string{"a"}, want: "Consume trigger-repair=Blocks begins ended false: " +
 			"a is draining, and a manual repair would interfere; retry after the drain completes"},
 		"scrub during a drain": {annotations: map[string]string{"scrub-command": "pause"}, draining: []string{"a"}, want: "Execute scrub-command=pause begins"},
@@ -125,7 +125,7 @@ func TestDecide(t *testing.T) {
 		"annotation removed early":   {last: begun("trigger-repair", "Blocks"), want: "Record trigger-repair=Blocks ended false consumed: the annotation trigger-repair was removed or changed before the operation finished"},
 
 		"layout request accepted":        {annotations: map[string]string{"revert-layout": "true"}, verdict: layout.Verdict{Hash: "h1"}, want: "Record revert-layout=true on h1 begins"},
-		"layout request ignores members": {annotations: map[string]string{"force-layout-apply": "true"}, members: nobody, verdict: layout.Verdict{Hash: "h1"}, want: "Record force-layout-apply=true on h1 begins"},
+		"layout request ignores members": {annotations: map[string]string{"force-layout-apply": "true"}, members: allDown, verdict: layout.Verdict{Hash: "h1"}, want: "Record force-layout-apply=true on h1 begins"},
 		"layout request refused":         {annotations: map[string]string{"skip-dead-nodes": "true"}, verdict: layout.Verdict{Refused: "no"}, want: "Consume skip-dead-nodes=true begins ended false: no"},
 		"layout request already met":     {annotations: map[string]string{"revert-layout": "true"}, verdict: layout.Verdict{Done: true}, want: "Consume revert-layout=true begins ended true"},
 		"layout request in progress":     {annotations: map[string]string{"revert-layout": "true"}, last: begun("revert-layout", "true", hashed), verdict: layout.Verdict{Hash: "h1"}, want: "revert-layout=true on h1"},
@@ -135,21 +135,21 @@ func TestDecide(t *testing.T) {
 			want: "Record skip-dead-nodes=true, allow-missing-data 5 on h1 begins"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := World{Annotations: map[string]string{}, Last: c.last, Members: c.members, Draining: c.draining, Inconsistent: c.mode}
-			if w.Members == nil {
-				w.Members = []Member{{Name: "a"}, {Name: "b"}}
+			in := World{Annotations: map[string]string{}, Last: c.last, Members: c.members, Draining: c.draining, Inconsistent: c.mode}
+			if in.Members == nil {
+				in.Members = []Member{{Name: "a"}, {Name: "b"}}
 			}
 			for key, value := range c.annotations {
-				w.Annotations[prefix+key] = value
+				in.Annotations[prefix+key] = value
 			}
-			w.Layout = func(order layout.Order) layout.Verdict {
-				if c.last != nil && order.Hash != c.last.Hash {
-					t.Errorf("evaluated with unexpected hash %q", order.Hash)
+			in.Layout = func(request layout.Order) layout.Verdict {
+				if c.last != nil && request.Hash != c.last.Hash {
+					t.Errorf("evaluated with unexpected hash %q", request.Hash)
 				}
 				return c.verdict
 			}
 			was := c.last.DeepCopy()
-			if got := show(Decide(w, now)); got != c.want {
+			if got := show(Decide(in, now)); got != c.want {
 				t.Errorf("%s\nwant\n%s", got, c.want)
 			}
 			if diff := cmp.Diff(was, c.last); diff != "" {
@@ -166,16 +166,16 @@ func TestPeers(t *testing.T) {
 		strings.Repeat("a", 64) + "@:1": true, strings.Repeat("a", 64) + "@host:0": true, strings.Repeat("a", 64) + "@host:65536": true, strings.Repeat("a", 64) + "@host:x": true,
 		strings.Repeat(peer+",", maxPeers-1) + peer: false, strings.Repeat(peer+",", maxPeers) + peer: true,
 	} {
-		if order := connect(value, nil); (order.Bad != "") != bad {
-			t.Errorf("%.100q: %s", value, order.Bad)
+		if request := connect(value, nil); (request.Bad != "") != bad {
+			t.Errorf("%.100q: %s", value, request.Bad)
 		}
 	}
-	if order := connect(peer+" , x", nil); order.Peers[0] != peer || order.Bad != `"x" is not id@host:port, with 64 lower-case hexadecimal digits before the @` {
-		t.Errorf("%+v", order)
+	if request := connect(peer+" , x", nil); request.Peers[0] != peer || request.Bad != `"x" is not id@host:port, with 64 lower-case hexadecimal digits before the @` {
+		t.Errorf("%+v", request)
 	}
 }
 
-func TestOfLayout(t *testing.T) {
+func TestLayoutRequest(t *testing.T) {
 	annotations := map[string]string{v1beta2.AnnotationSkipDeadNodes: "true", v1beta2.AnnotationAllowMissingData: "5", v1beta2.AnnotationScrubCommand: "start"}
 	const value = "true, allow-missing-data 5"
 	for name, c := range map[string]struct {
@@ -200,7 +200,7 @@ func TestOfLayout(t *testing.T) {
 	}
 }
 
-func TestReturns(t *testing.T) {
+func TestMayReturn(t *testing.T) {
 	id := adminapi.NodeID(strings.Repeat("ab", 32))
 	node := func(changes ...func(*observe.Node)) observe.Node {
 		n := observe.Node{GarageNode: &v1beta1.GarageNode{Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}}, Status: v1beta1.GarageNodeStatus{NodeID: string(id)}}}

@@ -43,8 +43,8 @@ type API interface {
 }
 
 // MayReturn returns why a node could come back with its recorded ID, or "" if it cannot.
-func Returns(node observe.Node, said fact.Fact[observe.Process]) string {
-	process, answers := said.Get()
+func Returns(node observe.Node, report fact.Fact[observe.Process]) string {
+	process, answers := report.Get()
 	switch {
 	case node.External():
 		return "it is an external node"

@@ -44,8 +44,8 @@ var kinds = []struct {
 	annotation string
 	read       func(value string, all map[string]string) Order
 }{
-	{v1beta2.AnnotationRevertLayout, ofLayout(layout.OrderRevert)},
-	{v1beta2.AnnotationForceLayoutApply, ofLayout(layout.OrderForce)},
+	{v1beta2.AnnotationRevertLayout, layoutParser(layout.OrderRevert)},
+	{v1beta2.AnnotationForceLayoutApply, layoutParser(layout.OrderForce)},
 	{v1beta2.AnnotationSkipDeadNodes, skip},
 	{v1beta2.AnnotationConnectNodes, connect},
 	{v1beta2.AnnotationTriggerRepair, repair},
@@ -61,16 +61,16 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bo
 		if !given {
 			continue
 		}
-		order := kind.read(value, annotations)
-		order.Type, order.Annotations = strings.TrimPrefix(kind.annotation, prefix), append(order.Annotations, kind.annotation)
-		if order.Value == "" {
-			order.Value = msgfmt.UpTo(value, maxValue)
+		request := kind.read(value, annotations)
+		request.Type, request.Annotations = strings.TrimPrefix(kind.annotation, prefix), append(request.Annotations, kind.annotation)
+		if request.Value == "" {
+			request.Value = msgfmt.UpTo(value, maxValue)
 		}
-		if open(last) && order.is(last) {
-			return order, true
+		if open(last) && request.matches(last) {
+			return request, true
 		}
 		if first == nil {
-			first = &order
+			first = &request
 		}
 	}
 	if first == nil {
@@ -80,18 +80,18 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bo
 }
 
 // matches reports whether last records this request.
-func (o Order) is(last *v1beta2.LastOperation) bool {
+func (o Order) matches(last *v1beta2.LastOperation) bool {
 	return o.Type == last.Type && last.Value != nil && o.Value == *last.Value
 }
 
-func (o Order) once() bool { return o.Snapshot }
+func (o Order) unsafeToRepeat() bool { return o.Snapshot }
 
 // deletesOrphans reports whether the request is a repair that deletes entries whose parent row is missing.
-func (o Order) judgesByRows() bool {
+func (o Order) deletesOrphans() bool {
 	return slices.Contains([]adminapi.Repair{adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs}, o.Repair)
 }
 
-func ofLayout(kind layout.OrderKind) func(string, map[string]string) Order {
+func layoutParser(kind layout.OrderKind) func(string, map[string]string) Order {
 	return func(value string, _ map[string]string) Order {
 		if value != "true" {
 			return Order{Bad: wantsTrue}
@@ -103,38 +103,38 @@ func ofLayout(kind layout.OrderKind) func(string, map[string]string) Order {
 // skip parses skip-dead-nodes together with allow-missing-data.
 func skip(value string, all map[string]string) Order {
 	version, allows := all[v1beta2.AnnotationAllowMissingData]
-	order := Order{Layout: &layout.Order{Kind: layout.OrderSkip}}
+	request := Order{Layout: &layout.Order{Kind: layout.OrderSkip}}
 	if allows {
-		order.Value = msgfmt.UpTo(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+version, maxValue)
-		order.Annotations = []string{v1beta2.AnnotationAllowMissingData}
+		request.Value = msgfmt.UpTo(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+version, maxValue)
+		request.Annotations = []string{v1beta2.AnnotationAllowMissingData}
 		number, err := strconv.ParseUint(version, 10, 63)
 		if err != nil || number == 0 {
-			order.Bad = "the value of allow-missing-data must be a layout version, such as 5"
+			request.Bad = "the value of allow-missing-data must be a layout version, such as 5"
 		}
-		order.Layout.AllowMissing = number
+		request.Layout.AllowMissing = number
 	}
 	if value != "true" {
-		order.Bad = wantsTrue
+		request.Bad = wantsTrue
 	}
-	return order
+	return request
 }
 
 func connect(value string, _ map[string]string) Order {
-	order := Order{Peers: strings.Split(value, ",")}
-	if len(order.Peers) > maxPeers {
-		order.Bad = fmt.Sprintf("%d nodes exceed the limit of %d", len(order.Peers), maxPeers)
+	request := Order{Peers: strings.Split(value, ",")}
+	if len(request.Peers) > maxPeers {
+		request.Bad = fmt.Sprintf("%d nodes exceed the limit of %d", len(request.Peers), maxPeers)
 	}
-	for i, peer := range order.Peers {
-		order.Peers[i] = strings.TrimSpace(peer)
-		id, address, _ := strings.Cut(order.Peers[i], "@")
+	for i, peer := range request.Peers {
+		request.Peers[i] = strings.TrimSpace(peer)
+		id, address, _ := strings.Cut(request.Peers[i], "@")
 		_, wrong := adminapi.ParseNodeID(id)
 		host, port, err := net.SplitHostPort(address)
 		number, noPort := strconv.ParseUint(port, 10, 16)
 		if wrong != nil || err != nil || noPort != nil || host == "" || number == 0 {
-			order.Bad = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @", order.Peers[i])
+			request.Bad = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @", request.Peers[i])
 		}
 	}
-	return order
+	return request
 }
 
 // repairs maps the values of trigger-repair to repair types.
@@ -174,19 +174,19 @@ func scrub(value string, _ map[string]string) Order {
 
 // LayoutRequest returns the accepted layout request that is in progress, or nil.
 func OfLayout(annotations map[string]string, last *v1beta2.LastOperation) *layout.Order {
-	order, given := find(annotations, last)
-	if !given || !open(last) || last.Succeeded != nil || !order.is(last) || order.Layout == nil || last.Hash == "" {
+	request, given := find(annotations, last)
+	if !given || !open(last) || last.Succeeded != nil || !request.matches(last) || request.Layout == nil || last.Hash == "" {
 		return nil
 	}
-	about := *order.Layout
-	about.Hash = last.Hash
-	return &about
+	layoutRequest := *request.Layout
+	layoutRequest.Hash = last.Hash
+	return &layoutRequest
 }
 
 // Reachable returns the sorted names of the members that can run operations.
-func (w World) Answering() []string {
+func (in World) Answering() []string {
 	var names []string
-	for _, member := range w.Members {
+	for _, member := range in.Members {
 		if member.Silent == "" {
 			names = append(names, member.Name)
 		}

@@ -55,9 +55,9 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 
 // KeepLargerSizes returns a copy of wanted that keeps any larger volume size from the existing GarageNode, because PVCs
 // cannot shrink.
-func NoSmaller(wanted, there *v1beta1.GarageNode) *v1beta1.GarageNode {
+func NoSmaller(wanted, existing *v1beta1.GarageNode) *v1beta1.GarageNode {
 	out := wanted.DeepCopy()
-	if out.Spec.Storage == nil || there.Spec.Storage == nil {
+	if out.Spec.Storage == nil || existing.Spec.Storage == nil {
 		return out
 	}
 	keep := func(size **resource.Quantity, has *resource.Quantity) {
@@ -65,7 +65,7 @@ func NoSmaller(wanted, there *v1beta1.GarageNode) *v1beta1.GarageNode {
 			*size = wholeBytes(has)
 		}
 	}
-	to, from := out.Spec.Storage, there.Spec.Storage
+	to, from := out.Spec.Storage, existing.Spec.Storage
 	keep(&to.Metadata.Size, from.Metadata.Size)
 	if to.Data != nil && from.Data != nil {
 		keep(&to.Data.Size, from.Data.Size)
@@ -104,11 +104,11 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 		if !ok {
 			return nil, 0, refuse("spec.storage.data.paths["+strconv.Itoa(i)+"].volume.size", "must be between 1 byte and 64Pi")
 		}
-		if !is(path.ReadOnly) {
+		if !isTrue(path.ReadOnly) {
 			total += bytes
 		}
 		disk := v1beta1.NodeDataPath{Path: path.Path, Capacity: wholeBytes(size), NodeVolumeShape: nodeShape(path.Volume.VolumeShape)}
-		if is(path.ReadOnly) {
+		if isTrue(path.ReadOnly) {
 			disk.ReadOnly = new(true)
 		}
 		out.DataPaths = append(out.DataPaths, disk)

@@ -30,7 +30,7 @@ var (
 	imageName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$`)
 	diskPath  = regexp.MustCompile(`^(/[A-Za-z0-9._@%+=,-]+)+$`)
 	// reservedDirs are the container directories that data paths must not overlap.
-	taken = []string{dirMetadata, dirConfig, "/secrets"}
+	reservedDirs = []string{dirMetadata, dirConfig, "/secrets"}
 )
 
 // check validates the cluster-wide settings and returns the first error.
@@ -172,7 +172,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 		if !diskPath.MatchString(disk.mount) || path.Clean(disk.mount) != disk.mount {
 			return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%q must be an absolute path without . or .. segments", disk.mount)
 		}
-		others := slices.Clone(taken)
+		others := slices.Clone(reservedDirs)
 		for _, other := range disks.data[:i] {
 			others = append(others, other.mount)
 		}

@@ -101,17 +101,17 @@ func (p *Plan) sharedConfig() config {
 		ReplicationFactor:             Factor(p.cluster),
 		ConsistencyMode:               string(Consistency(p.cluster)),
 		MetadataFsync:                 p.metadataFsync(nil),
-		DataFsync:                     is(storage.DataFsync),
+		DataFsync:                     isTrue(storage.DataFsync),
 		MetadataSnapshotsDir:          storage.MetadataSnapshotsDir,
 		BlockSize:                     p.settings.blockSize,
 		BlockRAMBufferMax:             p.settings.ramBufferMax,
 		BlockMaxConcurrentReads:       spec.Blocks.MaxConcurrentReads,
 		BlockMaxConcurrentWritesPerRq: spec.Blocks.MaxConcurrentWritesPerRequest,
 		CompressionLevel:              compressionLevel(spec.Blocks.CompressionLevel),
-		DisableScrub:                  is(spec.Blocks.DisableScrub),
-		UseLocalTZ:                    is(spec.Blocks.UseLocalTZ),
-		AllowWorldReadableSecrets:     is(spec.Security.AllowInsecureSecretPermissions),
-		AllowPunycode:                 is(spec.Security.AllowPunycode),
+		DisableScrub:                  isTrue(spec.Blocks.DisableScrub),
+		UseLocalTZ:                    isTrue(spec.Blocks.UseLocalTZ),
+		AllowWorldReadableSecrets:     isTrue(spec.Security.AllowInsecureSecretPermissions),
+		AllowPunycode:                 isTrue(spec.Security.AllowPunycode),
 		RPCBindAddr:                   p.listeners.rpc.address,
 		RPCPingTimeoutMsec:            p.settings.pingTimeout.Milliseconds(),
 		RPCTimeoutMsec:                p.settings.rpcTimeout.Milliseconds(),
@@ -123,7 +123,7 @@ func (p *Plan) sharedConfig() config {
 	}
 	p.addListeners(&c)
 	if network := spec.Network; network != nil {
-		c.RPCBindOutgoing = is(network.RPCBindOutgoing)
+		c.RPCBindOutgoing = isTrue(network.RPCBindOutgoing)
 		c.RPCPublicAddrSubnet = network.RPCPublicAddrSubnet
 		c.BootstrapPeers = network.BootstrapPeers
 	}
@@ -139,12 +139,12 @@ func (p *Plan) addListeners(c *config) {
 		c.S3API.S3Region, c.S3API.RootDomain = cmp.Or(s3.Region, c.S3API.S3Region), s3.RootDomain
 	}
 	if admin := spec.Admin; admin != nil {
-		c.Admin.MetricsRequireToken, c.Admin.TraceSink = is(admin.MetricsRequireToken), admin.TraceSink
+		c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken), admin.TraceSink
 	}
 	if web := p.listeners.web; web != nil {
 		c.S3Web = &webConfig{BindAddr: web.address, RootDomain: fmt.Sprintf(".%s.%s.svc", p.cluster.Name, p.cluster.Namespace)}
 		if of := spec.WebAPI; of != nil {
-			c.S3Web.RootDomain, c.S3Web.AddHostToMetrics = cmp.Or(of.RootDomain, c.S3Web.RootDomain), is(of.AddHostToMetrics)
+			c.S3Web.RootDomain, c.S3Web.AddHostToMetrics = cmp.Or(of.RootDomain, c.S3Web.RootDomain), isTrue(of.AddHostToMetrics)
 		}
 	}
 	if k2v := p.listeners.k2v; k2v != nil {
@@ -172,7 +172,7 @@ func (p *Plan) nodeConfig(node *v1beta1.GarageNode, disks volumes) (config, erro
 	c.RPCPublicAddr, _ = p.publicAddr(node)
 	own, group := node.Spec.Storage, p.cluster.Spec.Storage
 	c.MetadataFsync = p.metadataFsync(own)
-	c.DataFsync = is(cmp.Or(own.DataFsync, group.DataFsync))
+	c.DataFsync = isTrue(cmp.Or(own.DataFsync, group.DataFsync))
 	c.MetadataSnapshotsDir = cmp.Or(own.MetadataSnapshotsDir, group.MetadataSnapshotsDir)
 	interval, why := snapshotInterval(own.MetadataAutoSnapshotInterval)
 	if why != "" {

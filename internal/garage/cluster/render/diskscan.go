@@ -16,10 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
-const containerListing = "listing"
+const containerDiskScan = "listing"
 
 // diskScanDeadline is the time limit of a disk scan, in seconds.
-const listingDeadline = 900
+const diskScanDeadline = 900
 
 // DataDirectories returns the directories that hold a node's blocks. Data paths cannot be removed or moved, so these
 // are all that it has ever used. It returns an error if a disk-scan Pod could not mount one of them.
@@ -75,13 +75,13 @@ func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, t
 		},
 		Spec: corev1.PodSpec{
 			NodeName: pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
-			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](listingDeadline), TerminationGracePeriodSeconds: ptr.To[int64](1),
+			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline), TerminationGracePeriodSeconds: ptr.To[int64](1),
 			ServiceAccountName: pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
 			ImagePullSecrets: pod.Spec.ImagePullSecrets, SecurityContext: pod.Spec.SecurityContext,
 			Containers: []corev1.Container{{
-				Name: containerListing, Image: image, Args: append([]string{"blocks"}, directories...),
+				Name: containerDiskScan, Image: image, Args: append([]string{"blocks"}, directories...),
 				TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
-				SecurityContext:          asGarage(pod),
+				SecurityContext:          scanSecurityContext(pod),
 				// A ResourceQuota would reject a Pod without requests and limits.
 				Resources: corev1.ResourceRequirements{
 					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")},
@@ -102,7 +102,7 @@ func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, t
 
 // scanSecurityContext returns a restricted security context with the Garage container's user, group and SELinux
 // options.
-func asGarage(pod *corev1.Pod) *corev1.SecurityContext {
+func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 	out := podspec.Restricted()
 	for _, container := range pod.Spec.Containers {
 		if own := container.SecurityContext; container.Name == ContainerGarage && own != nil {
@@ -113,9 +113,9 @@ func asGarage(pod *corev1.Pod) *corev1.SecurityContext {
 }
 
 // DiskScanResult returns the output of a finished disk-scan Pod, or why it failed. Both are empty while it runs.
-func Listed(pod *corev1.Pod) (says, failed string) {
-	if looker := pods.Container(pod, containerListing); looker != nil && looker.State.Terminated != nil {
-		end := looker.State.Terminated
+func Listed(pod *corev1.Pod) (output, failed string) {
+	if scanner := pods.Container(pod, containerDiskScan); scanner != nil && scanner.State.Terminated != nil {
+		end := scanner.State.Terminated
 		if end.ExitCode == 0 {
 			return end.Message, ""
 		}

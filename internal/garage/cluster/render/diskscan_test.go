@@ -39,18 +39,18 @@ func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 }
 
 // The disk-scan Pod mounts only data volumes, read-only, and does not have the labels of a Garage Pod.
-func TestListing(t *testing.T) {
+func TestDiskScanPod(t *testing.T) {
 	node, pod := drainedNode()
-	looker, err := render.Listing("garage", node, pod, "own", "token")
+	scanner, err := render.Listing("garage", node, pod, "own", "token")
 	if err != nil {
 		t.Fatal(err)
 	}
-	container := looker.Spec.Containers[0]
+	container := scanner.Spec.Containers[0]
 	as := container.SecurityContext
-	if !slices.Equal(container.Args, []string{"blocks", "/a", "/b"}) || len(container.VolumeMounts) != 2 || looker.Spec.NodeName != "k" {
-		t.Errorf("%+v", looker.Spec)
+	if !slices.Equal(container.Args, []string{"blocks", "/a", "/b"}) || len(container.VolumeMounts) != 2 || scanner.Spec.NodeName != "k" {
+		t.Errorf("%+v", scanner.Spec)
 	}
-	if diff := cmp.Diff([]int64{7, 9, 10}, []int64{*looker.Spec.SecurityContext.RunAsUser, *as.RunAsUser, *as.RunAsGroup}); diff != "" {
+	if diff := cmp.Diff([]int64{7, 9, 10}, []int64{*scanner.Spec.SecurityContext.RunAsUser, *as.RunAsUser, *as.RunAsGroup}); diff != "" {
 		t.Errorf("user and group (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]int{2, 2}, []int{len(container.Resources.Requests), len(container.Resources.Limits)}); diff != "" {
@@ -62,18 +62,18 @@ func TestListing(t *testing.T) {
 		}
 	}
 	if diff := cmp.Diff([]bool{false, false, true}, []bool{
-		*looker.Spec.AutomountServiceAccountToken, *as.AllowPrivilegeEscalation, *as.ReadOnlyRootFilesystem,
+		*scanner.Spec.AutomountServiceAccountToken, *as.AllowPrivilegeEscalation, *as.ReadOnlyRootFilesystem,
 	}); diff != "" {
 		t.Errorf("privileges (-want +got):\n%s", diff)
 	}
 	for _, label := range []string{v1beta2.LabelNode, v1beta2.LabelTier, v1beta2.LabelS3Member} {
-		if looker.Labels[label] != "" {
+		if scanner.Labels[label] != "" {
 			t.Errorf("unexpected label %s", label)
 		}
 	}
 }
 
-func TestDisksThatCannotBeLookedAt(t *testing.T) {
+func TestDataDirectoriesRejectsUnscannableVolumes(t *testing.T) {
 	once := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-1-n-0"}, Spec: corev1.PersistentVolumeClaimSpec{
 		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod},
 	}}
@@ -93,7 +93,7 @@ func TestDisksThatCannotBeLookedAt(t *testing.T) {
 	}
 }
 
-func TestListed(t *testing.T) {
+func TestDiskScanResult(t *testing.T) {
 	ended := func(code int32, message string) *corev1.Pod {
 		return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
 			Name: "listing", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message}},
@@ -108,8 +108,8 @@ func TestListed(t *testing.T) {
 		"failed":  {ended(1, "no"), "", "the scan exited with code 1: no"},
 		"evicted": {&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "", "the disk-scan Pod failed: Evicted"},
 	} {
-		if says, failed := render.Listed(c.pod); says != c.says || failed != c.failed {
-			t.Errorf("%s: %q, %q", name, says, failed)
+		if output, failed := render.Listed(c.pod); output != c.says || failed != c.failed {
+			t.Errorf("%s: %q, %q", name, output, failed)
 		}
 	}
 }

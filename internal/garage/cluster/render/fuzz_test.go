@@ -43,7 +43,7 @@ func FuzzRender(f *testing.F) {
 		`{"storage":{"metadata":{"type":"EmptyDir"},"data":{"existingClaim":"x"}},"env":[{"name":"GARAGE_RPC_SECRET"}],"resources":{"limits":{"cpu":"-1"}},"podLabels":{"a]b.c":"d e"},"nodeSelector":{"[":"\n"}}`)
 	f.Add("demo", `{"database":{"engine":"x","lmdbMapSize":"0"},"blocks":{"compressionLevel":"99999999999999999999"},"s3Api":{"bindAddress":":"}}`,
 		`{"storage":{"metadata":{"selector":{"matchExpressions":[{"operator":"?"}]}},"metadataAutoSnapshotInterval":"1e9y"},"capacity":null,"zone":""}`)
-	f.Fuzz(func(t *testing.T, name, cluster, node string) { judge(t, name, cluster, node) })
+	f.Fuzz(func(t *testing.T, name, cluster, node string) { checkRender(t, name, cluster, node) })
 }
 
 // plainNode is a minimal valid GarageNode spec.
@@ -51,7 +51,7 @@ const plainNode = `{"storage":{"metadata":{"size":"1Gi"},"data":{"size":"1Gi"}}}
 
 // checkRender applies the JSON documents to a cluster and a node, checks the result, and reports whether all nodes
 // rendered.
-func judge(t *testing.T, name, cluster, node string) bool {
+func checkRender(t *testing.T, name, cluster, node string) bool {
 	t.Helper()
 	in := quickstart()
 	in.Cluster.Name = name
@@ -80,7 +80,7 @@ func judge(t *testing.T, name, cluster, node string) bool {
 }
 
 // TestMalformedFields replaces each field of fully populated specs with malformed values.
-func TestOddParts(t *testing.T) {
+func TestMalformedFields(t *testing.T) {
 	odd := []any{
 		nil, "", "x", "../..", "a b", "\x00", "[::]:", "-1", "1e18", strings.Repeat("a", 300), -1, math.MaxInt32, true,
 		[]any{}, []any{nil}, map[string]any{}, map[string]any{"a]b.c": "d e"},
@@ -89,8 +89,11 @@ func TestOddParts(t *testing.T) {
 		spec  any
 		judge func(t *testing.T, document string) bool
 	}{
-		{fullCluster(), func(t *testing.T, document string) bool { t.Helper(); return judge(t, "demo", document, plainNode) }},
-		{fullNode(), func(t *testing.T, document string) bool { t.Helper(); return judge(t, "demo", "{}", document) }},
+		{fullCluster(), func(t *testing.T, document string) bool {
+			t.Helper()
+			return checkRender(t, "demo", document, plainNode)
+		}},
+		{fullNode(), func(t *testing.T, document string) bool { t.Helper(); return checkRender(t, "demo", "{}", document) }},
 	} {
 		if text, err := json.Marshal(c.spec); err != nil || !c.judge(t, string(text)) {
 			t.Fatalf("the unmodified spec is rejected (%v): %s", err, text)

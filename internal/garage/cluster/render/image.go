@@ -53,10 +53,10 @@ func versionOf(image string) (major, minor int, known bool) {
 // NewestVersion returns the newest Garage version recorded in the given statuses.
 func Ran(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Version] {
 	newest := fact.Unknown[adminapi.Version]("no version is on record")
-	for _, said := range statuses {
-		for _, text := range []string{said.NewestVersion, said.Version} {
+	for _, status := range statuses {
+		for _, text := range []string{status.NewestVersion, status.Version} {
 			version, known := adminapi.ParseVersion(text).Get()
-			if before, told := newest.Get(); known && (!told || version.Compare(before) > 0) {
+			if before, found := newest.Get(); known && (!found || version.Compare(before) > 0) {
 				newest = fact.Known(version)
 			}
 		}

@@ -23,7 +23,7 @@ type listeners struct {
 }
 
 // listenerSpec is a listener's settings with their field paths. The address takes precedence over the port.
-type wanted struct {
+type listenerSpec struct {
 	name, addressPath, address, portPath string
 	port, unset                          int32
 	off                                  bool
@@ -39,11 +39,11 @@ func listenersOf(cluster *v1beta2.GarageCluster) (listeners, error) {
 	spec := cluster.Spec
 	network, s3, admin, web, k2v := deref(spec.Network), deref(spec.S3API), deref(spec.Admin), deref(spec.WebAPI), deref(spec.K2VAPI)
 	found, seen := map[string]*listener{}, map[int32]string{}
-	for _, w := range []wanted{
+	for _, w := range []listenerSpec{
 		{PortRPC, "spec.network.rpcBindAddress", network.RPCBindAddress, "spec.network.rpcBindPort", network.RPCBindPort, 3901, false},
 		{PortS3, "spec.s3Api.bindAddress", s3.BindAddress, "spec.s3Api.bindPort", s3.BindPort, 3900, false},
 		{PortAdmin, "spec.admin.bindAddress", admin.BindAddress, "spec.admin.bindPort", admin.BindPort, 3903, false},
-		{PortWeb, "spec.webApi.bindAddress", web.BindAddress, "spec.webApi.bindPort", web.BindPort, 3902, !on(web.Enabled)},
+		{PortWeb, "spec.webApi.bindAddress", web.BindAddress, "spec.webApi.bindPort", web.BindPort, 3902, !trueOrUnset(web.Enabled)},
 		{PortK2V, "spec.k2vApi.bindAddress", k2v.BindAddress, "spec.k2vApi.bindPort", k2v.BindPort, 3904, spec.K2VAPI == nil},
 	} {
 		if w.off {
@@ -64,7 +64,7 @@ func listenersOf(cluster *v1beta2.GarageCluster) (listeners, error) {
 }
 
 // listener resolves the bind address and returns the path of the field that set it.
-func (w wanted) listener() (listener, string, error) {
+func (w listenerSpec) listener() (listener, string, error) {
 	l, path := listener{name: w.name, address: w.address}, w.addressPath
 	if w.address == "" {
 		l.address, path = fmt.Sprintf("[::]:%d", cmp.Or(w.port, w.unset)), w.portPath

@@ -150,7 +150,7 @@ func TestVolumes(t *testing.T) {
 	}
 }
 
-func TestANodeElsewhereHasNoClaims(t *testing.T) {
+func TestExternalNodeHasNoPVCs(t *testing.T) {
 	if none, err := render.Claims(&v1beta1.GarageNode{}); err != nil || none != nil {
 		t.Errorf("%+v, %v", none, err)
 	}
@@ -170,7 +170,7 @@ func TestEphemeral(t *testing.T) {
 }
 
 // An existing StatefulSet keeps its claim templates and gets all other changes.
-func TestClaimsStay(t *testing.T) {
+func TestPVCTemplatesArePreserved(t *testing.T) {
 	before := first(t, quickstart()).StatefulSet
 	after := first(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 		spec.Storage.Data.Size, spec.Storage.PriorityClassName = size("200Gi"), "high"
@@ -227,7 +227,7 @@ func TestHashes(t *testing.T) {
 }
 
 // PVCs are deleted only if the retention policy requests it.
-func TestDropsClaims(t *testing.T) {
+func TestDeletesPVCs(t *testing.T) {
 	cluster := quickstart().Cluster
 	if render.DropsClaims(cluster, false) || render.DropsClaims(cluster, true) {
 		t.Error("PVCs are deleted without a retention policy")
@@ -325,7 +325,7 @@ func TestServices(t *testing.T) {
 	}
 }
 
-func TestOrdinalOfAnother(t *testing.T) {
+func TestOrdinalRejectsMismatchedLabel(t *testing.T) {
 	node, err := plan(t, quickstart()).AutoNode(0)
 	if err != nil {
 		t.Fatal(err)
@@ -389,7 +389,7 @@ func TestReservedNames(t *testing.T) {
 }
 
 // A size that the user raised on one node is preserved.
-func TestNoSmaller(t *testing.T) {
+func TestKeepLargerSizes(t *testing.T) {
 	storage := func(metadata, data string, paths ...string) *v1beta1.GarageNode {
 		size := func(text string) v1beta1.NodeVolumeShape {
 			return v1beta1.NodeVolumeShape{Size: new(resource.MustParse(text))}

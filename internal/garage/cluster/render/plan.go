@@ -75,8 +75,8 @@ func NewPlan(in Input) (*Plan, error) {
 	return p, p.check()
 }
 
-func on(b *bool) bool { return b == nil || *b }
-func is(b *bool) bool { return b != nil && *b }
+func trueOrUnset(b *bool) bool { return b == nil || *b }
+func isTrue(b *bool) bool      { return b != nil && *b }
 
 func deref[T any](of *T) T {
 	if of == nil {

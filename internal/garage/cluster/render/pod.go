@@ -84,10 +84,10 @@ func (p *Plan) env(t template) []corev1.EnvVar {
 		{Name: "GARAGE_CONFIG_FILE", Value: dirConfig + "/" + ConfigKey},
 		{Name: "RUST_LOG", Value: cmp.Or(t.logging.Level, defaultLogFilter)},
 	}
-	if is(t.logging.Syslog) {
+	if isTrue(t.logging.Syslog) {
 		own = append(own, corev1.EnvVar{Name: "GARAGE_LOG_TO_SYSLOG", Value: "true"})
 	}
-	if is(t.logging.Journald) {
+	if isTrue(t.logging.Journald) {
 		own = append(own, corev1.EnvVar{Name: "GARAGE_LOG_TO_JOURNALD", Value: "true"})
 	}
 	own = append(own, secretEnv("GARAGE_RPC_SECRET", p.rpc), secretEnv("GARAGE_ADMIN_TOKEN", p.admin))

@@ -80,7 +80,7 @@ func all(in render.Input, change func(*v1beta1.GarageNode)) (string, error) {
 
 // Equal inputs render identical bytes, regardless of map order or a JSON round trip. Rendering neither modifies nor
 // aliases its input.
-func TestRenderIsAFunction(t *testing.T) {
+func TestRenderIsPure(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := anyInput(t)
 		own := v1beta2.PodTemplate{PodLabels: words(t, "own labels"), Env: variables(t, "own env")}
@@ -110,7 +110,7 @@ func TestRenderIsAFunction(t *testing.T) {
 		if diff := cmp.Diff(before, in.Cluster); diff != "" {
 			t.Fatalf("the input was changed:\n%s", diff)
 		}
-		spoil(t, in, change)
+		mutateOutput(t, in, change)
 		if diff := cmp.Diff(before, in.Cluster); diff != "" {
 			t.Fatalf("the output aliases the input:\n%s", diff)
 		}
@@ -118,7 +118,7 @@ func TestRenderIsAFunction(t *testing.T) {
 }
 
 // mutateOutput overwrites the maps and slices of rendered objects to expose aliasing.
-func spoil(t *rapid.T, in render.Input, change func(*v1beta1.GarageNode)) {
+func mutateOutput(t *rapid.T, in render.Input, change func(*v1beta1.GarageNode)) {
 	p, err := render.NewPlan(in)
 	if err != nil {
 		t.Fatal(err)
@@ -151,7 +151,7 @@ func spoil(t *rapid.T, in render.Input, change func(*v1beta1.GarageNode)) {
 }
 
 // Pod templates with the same Pod spec hash may differ only in their garage.toml.
-func TestHashTellsThePod(t *testing.T) {
+func TestPodSpecHashIdentifiesTemplate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pods := map[string]string{}
 		for i := range 2 {

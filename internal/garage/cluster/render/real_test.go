@@ -45,7 +45,7 @@ func realServers(t *testing.T) []program {
 }
 
 // sandbox is a temporary directory that acts as a container's root, with a garage.toml that listens on loopback.
-type box struct {
+type sandbox struct {
 	root, file string
 	config     map[string]any
 	disks      []string
@@ -53,10 +53,10 @@ type box struct {
 	admin      string // Admin API address
 }
 
-func newBox(t *testing.T, in render.Input) *box {
+func newSandbox(t *testing.T, in render.Input) *sandbox {
 	t.Helper()
 	node := first(t, in)
-	b := &box{root: t.TempDir(), config: parse(t, node.Config), container: container(node)}
+	b := &sandbox{root: t.TempDir(), config: parse(t, node.Config), container: container(node)}
 	b.file = filepath.Join(b.root, render.ConfigKey)
 	for _, key := range []string{"metadata_dir", "metadata_snapshots_dir"} {
 		b.move(t, b.config, key)
@@ -74,7 +74,7 @@ func newBox(t *testing.T, in render.Input) *box {
 		b.config["rpc_public_addr"] = free[0]
 	}
 	for i, at := range [][2]string{{"s3_api", "api_bind_addr"}, {"s3_web", "bind_addr"}, {"k2v_api", "api_bind_addr"}, {"admin", "api_bind_addr"}} {
-		if of, there := b.config[at[0]].(map[string]any); there {
+		if of, existing := b.config[at[0]].(map[string]any); existing {
 			of[at[1]] = free[i+1]
 		}
 	}
@@ -83,7 +83,7 @@ func newBox(t *testing.T, in render.Input) *box {
 }
 
 // move relocates the path under key, if any, into the sandbox.
-func (b *box) move(t *testing.T, table map[string]any, key string) string {
+func (b *sandbox) move(t *testing.T, table map[string]any, key string) string {
 	t.Helper()
 	path, ok := table[key].(string)
 	if !ok {
@@ -118,7 +118,7 @@ var secrets = map[string]string{
 }
 
 // command returns the server command with the rendered container's environment.
-func (b *box) command(ctx context.Context, t *testing.T, garage string) *exec.Cmd {
+func (b *sandbox) command(ctx context.Context, t *testing.T, garage string) *exec.Cmd {
 	t.Helper()
 	text, err := toml.Marshal(b.config)
 	if err == nil {
@@ -146,15 +146,15 @@ func TestRealServerStarts(t *testing.T) {
 				continue
 			}
 			t.Run(garage.version+"/"+name, func(t *testing.T) {
-				b := newBox(t, in)
+				b := newSandbox(t, in)
 				b.start(t, garage.path)
 				g := gomega.NewWithT(t)
 				// Only the admin token from the Secret is accepted.
-				g.Eventually(func() error { return b.asks("/v2/GetClusterStatus", render.KeyAdminToken) }, 30*time.Second, 50*time.Millisecond).Should(gomega.Succeed())
-				g.Expect(b.asks("/v2/GetClusterStatus", render.KeyRPCSecret)).NotTo(gomega.Succeed())
+				g.Eventually(func() error { return b.get("/v2/GetClusterStatus", render.KeyAdminToken) }, 30*time.Second, 50*time.Millisecond).Should(gomega.Succeed())
+				g.Expect(b.get("/v2/GetClusterStatus", render.KeyRPCSecret)).NotTo(gomega.Succeed())
 				if name == "everything" {
-					g.Expect(b.asks("/metrics", "")).NotTo(gomega.Succeed(), "metrics_require_token")
-					g.Expect(b.asks("/metrics", render.KeyMetricsToken)).To(gomega.Succeed())
+					g.Expect(b.get("/metrics", "")).NotTo(gomega.Succeed(), "metrics_require_token")
+					g.Expect(b.get("/metrics", render.KeyMetricsToken)).To(gomega.Succeed())
 				}
 				for _, disk := range b.disks {
 					if _, err := os.Stat(filepath.Join(disk, "garage-marker")); err != nil {
@@ -167,7 +167,7 @@ func TestRealServerStarts(t *testing.T) {
 }
 
 // start runs a server until the test ends.
-func (b *box) start(t *testing.T, garage string) {
+func (b *sandbox) start(t *testing.T, garage string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	command := b.command(ctx, t, garage)
@@ -192,7 +192,7 @@ func (b *box) start(t *testing.T, garage string) {
 }
 
 // get requests path with the token stored under key, and returns an error unless the status is 200.
-func (b *box) asks(path, key string) error {
+func (b *sandbox) get(path, key string) error {
 	request, err := http.NewRequest(http.MethodGet, "http://"+b.admin+path, nil)
 	if err != nil {
 		return err
@@ -218,7 +218,7 @@ func TestRealServerKnowsEveryKey(t *testing.T) {
 		t.Run(garage.version, func(t *testing.T) {
 			for key, kind := range render.ConfigKeys() {
 				t.Run(key, func(t *testing.T) {
-					b := newBox(t, everything())
+					b := newSandbox(t, everything())
 					tables := strings.Split(key, ".")
 					set(b.config, tables, wrong(kind))
 					ended, output := b.refuses(t, garage.path)
@@ -237,7 +237,7 @@ func TestRealServerKnowsEveryKey(t *testing.T) {
 			}
 			for _, key := range []string{"made_up", "s3_api.made_up", "s3_web.made_up", "k2v_api.made_up", "admin.made_up", "data_dir.made_up"} {
 				t.Run(key, func(t *testing.T) {
-					b := newBox(t, everything())
+					b := newSandbox(t, everything())
 					set(b.config, strings.Split(key, "."), true)
 					if ended, output := b.refuses(t, garage.path); ended {
 						t.Errorf("Garage now rejects unknown keys, so this test can be simplified\n%s", output)
@@ -275,7 +275,7 @@ func set(table map[string]any, path []string, value any) {
 }
 
 // refuses starts a server and reports whether it exited with an error before its Admin API responded.
-func (b *box) refuses(t *testing.T, garage string) (bool, string) {
+func (b *sandbox) refuses(t *testing.T, garage string) (bool, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -297,7 +297,7 @@ func (b *box) refuses(t *testing.T, garage string) (bool, string) {
 		case <-ended:
 			return failed, output.String()
 		case <-tick.C:
-			if b.asks("/v2/GetClusterStatus", render.KeyAdminToken) == nil {
+			if b.get("/v2/GetClusterStatus", render.KeyAdminToken) == nil {
 				cancel()
 				<-ended
 				return false, output.String()
@@ -310,7 +310,7 @@ func (b *box) refuses(t *testing.T, garage string) (bool, string) {
 // skipping it.
 func TestRealServerRunsWithoutFjall(t *testing.T) {
 	for _, garage := range realServers(t) {
-		ended, output := newBox(t, variants()[withFjall]).refuses(t, garage.path)
+		ended, output := newSandbox(t, variants()[withFjall]).refuses(t, garage.path)
 		if !ended || !slices.ContainsFunc(strings.Split(strings.ToLower(output), "\n"), func(line string) bool { return strings.Contains(line, "fjall") }) {
 			t.Errorf("%s does not refuse the engine:\n%s", garage.version, output)
 		}

@@ -113,7 +113,7 @@ var (
 )
 
 // snapshotInterval parses an interval into seconds, or explains why it is invalid. An empty interval is 0.
-func snapshotInterval(text string) (whole int64, why string) {
+func snapshotInterval(text string) (interval int64, why string) {
 	if text == "" {
 		return 0, ""
 	}

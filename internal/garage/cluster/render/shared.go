@@ -17,7 +17,7 @@ import (
 // desired or still existing managed storage nodes. serve is true if all of them should receive S3 requests.
 func (p *Plan) Shared(nodes int32, serve bool) []client.Object {
 	out := []client.Object{p.service(), p.headless()}
-	if budget := p.cluster.Spec.Storage.PodDisruptionBudget; budget == nil || on(budget.Enabled) {
+	if budget := p.cluster.Spec.Storage.PodDisruptionBudget; budget == nil || trueOrUnset(budget.Enabled) {
 		out = append(out, p.budget(max(nodes, Replicas(p.cluster)), serve))
 	}
 	return out

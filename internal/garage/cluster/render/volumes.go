@@ -48,7 +48,7 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 		out.data = []disk{{name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape}}
 	}
 	for i, path := range storage.DataPaths {
-		next := disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape, readOnly: is(path.ReadOnly)}
+		next := disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape, readOnly: isTrue(path.ReadOnly)}
 		size := path.Capacity
 		if size == nil {
 			size = path.Size
@@ -77,7 +77,7 @@ func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 	var out []disk
 	for i, path := range data.Paths {
 		bytes, _ := bytesOf(orSize(path.Capacity, path.Volume.Size))
-		out = append(out, disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, readOnly: is(path.ReadOnly), capacity: bytes})
+		out = append(out, disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, readOnly: isTrue(path.ReadOnly), capacity: bytes})
 	}
 	return out
 }
@@ -156,8 +156,8 @@ func Has(claims []corev1.PersistentVolumeClaim, node string, path int) *resource
 		if !known || claims[i].Name != name {
 			continue
 		}
-		if asks := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; asks.Cmp(has) < 0 { // provisioners may round up
-			return &asks
+		if requested := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; requested.Cmp(has) < 0 { // provisioners may round up
+			return &requested
 		}
 		return &has
 	}

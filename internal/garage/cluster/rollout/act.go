@@ -50,11 +50,11 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendere
 	case Replace:
 		out, err = a.replace(ctx, cluster, node, rendered, plan)
 	case TakeBack:
-		if err = a.mark(ctx, cluster, node.Pod); err == nil {
-			err = a.hold(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
+		if err = a.fence(ctx, cluster, node.Pod); err == nil {
+			err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
 		}
 	case Release:
-		err = a.hold(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
+		err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
 	}
 	switch {
 	case apierrors.IsConflict(err):
@@ -67,8 +67,8 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendere
 
 // again repeats the decision on a fresh observation and reports whether it yields the same action.
 func (a *Actor) again(ctx context.Context, action Action) (observe.Node, bool) {
-	world, nodes := a.Reread(ctx)
-	plan := Decide(world, a.Now())
+	input, nodes := a.Reread(ctx)
+	plan := Decide(input, a.Now())
 	node, exists := nodes.Get(action.Node)
 	return node, plan.Action != nil && *plan.Action == action && (exists || action.Kind == Release)
 }
@@ -108,7 +108,7 @@ func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 		return err
 	}
 	if journal != nil {
-		if err := a.hold(ctx, cluster.Namespace, journal.PersistentVolumeClaims, true); err != nil {
+		if err := a.setPVCFinalizer(ctx, cluster.Namespace, journal.PersistentVolumeClaims, true); err != nil {
 			return err
 		}
 	}
@@ -116,7 +116,7 @@ func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 }
 
 // fence changes the Pod's resourceVersion, so that a delete still in flight from a previous leader fails.
-func (a *Actor) mark(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod) error {
+func (a *Actor) fence(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod) error {
 	if pod == nil {
 		return nil // an in-flight delete fails anyway
 	}
@@ -128,25 +128,25 @@ func (a *Actor) mark(ctx context.Context, cluster *v1beta2.GarageCluster, pod *c
 
 // setPVCFinalizer adds or removes the rollout finalizer. It never modifies a PVC that was recreated under the same
 // name.
-func (a *Actor) hold(ctx context.Context, namespace string, claims []v1beta2.KeptClaim, on bool) error {
-	for _, kept := range claims {
-		var claim corev1.PersistentVolumeClaim
-		err := a.Applier.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: kept.Name}, &claim)
+func (a *Actor) setPVCFinalizer(ctx context.Context, namespace string, pvcs []v1beta2.KeptClaim, on bool) error {
+	for _, kept := range pvcs {
+		var pvc corev1.PersistentVolumeClaim
+		err := a.Applier.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: kept.Name}, &pvc)
 		switch {
-		case apierrors.IsNotFound(err) && !on, err == nil && claim.UID != kept.UID && !on:
+		case apierrors.IsNotFound(err) && !on, err == nil && pvc.UID != kept.UID && !on:
 			continue
 		case err != nil:
 			return err
-		case claim.UID != kept.UID:
+		case pvc.UID != kept.UID:
 			return fmt.Errorf("PVC %s was recreated during the rollout step", kept.Name)
-		case slices.Contains(claim.Finalizers, v1beta2.FinalizerStorageRollout) == on:
+		case slices.Contains(pvc.Finalizers, v1beta2.FinalizerStorageRollout) == on:
 			continue
 		}
-		if _, err := apply.Patch(ctx, a.Applier.Client, &claim, func(claim *corev1.PersistentVolumeClaim) {
+		if _, err := apply.Patch(ctx, a.Applier.Client, &pvc, func(pvc *corev1.PersistentVolumeClaim) {
 			if on {
-				controllerutil.AddFinalizer(claim, v1beta2.FinalizerStorageRollout)
+				controllerutil.AddFinalizer(pvc, v1beta2.FinalizerStorageRollout)
 			} else {
-				controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout)
+				controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerStorageRollout)
 			}
 		}); err != nil {
 			return fmt.Errorf("updating the rollout finalizer on PVC %s: %w", kept.Name, err)

@@ -58,43 +58,43 @@ type Plan struct {
 const MaxRetired = 32
 
 // Decide returns the next rollout action, or the reason why the rollout must wait.
-func Decide(w World, now time.Time) Plan {
+func Decide(in World, now time.Time) Plan {
 	plan := Plan{}
-	for _, node := range w.Nodes {
+	for _, node := range in.Nodes {
 		if node.behind() {
 			plan.Behind = append(plan.Behind, node.Name)
 		}
 	}
-	if w.Journal != nil {
-		return w.goOn(plan, now)
+	if in.Journal != nil {
+		return in.continueStep(plan, now)
 	}
-	if at := slices.IndexFunc(w.Nodes, Node.strayed); at >= 0 {
-		plan.Action = &Action{Kind: Correct, Node: w.Nodes[at].Name}
+	if at := slices.IndexFunc(in.Nodes, Node.drifted); at >= 0 {
+		plan.Action = &Action{Kind: Correct, Node: in.Nodes[at].Name}
 		return plan
 	}
-	node, found := w.candidate()
+	node, found := in.candidate()
 	if !found {
 		return plan
 	}
 	plan.Next = node.Name
-	return w.replace(plan, node, w.begin(node), now)
+	return in.replace(plan, node, in.newJournal(node), now)
 }
 
 // drifted reports whether the workload needs an update that restarts nothing. Updating a workload without a Pod creates
 // the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs.
-func (n Node) strayed() bool {
+func (n Node) drifted() bool {
 	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered && (n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.Claims == ""))
 }
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
 // (the others would wait for it) or was downgraded, and then the first by name. Suspended nodes and nodes that fail
 // with a proven revision come last.
-func (w World) candidate() (Node, bool) {
-	waiting := slices.DeleteFunc(slices.Clone(w.Nodes), func(n Node) bool { return !n.behind() })
+func (in World) candidate() (Node, bool) {
+	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
 	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool { return n.Suspended != "" || n.Blameless }); len(free) > 0 {
 		waiting = free
 	}
-	older := func(node Node) bool { return w.older(node) != "" }
+	older := func(node Node) bool { return in.downgradeReason(node) != "" }
 	for _, first := range []func(Node) bool{Node.fresh, Node.down, Node.unready, older, func(Node) bool { return true }} {
 		if at := slices.IndexFunc(waiting, first); at >= 0 {
 			return waiting[at], true
@@ -104,14 +104,14 @@ func (w World) candidate() (Node, bool) {
 }
 
 // newJournal returns the journal for a new step, or nil if the step needs none.
-func (w World) begin(node Node) *v1beta2.StorageRollout {
+func (in World) newJournal(node Node) *v1beta2.StorageRollout {
 	if node.fresh() {
 		return nil // the node has no identity or data to protect
 	}
 	journal := &v1beta2.StorageRollout{
 		GarageNodeName: node.Name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod,
 		DesiredConfigHash: node.Rendered.Config, DesiredPodSpecHash: node.Rendered.PodSpec,
-		PersistentVolumeClaims: node.Kept, RecoveryRequest: w.Recover,
+		PersistentVolumeClaims: node.Kept, RecoveryRequest: in.Recover,
 	}
 	if node.Workload != nil {
 		journal.WorkloadUID = node.Workload.UID
@@ -126,14 +126,14 @@ func (w World) begin(node Node) *v1beta2.StorageRollout {
 const NoPod = "none"
 
 // replace plans the replacement of the node's Pod, unless a gate blocks it.
-func (w World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
+func (in World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
 	if node.Workload == nil {
 		plan.Back = "its workload does not exist yet, or has lost its labels"
 		return plan
 	}
-	v := w.as(node, now)
+	v := in.viewFor(node, now)
 	if plan.Gates = gates.Closed(v, v.checks()); len(plan.Gates) > 0 {
-		plan.Wake = v.opens()
+		plan.Wake = v.timeUntilStable()
 		return plan
 	}
 	plan.Journal = journal
@@ -142,18 +142,18 @@ func (w World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, no
 }
 
 // continueStep plans the next action of the journalled step.
-func (w World) goOn(plan Plan, now time.Time) Plan {
-	journal := w.Journal.DeepCopy()
+func (in World) continueStep(plan Plan, now time.Time) Plan {
+	journal := in.Journal.DeepCopy()
 	plan.Journal, plan.Next = journal, journal.GarageNodeName
-	at := slices.IndexFunc(w.Nodes, func(n Node) bool { return n.UID == journal.GarageNodeUID })
+	at := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.UID == journal.GarageNodeUID })
 	if at < 0 {
 		plan.Action, plan.Over = &Action{Kind: Release, Node: journal.GarageNodeName}, true // the GarageNode was deleted
 		return plan
 	}
-	node := w.Nodes[at]
+	node := in.Nodes[at]
 	journal.DesiredConfigHash, journal.DesiredPodSpecHash = node.Rendered.Config, node.Rendered.PodSpec
 	if why := retire(journal, node); why != "" {
-		plan.Journal, plan.Back = w.Journal, why
+		plan.Journal, plan.Back = in.Journal, why
 		return plan
 	}
 	switch {
@@ -168,9 +168,9 @@ func (w World) goOn(plan Plan, now time.Time) Plan {
 	case node.Pod.Leaving:
 		plan.Back = "its Pod is stopping"
 	case node.Pod.UID == journal.PreviousPodUID:
-		return w.before(plan, node, now)
+		return in.planForOldPod(plan, node, now)
 	default:
-		return w.after(plan, node, now)
+		return in.planForNewPod(plan, node, now)
 	}
 	return plan
 }
@@ -189,12 +189,12 @@ func retire(journal *v1beta2.StorageRollout, node Node) string {
 }
 
 // planForOldPod plans the step while the Pod to be replaced still exists.
-func (w World) before(plan Plan, node Node, now time.Time) Plan {
+func (in World) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 	switch {
 	case node.Suspended != "": // keep the Pod and let the other nodes proceed
 		plan.Action, plan.Over = &Action{Kind: TakeBack, Node: node.Name}, true
 	case node.behind(), node.down(): // replacing a down Pod is harmless, and the user may have requested it
-		return w.held(w.replace(plan, node, plan.Journal, now), node, TakeBack)
+		return in.yieldIfBlocked(in.replace(plan, node, plan.Journal, now), node, TakeBack)
 	case !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Correct, Node: node.Name}
 	default:
@@ -204,15 +204,15 @@ func (w World) before(plan Plan, node Node, now time.Time) Plan {
 }
 
 // planForNewPod plans the step once a replacement Pod exists.
-func (w World) after(plan Plan, node Node, now time.Time) Plan {
-	if node.behind() || w.recovers(node) {
+func (in World) planForNewPod(plan Plan, node Node, now time.Time) Plan {
+	if node.behind() || in.recoveryRequested(node) {
 		journal := plan.Journal.DeepCopy()
-		journal.PreviousPodUID, journal.RecoveryRequest = node.Pod.UID, w.Recover
-		return w.held(w.replace(plan, node, journal, now), node, Release)
+		journal.PreviousPodUID, journal.RecoveryRequest = node.Pod.UID, in.Recover
+		return in.yieldIfBlocked(in.replace(plan, node, journal, now), node, Release)
 	}
-	plan.Back = w.missing(node, plan.Journal)
-	if early := w.ahead(node) != "" || w.unmade(); plan.Back == "" && !early {
-		plan.Back, plan.Lags = w.Missed, w.Missed != ""
+	plan.Back = in.waitReason(node, plan.Journal)
+	if early := in.yieldTarget(node) != "" || in.noLayoutReported(); plan.Back == "" && !early {
+		plan.Back, plan.Lags = in.Missed, in.Missed != ""
 	}
 	if plan.Back == "" {
 		plan.Action, plan.Over = &Action{Kind: Release, Node: node.Name}, true
@@ -222,24 +222,24 @@ func (w World) after(plan Plan, node Node, now time.Time) Plan {
 
 // yieldIfBlocked leaves the journal unchanged when a gate blocks the plan. If the gate waits for a node that itself
 // waits for its rollout step, the current step ends with the action end to avoid a deadlock.
-func (w World) held(plan Plan, node Node, end Kind) Plan {
+func (in World) yieldIfBlocked(plan Plan, node Node, end Kind) Plan {
 	if plan.Action != nil {
 		return plan
 	}
-	plan.Journal = w.Journal
-	if ahead := w.ahead(node); ahead != "" && !node.down() {
+	plan.Journal = in.Journal
+	if ahead := in.yieldTarget(node); ahead != "" && !node.down() {
 		plan.Action, plan.Over, plan.Ahead = &Action{Kind: end, Node: node.Name}, true, ahead
 	}
 	return plan
 }
 
 // recoveryRequested reports whether the user has made a new request to recreate the Pod of a node that is down.
-func (w World) recovers(node Node) bool {
-	return w.Recover != "" && w.Recover != w.Journal.RecoveryRequest && node.down()
+func (in World) recoveryRequested(node Node) bool {
+	return in.Recover != "" && in.Recover != in.Journal.RecoveryRequest && node.down()
 }
 
 // waitReason returns why the new Pod does not complete the step yet, or "" if it does.
-func (w World) missing(node Node, journal *v1beta2.StorageRollout) string {
+func (in World) waitReason(node Node, journal *v1beta2.StorageRollout) string {
 	pod := node.Pod
 	switch {
 	case slices.Contains(journal.RetiredWorkloadUIDs, string(pod.Owner)):
@@ -250,24 +250,24 @@ func (w World) missing(node Node, journal *v1beta2.StorageRollout) string {
 		return msgfmt.Because("its new Pod is not ready", pod.Why)
 	case !node.Answers, !node.Current:
 		return "its new Pod has not reported its node ID"
-	case w.older(node) != "":
-		return w.older(node)
+	case in.downgradeReason(node) != "":
+		return in.downgradeReason(node)
 	case !node.Workload.Rendered:
 		return "its workload differs from the desired state"
-	case w.ahead(node) != "":
+	case in.yieldTarget(node) != "":
 		return "" // the cluster cannot become healthy until that node has had its step
-	case w.unmade():
+	case in.noLayoutReported():
 		return "" // the first layout waits for the end of the step
 	}
-	return health.Why(w.Members, "")
+	return health.Why(in.Members, "")
 }
 
 // noLayoutReported reports whether at least one member responds and none of them has a layout.
-func (w World) unmade() bool {
+func (in World) noLayoutReported() bool {
 	answers := 0
-	for _, member := range w.Members {
-		says, known := member.Says.Get()
-		if says.Layout.Version > 0 {
+	for _, member := range in.Members {
+		report, known := member.Says.Get()
+		if report.Layout.Version > 0 {
 			return false
 		}
 		if known {
@@ -278,8 +278,8 @@ func (w World) unmade() bool {
 }
 
 // yieldTarget returns the name of another node that is unready and waiting for its rollout step, or "".
-func (w World) ahead(node Node) string {
-	for _, other := range w.Nodes {
+func (in World) yieldTarget(node Node) string {
+	for _, other := range in.Nodes {
 		if other.Name != node.Name && other.ID != "" && other.unready() && other.behind() && other.Suspended == "" {
 			return other.Name
 		}

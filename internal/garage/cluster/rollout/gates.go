@@ -25,16 +25,16 @@ type view struct {
 	node Node
 	now  time.Time
 	// unhealthy explains why the cluster is unhealthy, if it is.
-	lacks string
+	unhealthy string
 	// without names the node if the gates must ignore its own state: it is unready, or the cluster is unhealthy during
 	// its step. Readiness only shows that a port is open, so a template that makes Garage unresponsive could otherwise
 	// never be corrected.
 	without string
 }
 
-func (w World) as(node Node, now time.Time) view {
-	v := view{World: w, node: node, now: now, lacks: health.Why(w.Members, "")}
-	if node.unready() || w.Journal != nil && v.lacks != "" {
+func (in World) viewFor(node Node, now time.Time) view {
+	v := view{World: in, node: node, now: now, unhealthy: health.Why(in.Members, "")}
+	if node.unready() || in.Journal != nil && v.unhealthy != "" {
 		v.without = node.Name
 	}
 	return v
@@ -47,24 +47,24 @@ func (v view) checks() []gates.Check[view] {
 	switch {
 	case v.node.fresh():
 		return []gates.Check[view]{{Name: GateSuspended, Holds: suspended}}
-	case v.node.down(), v.unlaid():
-		return []gates.Check[view]{{Name: GateSuspended, Holds: suspended}, {Name: GateClaims, Holds: claims}}
+	case v.node.down(), v.noLayoutConfirmed():
+		return []gates.Check[view]{{Name: GateSuspended, Holds: suspended}, {Name: GateClaims, Holds: pvcsRetained}}
 	}
 	return []gates.Check[view]{
 		{Name: GateSuspended, Holds: suspended},
 		{Name: GateLayout, Holds: otherOperation},
-		{Name: GateClaims, Holds: claims},
+		{Name: GateClaims, Holds: pvcsRetained},
 		{Name: GateIdentified, Holds: identified},
 		{Name: GatePods, Holds: podsReady},
-		{Name: GateWhole, Holds: wholeTwice},
+		{Name: GateWhole, Holds: healthyTwice},
 	}
 }
 
 // noLayoutConfirmed reports whether every node with an ID confirms that no layout exists. No data is stored yet, and
 // the first layout may be waiting for this rollout.
-func (v view) unlaid() bool {
+func (v view) noLayoutConfirmed() bool {
 	for _, member := range v.Members {
-		if says, known := member.Says.Get(); !known && member.ID != "" || says.Layout.Version > 0 {
+		if report, known := member.Says.Get(); !known && member.ID != "" || report.Layout.Version > 0 {
 			return false
 		}
 	}
@@ -78,7 +78,7 @@ func suspended(v view) (string, bool) { return v.node.Suspended, v.node.Suspende
 func otherOperation(v view) (string, bool) { return v.Blocked, v.Blocked != "" }
 
 // pvcsRetained blocks if the node's PVCs would not outlive its Pod.
-func claims(v view) (string, bool) { return v.node.Claims, v.node.Claims != "" }
+func pvcsRetained(v view) (string, bool) { return v.node.Claims, v.node.Claims != "" }
 
 // identified blocks while any node has an identity conflict or has not confirmed its node ID.
 func identified(v view) (string, bool) {
@@ -114,8 +114,8 @@ func podsReady(v view) (string, bool) {
 
 // healthyTwice blocks until two observations a few seconds apart have found the cluster healthy. If the node itself is
 // already unavailable, one observation of the others is enough, because replacing it removes no working replica.
-func wholeTwice(v view) (string, bool) {
-	why := v.lacks
+func healthyTwice(v view) (string, bool) {
+	why := v.unhealthy
 	if v.without != "" {
 		why = health.Why(v.Members, v.without)
 	}
@@ -129,9 +129,9 @@ func wholeTwice(v view) (string, bool) {
 }
 
 // timeUntilStable returns how much longer the cluster must stay healthy, or 0 if it is unhealthy.
-func (v view) opens() time.Duration {
+func (v view) timeUntilStable() time.Duration {
 	switch {
-	case v.lacks != "":
+	case v.unhealthy != "":
 		return 0
 	case v.WholeSince.IsZero():
 		return health.Apart

@@ -138,13 +138,13 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 		Blameless: health.FailsLocally(snap, node),
 	}
 	built.Kept, built.Claims = checkVolumes(node, desired)
-	if w := node.Workload; w != nil {
-		matches, err := w.Matches(env.Applier, desired)
+	if in := node.Workload; in != nil {
+		matches, err := in.Matches(env.Applier, desired)
 		if err != nil {
 			return built, err
 		}
-		revision := annotatedRevision(w.Template().Annotations)
-		built.Workload = &Workload{UID: w.UID(), Revision: revision, Rendered: matches}
+		revision := annotatedRevision(in.Template().Annotations)
+		built.Workload = &Workload{UID: in.UID(), Revision: revision, Rendered: matches}
 	}
 	pod := node.Pod
 	if pod == nil {

@@ -22,13 +22,13 @@ import (
 )
 
 func TestTerminatingUserPVCBlocksReplacement(t *testing.T) {
-	claim := func(name string, deleted *metav1.Time) client.Object {
+	pvc := func(name string, deleted *metav1.Time) client.Object {
 		return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 			Namespace: "ns", Name: name, DeletionTimestamp: deleted, Finalizers: []string{"kubernetes.io/pvc-protection"},
 		}}
 	}
 	now := metav1.Now()
-	there := fake.NewClientBuilder().WithObjects(claim("stays", nil), claim("terminating", &now)).Build()
+	there := fake.NewClientBuilder().WithObjects(pvc("stays", nil), pvc("terminating", &now)).Build()
 	reader := interceptor.NewClient(there, interceptor.Funcs{
 		Get: func(ctx context.Context, under client.WithWatch, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
 			if key.Name == "unread" {

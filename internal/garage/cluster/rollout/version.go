@@ -10,18 +10,18 @@ import (
 // downgradeReason returns a reason if the node reports an earlier Garage minor version than it ran before or, without a
 // record, than another node runs. It uses the reported version, because an image tag may not contain one. A node that
 // has simply not been upgraded yet does not count.
-func (w World) older(node Node) string {
+func (in World) downgradeReason(node Node) string {
 	if !node.Answers {
 		return "" // other checks report an unreachable node
 	}
 	least, recorded := node.Ran.Get()
-	var told []string
-	for _, other := range w.Nodes {
+	var peerVersions []string
+	for _, other := range in.Nodes {
 		version, known := other.Runs.Get()
 		if !known || other.Name == node.Name {
 			continue
 		}
-		told = append(told, fmt.Sprintf("%s runs %s", other.Name, version))
+		peerVersions = append(peerVersions, fmt.Sprintf("%s runs %s", other.Name, version))
 		if !recorded && version.Compare(least) > 0 {
 			least = version
 		}
@@ -37,5 +37,5 @@ func (w World) older(node Node) string {
 		has = "Garage " + runs.String()
 	}
 	return fmt.Sprintf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version; set spec.image to %d.%d or newer to continue",
-		has, least, msgfmt.Names(told), least.Major, least.Minor)
+		has, least, msgfmt.Names(peerVersions), least.Major, least.Minor)
 }

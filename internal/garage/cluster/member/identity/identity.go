@@ -97,135 +97,135 @@ type Plan struct {
 }
 
 // Decide compares each node's reported ID with its recorded ID.
-func Decide(w World) Plan {
+func Decide(in World) Plan {
 	plan := Plan{Held: map[string]string{}, Current: map[string]bool{}}
-	claims, ours := w.claims(), sync.OnceValue(w.store) // lazy: not needed while every node has a role
-	for _, node := range w.Nodes {
-		said, known := node.Said.Get()
+	namesByID, ours := in.namesByID(), sync.OnceValue(in.findReferenceLayout) // lazy: not needed while every node has a role
+	for _, node := range in.Nodes {
+		report, known := node.Said.Get()
 		if !known && node.Recorded == "" {
 			continue
 		}
-		if why := w.held(node, said, known, claims, ours); why != "" {
+		if why := in.conflict(node, report, known, namesByID, ours); why != "" {
 			plan.Held[node.Name] = why
 			continue
 		}
 		if !known {
 			continue
 		}
-		if node.Recorded == said.ID && node.RecordedPod == said.Pod {
+		if node.Recorded == report.ID && node.RecordedPod == report.Pod {
 			plan.Current[node.Name] = true
 			continue
 		}
-		plan.Records = append(plan.Records, Record{Node: node.Name, ID: said.ID, Pod: said.Pod})
+		plan.Records = append(plan.Records, Record{Node: node.Name, ID: report.ID, Pod: report.Pod})
 	}
 	return plan
 }
 
 // namesByID maps each node ID to the nodes that record or report it.
-func (w World) claims() map[adminapi.NodeID][]string {
+func (in World) namesByID() map[adminapi.NodeID][]string {
 	found := map[adminapi.NodeID][]string{}
 	claim := func(id adminapi.NodeID, name string) {
 		if id != "" && !slices.Contains(found[id], name) {
 			found[id] = append(found[id], name)
 		}
 	}
-	for _, node := range w.Nodes {
+	for _, node := range in.Nodes {
 		claim(node.Recorded, node.Name)
-		if said, known := node.Said.Get(); known {
-			claim(said.ID, node.Name)
+		if report, known := node.Said.Get(); known {
+			claim(report.ID, node.Name)
 		}
 	}
 	return found
 }
 
 // conflict returns why the node must not be assigned a role, or "".
-func (w World) held(node Node, said Said, known bool, claims map[adminapi.NodeID][]string, ours func() store) string {
+func (in World) conflict(node Node, report Said, known bool, namesByID map[adminapi.NodeID][]string, ours func() referenceLayout) string {
 	id := node.Recorded
 	if known {
-		id = said.ID
+		id = report.ID
 	}
 	switch {
-	case known && node.Recorded != "" && said.ID != node.Recorded:
-		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; restore the original volume", said.ID, node.Recorded)
-	case known && node.Pinned != "" && said.ID != node.Pinned:
-		return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", said.ID, node.Pinned)
-	case len(claims[id]) > 1:
-		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so Garage treats them as one node", id, msgfmt.Names(claims[id]))
+	case known && node.Recorded != "" && report.ID != node.Recorded:
+		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; restore the original volume", report.ID, node.Recorded)
+	case known && node.Pinned != "" && report.ID != node.Pinned:
+		return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", report.ID, node.Pinned)
+	case len(namesByID[id]) > 1:
+		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so Garage treats them as one node", id, msgfmt.Names(namesByID[id]))
 	}
-	if why := w.joins(node, said, ours); why != "" {
+	if why := in.joinConflict(node, report, ours); why != "" {
 		return why
 	}
-	if adminapi.HasRole(said.Roles, id) {
-		return w.foreign(node, id, said.Roles)
+	if adminapi.HasRole(report.Roles, id) {
+		return in.foreign(node, id, report.Roles)
 	}
-	return w.foreign(node, id, ours().roles)
+	return in.foreign(node, id, ours().roles)
 }
 
 // referenceLayout distinguishes this cluster from others. Garage has no cluster ID, and a process adopts any newer
 // layout from a peer.
-type store struct {
+type referenceLayout struct {
 	// roles are those reported by recorded nodes or, if none has a layout, those of the layout that contains the most
 	// nodes.
 	roles []adminapi.NodeRole
 	// known is true if roles came from recorded nodes. unreachable is true if recorded nodes exist but none responds.
-	known, mute bool
+	known, unreachable bool
 }
 
 // joinConflict returns why an unrecorded node that already has a layout must not connect to the cluster, or "".
-func (w World) joins(node Node, said Said, store func() store) string {
-	if node.Recorded != "" || len(said.Roles) == 0 {
+func (in World) joinConflict(node Node, report Said, reference func() referenceLayout) string {
+	if node.Recorded != "" || len(report.Roles) == 0 {
 		return ""
 	}
-	switch ours := store(); {
-	case ours.mute:
+	switch ours := reference(); {
+	case ours.unreachable:
 		return "its volume already contains a layout, and no known node is reachable to confirm that it belongs to this cluster"
-	case apart(said, ours.roles), !ours.known && len(node.Former) == 0 && 2*w.among(said.Roles) < w.inside():
-		return fmt.Sprintf("its volume belongs to another Garage cluster: its layout contains unknown nodes such as %.16s; use an empty volume or one from this cluster", said.Roles[0].ID)
+	case unrelated(report, ours.roles), !ours.known && len(node.Former) == 0 && 2*in.countWithRole(report.Roles) < in.countManaged():
+		return fmt.Sprintf("its volume belongs to another Garage cluster: its layout contains unknown nodes such as %.16s; use an empty volume or one from this cluster", report.Roles[0].ID)
 	}
 	return ""
 }
 
 // unrelated reports whether the cluster's layout contains neither the node nor any node from the node's own layout.
-func apart(said Said, store []adminapi.NodeRole) bool {
-	known := func(role adminapi.NodeRole) bool { return adminapi.HasRole(store, role.ID) }
-	return !adminapi.HasRole(store, said.ID) && !slices.ContainsFunc(said.Roles, known)
+func unrelated(report Said, reference []adminapi.NodeRole) bool {
+	known := func(role adminapi.NodeRole) bool { return adminapi.HasRole(reference, role.ID) }
+	return !adminapi.HasRole(reference, report.ID) && !slices.ContainsFunc(report.Roles, known)
 }
 
-func (w World) store() store {
+func (in World) findReferenceLayout() referenceLayout {
 	var own, best []adminapi.NodeRole
 	most := -1
-	for _, node := range w.Nodes {
-		said, _ := node.Said.Get()
+	for _, node := range in.Nodes {
+		report, _ := node.Said.Get()
 		switch {
-		case len(said.Roles) == 0:
-		case node.answers():
-			own = append(own, said.Roles...)
+		case len(report.Roles) == 0:
+		case node.confirmed():
+			own = append(own, report.Roles...)
 		default:
-			if ours := w.among(said.Roles); ours > most {
-				best, most = said.Roles, ours
+			if ours := in.countWithRole(report.Roles); ours > most {
+				best, most = report.Roles, ours
 			}
 		}
 	}
 	if len(own) > 0 {
-		return store{roles: own, known: true}
+		return referenceLayout{roles: own, known: true}
 	}
-	return store{roles: best, mute: w.mute()}
+	return referenceLayout{roles: best, unreachable: in.recordedUnreachable()}
 }
 
 // recordedUnreachable reports whether managed nodes have recorded IDs but none of them confirms its ID.
-func (w World) mute() bool {
+func (in World) recordedUnreachable() bool {
 	recorded := func(node Node) bool { return node.Recorded != "" && !node.External }
-	return slices.ContainsFunc(w.Nodes, recorded) && !slices.ContainsFunc(w.Nodes, Node.answers)
+	return slices.ContainsFunc(in.Nodes, recorded) && !slices.ContainsFunc(in.Nodes, Node.confirmed)
 }
 
 // confirmed reports whether the node's process reports the recorded ID.
-func (n Node) answers() bool {
-	said, _ := n.Said.Get()
-	return n.Recorded != "" && said.ID == n.Recorded
+func (n Node) confirmed() bool {
+	report, _ := n.Said.Get()
+	return n.Recorded != "" && report.ID == n.Recorded
 }
 
-func (w World) inside() (count int) {
-	for _, node := range w.Nodes {
+func (in World) countManaged() (count int) {
+	for _, node := range in.Nodes {
 		if !node.External {
 			count++
 		}
@@ -234,9 +234,9 @@ func (w World) inside() (count int) {
 }
 
 // countWithRole counts the responding nodes that have one of the given roles.
-func (w World) among(roles []adminapi.NodeRole) (count int) {
-	for _, node := range w.Nodes {
-		if said, known := node.Said.Get(); known && adminapi.HasRole(roles, said.ID) {
+func (in World) countWithRole(roles []adminapi.NodeRole) (count int) {
+	for _, node := range in.Nodes {
+		if report, known := node.Said.Get(); known && adminapi.HasRole(roles, report.ID) {
 			count++
 		}
 	}
@@ -244,12 +244,12 @@ func (w World) among(roles []adminapi.NodeRole) (count int) {
 }
 
 // foreign returns a reason if every reported role for id belongs to another GarageCluster.
-func (w World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
+func (in World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
 	for _, role := range roles {
 		if role.ID != id {
 			continue
 		}
-		if why = w.given(role, node, roles); why == "" {
+		if why = in.ownerConflict(role, node, roles); why == "" {
 			return ""
 		}
 	}
@@ -257,16 +257,16 @@ func (w World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole)
 }
 
 // ownerConflict returns a reason if another GarageCluster assigned the role and may still own it.
-func (w World) given(role adminapi.NodeRole, node Node, roles []adminapi.NodeRole) string {
+func (in World) ownerConflict(role adminapi.NodeRole, node Node, roles []adminapi.NodeRole) string {
 	for _, tag := range role.Tags {
-		if !strings.HasPrefix(tag, w.ClusterTagPrefix) || tag == w.ClusterTag || slices.Contains(node.Former, tag) {
+		if !strings.HasPrefix(tag, in.ClusterTagPrefix) || tag == in.ClusterTag || slices.Contains(node.Former, tag) {
 			continue
 		}
 		from := fmt.Sprintf("node %.16s has a role assigned by another GarageCluster (%s)", role.ID, tag)
-		if !w.isGone(role, tag) {
+		if !in.ownerDeleted(role, tag) {
 			return from + ": use an empty volume or one from this cluster"
 		}
-		if here, had := w.inherited(tag, roles); 2*here < had {
+		if here, had := in.inherited(tag, roles); 2*here < had {
 			return fmt.Sprintf("%s, which was deleted; %d of its %d nodes run here, and at least half are required to adopt its layout", from, here, had)
 		}
 	}
@@ -274,25 +274,25 @@ func (w World) given(role adminapi.NodeRole, node Node, roles []adminapi.NodeRol
 }
 
 // ownerDeleted reports whether the GarageCluster with the given tag was in this namespace and is known to be deleted.
-func (w World) isGone(role adminapi.NodeRole, tag string) bool {
-	if !slices.ContainsFunc(role.Tags, func(tag string) bool { return strings.HasSuffix(tag, w.Namespace) }) {
+func (in World) ownerDeleted(role adminapi.NodeRole, tag string) bool {
+	if !slices.ContainsFunc(role.Tags, func(tag string) bool { return strings.HasSuffix(tag, in.Namespace) }) {
 		return false
 	}
-	exists, known := w.Exists(tag).Get()
+	exists, known := in.Exists(tag).Get()
 	return known && !exists
 }
 
 // inherited counts the nodes with the given tag that run in this cluster, and their total. This GarageCluster may be a
 // replacement on volumes that do not record their previous owner.
-func (w World) inherited(tag string, roles []adminapi.NodeRole) (here, all int) {
+func (in World) inherited(tag string, roles []adminapi.NodeRole) (here, all int) {
 	had := map[adminapi.NodeID]bool{}
 	for _, role := range roles {
 		if slices.Contains(role.Tags, tag) {
 			had[role.ID] = true
 		}
 	}
-	for _, node := range w.Nodes {
-		if said, _ := node.Said.Get(); had[said.ID] {
+	for _, node := range in.Nodes {
+		if report, _ := node.Said.Get(); had[report.ID] {
 			here++
 		}
 	}
@@ -308,7 +308,7 @@ type Actor struct {
 	Ask observe.Ask
 }
 
-var errMoved = errors.New("the Pod changed while its node ID was being confirmed")
+var errPodChanged = errors.New("the Pod changed while its node ID was being confirmed")
 
 // Act confirms the node ID with the Pod and records it. node must be the object that Decide saw; it is updated in place
 // on success.
@@ -335,7 +335,7 @@ func (a *Actor) confirm(ctx context.Context, node observe.Node, record Record) e
 	if err != nil {
 		return err
 	}
-	said, err := api.GetNodeInfo(ctx)
+	report, err := api.GetNodeInfo(ctx)
 	if err != nil {
 		return err
 	}
@@ -343,8 +343,8 @@ func (a *Actor) confirm(ctx context.Context, node observe.Node, record Record) e
 	if err != nil {
 		return err
 	}
-	if said.Node != record.ID || before.Status.PodIP != after.Status.PodIP || restarts(before) != restarts(after) {
-		return errMoved
+	if report.Node != record.ID || before.Status.PodIP != after.Status.PodIP || restarts(before) != restarts(after) {
+		return errPodChanged
 	}
 	return nil
 }
@@ -356,7 +356,7 @@ func (a *Actor) pod(ctx context.Context, node observe.Node, record Record) (*cor
 		return nil, err
 	}
 	if pod.UID != record.Pod || pod.DeletionTimestamp != nil || pod.Status.PodIP == "" {
-		return nil, errMoved
+		return nil, errPodChanged
 	}
 	return &pod, nil
 }

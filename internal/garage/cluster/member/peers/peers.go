@@ -59,30 +59,30 @@ type Order struct {
 
 // Decide returns the missing connections of each member. It checks both directions, because Garage reports a peer as up
 // only if it has an outgoing connection to it.
-func Decide(w World) []Order {
-	var orders []Order
-	for _, node := range w.Nodes {
+func Decide(in World) []Order {
+	var requests []Order
+	for _, node := range in.Nodes {
 		sees, known := node.Sees.Get()
 		if !known || node.Address == "" {
 			continue
 		}
-		order := Order{Node: node.Name}
-		for _, other := range w.Nodes {
+		request := Order{Node: node.Name}
+		for _, other := range in.Nodes {
 			if other.ID != node.ID && other.Address != "" && !up(sees, other.ID) {
-				order.To = append(order.To, string(other.ID)+"@"+other.Address)
+				request.To = append(request.To, string(other.ID)+"@"+other.Address)
 			}
 		}
-		for _, peer := range w.Static {
+		for _, peer := range in.Static {
 			id, _, _ := strings.Cut(peer, "@")
 			if !up(sees, adminapi.NodeID(strings.ToLower(id))) {
-				order.To = append(order.To, peer)
+				request.To = append(request.To, peer)
 			}
 		}
-		if len(order.To) > 0 {
-			orders = append(orders, order)
+		if len(request.To) > 0 {
+			requests = append(requests, request)
 		}
 	}
-	return orders
+	return requests
 }
 
 func up(sees adminapi.ClusterStatus, id adminapi.NodeID) bool {
@@ -91,34 +91,34 @@ func up(sees adminapi.ClusterStatus, id adminapi.NodeID) bool {
 
 // Act sends the requests and returns the joined errors. The requests run concurrently, because Garage takes ten seconds
 // to give up on an unreachable peer.
-func Act(ctx context.Context, of func(node string) (API, error), orders []Order) error {
-	errs := make([]error, len(orders))
+func Act(ctx context.Context, clientFor func(node string) (API, error), requests []Order) error {
+	errs := make([]error, len(requests))
 	var wait sync.WaitGroup
-	for i, order := range orders {
-		wait.Go(func() { errs[i] = tell(ctx, of, order) })
+	for i, request := range requests {
+		wait.Go(func() { errs[i] = connect(ctx, clientFor, request) })
 	}
 	wait.Wait()
 	return errors.Join(errs...)
 }
 
-func tell(ctx context.Context, of func(node string) (API, error), order Order) error {
-	api, err := of(order.Node)
+func connect(ctx context.Context, clientFor func(node string) (API, error), request Order) error {
+	api, err := clientFor(request.Node)
 	if err != nil {
 		return err
 	}
-	connections, err := api.ConnectClusterNodes(ctx, order.To...)
+	connections, err := api.ConnectClusterNodes(ctx, request.To...)
 	if err != nil { // name the peers too: one of them may have caused the timeout
 		var to []string
-		for _, peer := range order.To {
+		for _, peer := range request.To {
 			_, address, _ := strings.Cut(peer, "@")
 			to = append(to, address)
 		}
-		return fmt.Errorf("%s cannot connect to %s: %w", order.Node, msgfmt.Names(to), err)
+		return fmt.Errorf("%s cannot connect to %s: %w", request.Node, msgfmt.Names(to), err)
 	}
 	var errs []error
 	for i, connection := range connections {
 		if !connection.Connected {
-			errs = append(errs, fmt.Errorf("%s cannot connect to %s: %s", order.Node, order.To[i], connection.Problem))
+			errs = append(errs, fmt.Errorf("%s cannot connect to %s: %s", request.Node, request.To[i], connection.Problem))
 		}
 	}
 	return errors.Join(errs...)

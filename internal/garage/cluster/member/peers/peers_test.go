@@ -72,17 +72,17 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-type told struct {
+type fakeAPI struct {
 	answers []adminapi.Connection
 	err     error
 }
 
-func (t told) ConnectClusterNodes(context.Context, ...string) ([]adminapi.Connection, error) {
+func (t fakeAPI) ConnectClusterNodes(context.Context, ...string) ([]adminapi.Connection, error) {
 	return t.answers, t.err
 }
 
-func TestActTellsEverybody(t *testing.T) {
-	members := map[string]told{
+func TestActContinuesAfterErrors(t *testing.T) {
+	members := map[string]fakeAPI{
 		"1": {answers: []adminapi.Connection{{Connected: true}, {Problem: "refused"}}},
 		"2": {err: errors.New("no answer")},
 		"3": {answers: []adminapi.Connection{{Connected: true}}},

@@ -64,26 +64,26 @@ func Decide(nodes []Node) Plan {
 	var plan Plan
 	for _, node := range nodes {
 		switch {
-		case node.Serves && node.out():
+		case node.Serves && node.mustLeave():
 			plan.Out = append(plan.Out, node.Name)
-		case !node.Serves && node.in():
+		case !node.Serves && node.canServe():
 			plan.In = append(plan.In, node.Name)
 		}
 	}
 	return plan
 }
 
-func (n Node) out() bool {
-	says, known := n.Says.Get()
-	return n.Source || n.Held || known && n.Current && !n.hasRole(says)
+func (n Node) mustLeave() bool {
+	report, known := n.Says.Get()
+	return n.Source || n.Held || known && n.Current && !n.hasRole(report)
 }
 
 // canServe reports whether the node can answer S3 requests. A new node may lack the key and bucket tables until the
 // layout version that added it has synced. Older nodes already have them and do not wait; otherwise a version stuck on
 // a dead node would keep every replaced Pod out of the Service.
-func (n Node) in() bool {
-	says, known := n.Says.Get()
-	return known && n.Current && !n.out() && (layout.Settled(says.History) || n.Since > 0 && n.Since <= oldest(says.History))
+func (n Node) canServe() bool {
+	report, known := n.Says.Get()
+	return known && n.Current && !n.mustLeave() && (layout.Settled(report.History) || n.Since > 0 && n.Since <= oldest(report.History))
 }
 
 // oldest returns the oldest layout version still in use. Every node has synced the earlier ones.
@@ -97,8 +97,8 @@ func oldest(history adminapi.LayoutHistory) uint64 {
 	return first
 }
 
-func (n Node) hasRole(says Says) bool {
-	return slices.ContainsFunc(says.Layout.Roles, func(r adminapi.NodeRole) bool { return r.ID == n.ID })
+func (n Node) hasRole(report Says) bool {
+	return slices.ContainsFunc(report.Layout.Roles, func(r adminapi.NodeRole) bool { return r.ID == n.ID })
 }
 
 // Act adds or removes the Pod's membership label. It returns a conflict error if the Pod changed since it was read.

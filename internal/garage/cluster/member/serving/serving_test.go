@@ -26,29 +26,29 @@ func TestDecide(t *testing.T) {
 		},
 	})
 	silent := fact.Unknown[Says]("no answer")
-	in, out, rests := Plan{In: []string{"a"}}, Plan{Out: []string{"a"}}, Plan{}
+	in, out, unchanged := Plan{In: []string{"a"}}, Plan{Out: []string{"a"}}, Plan{}
 	for name, c := range map[string]struct {
 		node Node
 		want Plan
 	}{
 		"joins with a role":                  {Node{Current: true, Says: with}, in},
-		"stays with a role":                  {Node{Current: true, Serves: true, Says: with}, rests},
-		"waits for layout sync":              {Node{Current: true, Says: moving}, rests},
+		"stays with a role":                  {Node{Current: true, Serves: true, Says: with}, unchanged},
+		"waits for layout sync":              {Node{Current: true, Says: moving}, unchanged},
 		"older role joins during sync":       {Node{Current: true, Since: 4, Says: taken}, in},
-		"new role waits for sync":            {Node{Current: true, Since: 5, Says: taken}, rests},
-		"role of unknown age waits for sync": {Node{Current: true, Says: taken}, rests},
-		"stays during sync":                  {Node{Current: true, Serves: true, Says: moving}, rests},
-		"does not join without a role":       {Node{Current: true, Says: without}, rests},
+		"new role waits for sync":            {Node{Current: true, Since: 5, Says: taken}, unchanged},
+		"role of unknown age waits for sync": {Node{Current: true, Says: taken}, unchanged},
+		"stays during sync":                  {Node{Current: true, Serves: true, Says: moving}, unchanged},
+		"does not join without a role":       {Node{Current: true, Says: without}, unchanged},
 		"leaves without a role":              {Node{Current: true, Serves: true, Says: without}, out},
-		"unconfirmed ID does not join":       {Node{Says: with}, rests},
-		"unconfirmed ID stays":               {Node{Serves: true, Says: without}, rests},
+		"unconfirmed ID does not join":       {Node{Says: with}, unchanged},
+		"unconfirmed ID stays":               {Node{Serves: true, Says: without}, unchanged},
 		"drain source leaves":                {Node{Current: true, Serves: true, Source: true, Says: with}, out},
 		"unreachable drain source leaves":    {Node{Serves: true, Source: true, Says: silent}, out},
-		"drain source does not join":         {Node{Current: true, Source: true, Says: with}, rests},
+		"drain source does not join":         {Node{Current: true, Source: true, Says: with}, unchanged},
 		"identity conflict leaves":           {Node{Serves: true, Held: true, Says: with}, out},
-		"identity conflict does not join":    {Node{Current: true, Held: true, Says: with}, rests},
-		"unreachable node stays":             {Node{Current: true, Serves: true, Says: silent}, rests},
-		"unreachable node does not join":     {Node{Current: true, Says: silent}, rests},
+		"identity conflict does not join":    {Node{Current: true, Held: true, Says: with}, unchanged},
+		"unreachable node stays":             {Node{Current: true, Serves: true, Says: silent}, unchanged},
+		"unreachable node does not join":     {Node{Current: true, Says: silent}, unchanged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.node.Name, c.node.ID = "a", id

@@ -64,16 +64,16 @@ type Plan struct {
 }
 
 // Decide returns the worker variables that differ from the spec. It plans no changes during a drain.
-func Decide(w World) Plan {
+func Decide(in World) Plan {
 	var plan Plan
-	for _, member := range w.Members {
-		for _, variable := range slices.Sorted(maps.Keys(w.Wanted)) {
+	for _, member := range in.Members {
+		for _, variable := range slices.Sorted(maps.Keys(in.Wanted)) {
 			value, known := member.Has[variable].Get()
 			switch {
 			case !known:
 				plan.Unknown = append(plan.Unknown, fmt.Sprintf("%s of %s is not known: %s", variable, member.Name, member.Has[variable].Why()))
-			case value != w.Wanted[variable] && w.Drained == "":
-				plan.Set = append(plan.Set, Setting{Node: member.Name, Variable: variable, Value: w.Wanted[variable], Was: value})
+			case value != in.Wanted[variable] && in.Drained == "":
+				plan.Set = append(plan.Set, Setting{Node: member.Name, Variable: variable, Value: in.Wanted[variable], Was: value})
 			}
 		}
 	}
@@ -98,10 +98,10 @@ func Read(ctx context.Context, api API, id adminapi.NodeID, wanted map[string]st
 }
 
 // Act applies the plan, continuing after failures. It returns the settings that were applied and the joined errors.
-func Act(ctx context.Context, of func(node string) (API, error), plan Plan) (done []Setting, err error) {
+func Act(ctx context.Context, clientFor func(node string) (API, error), plan Plan) (done []Setting, err error) {
 	var errs []error
 	for _, setting := range plan.Set {
-		api, err := of(setting.Node)
+		api, err := clientFor(setting.Node)
 		if err == nil {
 			_, err = api.SetWorkerVariable(ctx, setting.Variable, setting.Value)
 		}

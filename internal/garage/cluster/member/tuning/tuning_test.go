@@ -46,7 +46,7 @@ func TestDecide(t *testing.T) {
 }
 
 // singleNode returns a fake cluster whose only node is named a.
-func alone(t *testing.T) (*garagefake.Cluster, func(node string) (API, error)) {
+func singleNode(t *testing.T) (*garagefake.Cluster, func(node string) (API, error)) {
 	t.Helper()
 	clock := clocktesting.NewFakeClock(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
 	cluster, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: 1, ReplicationFactor: 1, Clock: clock, DisableScrub: true})
@@ -63,9 +63,9 @@ func alone(t *testing.T) (*garagefake.Cluster, func(node string) (API, error)) {
 
 // Applied values can be read back. A rejected value or an unreachable node does not block other settings.
 func TestActAndRead(t *testing.T) {
-	cluster, of := alone(t)
+	cluster, clientFor := singleNode(t)
 	wanted := map[string]string{"resync-worker-count": "4", "resync-tranquility": "0", "scrub-tranquility": "1"}
-	api, err := of("a")
+	api, err := clientFor("a")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestActAndRead(t *testing.T) {
 		t.Fatalf("%+v", plan)
 	}
 	plan.Set = append([]Setting{{Node: "b", Variable: "resync-tranquility", Value: "0"}, {Node: "a", Variable: "scrub-tranquility", Value: "1"}}, plan.Set...)
-	done, err := Act(t.Context(), of, plan)
+	done, err := Act(t.Context(), clientFor, plan)
 	if len(done) != 2 || err == nil || !strings.HasPrefix(err.Error(), "resync-tranquility of b: no address\nscrub-tranquility of a: ") {
 		t.Errorf("%+v, %v", done, err)
 	}

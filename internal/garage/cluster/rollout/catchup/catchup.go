@@ -47,7 +47,7 @@ type World struct {
 }
 
 // Started reports whether every member has accepted the sync request.
-func (w World) Told() bool { return w.Round != nil && !w.Round.Told.IsZero() }
+func (in World) Told() bool { return in.Round != nil && !in.Round.Told.IsZero() }
 
 // Member is a node that takes part in a sync round.
 type Member struct {
@@ -74,7 +74,7 @@ type API interface {
 }
 
 // startDelay is how long after a sync request an idle worker may simply not have started yet.
-const lull = 2 * time.Second
+const startDelay = 2 * time.Second
 
 // Plan is the result of Decide.
 type Plan struct {
@@ -85,20 +85,20 @@ type Plan struct {
 }
 
 // Decide requests a new sync round, or updates the progress of the current one.
-func Decide(w World, now time.Time) Plan {
-	if !w.Told() {
+func Decide(in World, now time.Time) Plan {
+	if !in.Told() {
 		return Plan{Tell: true}
 	}
-	round := Round{Told: w.Round.Told, Done: slices.Clone(w.Round.Done)}
+	round := Round{Told: in.Round.Told, Done: slices.Clone(in.Round.Done)}
 	var why []string
-	for _, member := range w.Members {
+	for _, member := range in.Members {
 		if slices.Contains(round.Done, member.Name) {
 			continue
 		}
 		switch busy := member.busy(); {
 		case busy != "":
 			why = append(why, member.Name+" "+busy)
-		case now.Sub(round.Told) < lull:
+		case now.Sub(round.Told) < startDelay:
 			why = append(why, member.Name+" has only just started its table sync")
 		default:
 			round.Done = append(round.Done, member.Name)
@@ -115,11 +115,11 @@ func (m Member) busy() string {
 		return "did not report its table sync progress: " + m.Workers.Why()
 	}
 	tables := adminapi.SyncWorkers(workers)
-	for _, w := range tables {
+	for _, table := range tables {
 		switch {
-		case w.LastError != nil && w.ConsecutiveErrors > 0:
-			return "failed to sync tables: " + w.LastError.Message
-		case w.Sends():
+		case table.LastError != nil && table.ConsecutiveErrors > 0:
+			return "failed to sync tables: " + table.LastError.Message
+		case table.Sends():
 			return "is syncing tables"
 		}
 	}
@@ -133,25 +133,25 @@ func (m Member) busy() string {
 // use.
 type Memory struct {
 	mu     sync.Mutex
-	rounds map[types.UID]told
+	rounds map[types.UID]entry
 }
 
 // entry is a round and the fingerprint of the processes that took part in it.
-type told struct {
-	lives string
-	round Round
+type entry struct {
+	processes string
+	round     Round
 }
 
 // Observe returns the cluster's current round, or nil. It discards the round if the cluster is unhealthy or if
 // processes, a fingerprint of the running Garage processes, has changed.
-func (m *Memory) Look(cluster types.UID, lives string, isWhole bool) *Round {
+func (m *Memory) Look(cluster types.UID, processes string, healthy bool) *Round {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	was, found := m.rounds[cluster]
 	if !found {
 		return nil
 	}
-	if !isWhole || was.lives != lives {
+	if !healthy || was.processes != processes {
 		delete(m.rounds, cluster)
 		return nil
 	}
@@ -160,13 +160,13 @@ func (m *Memory) Look(cluster types.UID, lives string, isWhole bool) *Round {
 }
 
 // Store saves the round for the given cluster and process fingerprint.
-func (m *Memory) Keep(cluster types.UID, lives string, round Round) {
+func (m *Memory) Keep(cluster types.UID, processes string, round Round) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.rounds == nil {
-		m.rounds = map[types.UID]told{}
+		m.rounds = map[types.UID]entry{}
 	}
-	m.rounds[cluster] = told{lives: lives, round: round}
+	m.rounds[cluster] = entry{processes: processes, round: round}
 }
 
 // Missing returns why the restarted member may still lack writes, or "" once the round is complete.
@@ -182,21 +182,21 @@ func Missing(round *Round) string {
 type Of func(member string, about adminapi.NodeID) (API, error)
 
 // Act checks that every member can reach the restarted node, then starts a table repair on each.
-func Act(ctx context.Context, of Of, w World) error {
-	if err := reach(ctx, of, w); err != nil {
+func Act(ctx context.Context, clientFor Of, in World) error {
+	if err := reach(ctx, clientFor, in); err != nil {
 		return err
 	}
-	return cmp.Or(observe.Concurrently(w.Members, func(member Member) error {
-		api, err := of(member.Name, "")
+	return cmp.Or(observe.Concurrently(in.Members, func(member Member) error {
+		api, err := clientFor(member.Name, "")
 		if err != nil {
 			return err
 		}
-		told, err := api.LaunchRepairOperation(ctx, adminapi.RepairTables)
+		responder, err := api.LaunchRepairOperation(ctx, adminapi.RepairTables)
 		switch {
 		case err != nil:
 			return fmt.Errorf("starting table sync on %s: %w", member.Name, err)
-		case told != member.ID:
-			return fmt.Errorf("table sync request for %s was handled by node %.16s", member.Name, told)
+		case responder != member.ID:
+			return fmt.Errorf("table sync request for %s was handled by node %.16s", member.Name, responder)
 		}
 		return nil
 	})...)
@@ -205,10 +205,10 @@ func Act(ctx context.Context, of Of, w World) error {
 // reach makes all members, concurrently, send an RPC to the restarted node. Garage keeps reporting a restarted peer as
 // up for up to ten seconds, until a send fails on the dead connection and triggers a reconnect. Without this probe, a
 // client request would take that failure.
-func reach(ctx context.Context, of Of, w World) error {
-	unreached := observe.Concurrently(w.Members, func(member Member) string {
-		if err := ask(ctx, of, member, w.Back); err != nil {
-			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, w.Back.Name, err)
+func reach(ctx context.Context, clientFor Of, in World) error {
+	unreached := observe.Concurrently(in.Members, func(member Member) string {
+		if err := probe(ctx, clientFor, member, in.Back); err != nil {
+			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, in.Back.Name, err)
 		}
 		return ""
 	})
@@ -219,14 +219,14 @@ func reach(ctx context.Context, of Of, w World) error {
 	return nil
 }
 
-func ask(ctx context.Context, of Of, member, back Member) error {
-	api, err := of(member.Name, back.ID)
+func probe(ctx context.Context, clientFor Of, member, restarted Member) error {
+	api, err := clientFor(member.Name, restarted.ID)
 	if err != nil {
 		return err
 	}
-	said, err := api.GetNodeInfo(ctx)
-	if err == nil && said.Node != back.ID {
-		return fmt.Errorf("unexpected reply from node %.16s", said.Node)
+	reply, err := api.GetNodeInfo(ctx)
+	if err == nil && reply.Node != restarted.ID {
+		return fmt.Errorf("unexpected reply from node %.16s", reply.Node)
 	}
 	return err
 }

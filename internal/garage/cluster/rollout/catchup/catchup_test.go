@@ -34,8 +34,8 @@ func TestDecide(t *testing.T) {
 	long := Round{Told: now.Add(-2 * time.Second)}
 	failing := worker("version sync", adminapi.WorkerThrottled, 3)
 	failing.ConsecutiveErrors, failing.LastError = 1, &adminapi.WorkerError{Message: "no quorum"}
-	mended := worker("version sync", adminapi.WorkerIdle, 0)
-	mended.Errors, mended.LastError = 1, failing.LastError
+	recovered := worker("version sync", adminapi.WorkerIdle, 0)
+	recovered.Errors, recovered.LastError = 1, failing.LastError
 	for name, c := range map[string]struct {
 		round   *Round
 		members []Member
@@ -52,7 +52,7 @@ func TestDecide(t *testing.T) {
 		"sync worker busy":           {round: &long, members: []Member{member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0)))}, done: []string{"a"}, why: "b is syncing tables"},
 		"sync queue not empty":       {round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))}, why: "a is syncing tables"},
 		"sync failing":               {round: &long, members: []Member{member("a", idle(failing))}, why: "a failed to sync tables: no quorum"},
-		"sync recovered":             {round: &long, members: []Member{member("a", idle(mended))}, done: []string{"a"}},
+		"sync recovered":             {round: &long, members: []Member{member("a", idle(recovered))}, done: []string{"a"}},
 		"member unreachable":         {round: &long, members: []Member{{Name: "a", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}}, why: "a did not report its table sync progress: no answer"},
 		"no sync workers":            {round: &long, members: []Member{member("a", []adminapi.Worker{worker("object Merkle", adminapi.WorkerIdle, 0)})}, why: "a reports no table sync workers"},
 		"finished member stays done": {round: &Round{Told: long.Told, Done: []string{"a"}}, members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"}},
@@ -105,51 +105,51 @@ func TestMemory(t *testing.T) {
 }
 
 // fakeCluster scripts the members' replies and records sync requests.
-type store struct {
+type fakeCluster struct {
 	mu sync.Mutex
 	// fails injects errors and wrongIDs injects wrong node IDs. Both are keyed by "<member> <call>".
-	fails map[string]string
-	says  map[string]adminapi.NodeID
-	told  []string
+	fails     map[string]string
+	wrongIDs  map[string]adminapi.NodeID
+	requested []string
 }
 
 // fakeClient is the Admin API of one member, targeting the node about.
-type way struct {
-	*store
+type fakeClient struct {
+	*fakeCluster
 	member string
 	about  adminapi.NodeID
 }
 
-func (s *store) of(member string, about adminapi.NodeID) (API, error) {
+func (s *fakeCluster) of(member string, about adminapi.NodeID) (API, error) {
 	if why := s.fails[member]; why != "" {
 		return nil, errors.New(why)
 	}
-	return way{store: s, member: member, about: about}, nil
+	return fakeClient{fakeCluster: s, member: member, about: about}, nil
 }
 
-func (w way) answer(question string, right adminapi.NodeID) (adminapi.NodeID, error) {
-	if why := w.fails[w.member+" "+question]; why != "" {
+func (api fakeClient) answer(question string, right adminapi.NodeID) (adminapi.NodeID, error) {
+	if why := api.fails[api.member+" "+question]; why != "" {
 		return "", errors.New(why)
 	}
-	if other, found := w.says[w.member+" "+question]; found {
+	if other, found := api.wrongIDs[api.member+" "+question]; found {
 		return other, nil
 	}
 	return right, nil
 }
 
-func (w way) GetNodeInfo(context.Context) (adminapi.Answer[adminapi.NodeInfo], error) {
-	node, err := w.answer("reaches", w.about)
+func (api fakeClient) GetNodeInfo(context.Context) (adminapi.Answer[adminapi.NodeInfo], error) {
+	node, err := api.answer("reaches", api.about)
 	return adminapi.Answer[adminapi.NodeInfo]{Node: node}, err
 }
 
-func (w way) LaunchRepairOperation(_ context.Context, repair adminapi.Repair) (adminapi.NodeID, error) {
-	if repair != adminapi.RepairTables || w.about != "" {
+func (api fakeClient) LaunchRepairOperation(_ context.Context, repair adminapi.Repair) (adminapi.NodeID, error) {
+	if repair != adminapi.RepairTables || api.about != "" {
 		return "", errors.New("unexpected repair type or target node")
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.told = append(w.told, w.member)
-	return w.answer("sends", adminapi.NodeID("id-"+w.member))
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	api.requested = append(api.requested, api.member)
+	return api.answer("sends", adminapi.NodeID("id-"+api.member))
 }
 
 func TestAct(t *testing.T) {
@@ -167,15 +167,15 @@ func TestAct(t *testing.T) {
 		"repair rejected":           {fails: map[string]string{"a sends": "refused"}, want: "starting table sync on a: refused", told: []string{"a", "b"}},
 		"repair reaches wrong node": {says: map[string]adminapi.NodeID{"b sends": "id-a"}, want: "table sync request for b was handled by node id-a", told: []string{"a", "b"}},
 	} {
-		s := &store{fails: c.fails, says: c.says}
-		w := World{Back: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}}}
+		s := &fakeCluster{fails: c.fails, wrongIDs: c.says}
+		in := World{Back: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}}}
 		got := ""
-		if err := Act(t.Context(), s.of, w); err != nil {
+		if err := Act(t.Context(), s.of, in); err != nil {
 			got = err.Error()
 		}
-		slices.Sort(s.told) // the requests are concurrent
-		if got != c.want || !slices.Equal(s.told, c.told) {
-			t.Errorf("%s: got error %q and requests to %s, want %q and %s", name, got, strings.Join(s.told, ","), c.want, strings.Join(c.told, ","))
+		slices.Sort(s.requested) // the requests are concurrent
+		if got != c.want || !slices.Equal(s.requested, c.told) {
+			t.Errorf("%s: got error %q and requests to %s, want %q and %s", name, got, strings.Join(s.requested, ","), c.want, strings.Join(c.told, ","))
 		}
 	}
 }

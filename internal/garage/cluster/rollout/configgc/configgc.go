@@ -51,25 +51,25 @@ type Plan struct {
 }
 
 // Decide returns the objects that are safe to delete.
-func Decide(w World) Plan {
+func Decide(in World) Plan {
 	var plan Plan
-	if w.Rolling {
+	if in.Rolling {
 		return plan
 	}
 	configs, secrets := map[string]bool{}, map[string]bool{}
-	for _, template := range w.Templates {
-		note(configs, secrets, template.Spec)
+	for _, template := range in.Templates {
+		addReferences(configs, secrets, template.Spec)
 	}
-	for _, pod := range w.Pods {
-		note(configs, secrets, pod.Spec)
+	for _, pod := range in.Pods {
+		addReferences(configs, secrets, pod.Spec)
 	}
-	for _, config := range w.Configs {
-		if !configs[config.Name] && !w.Rendered[config.Name] && config.DeletionTimestamp == nil {
+	for _, config := range in.Configs {
+		if !configs[config.Name] && !in.Rendered[config.Name] && config.DeletionTimestamp == nil {
 			plan.Configs = append(plan.Configs, config)
 		}
 	}
-	for _, secret := range w.Secrets {
-		if !secrets[secret] && !w.Rendered[secret] {
+	for _, secret := range in.Secrets {
+		if !secrets[secret] && !in.Rendered[secret] {
 			plan.Secrets = append(plan.Secrets, secret)
 		}
 	}
@@ -77,7 +77,7 @@ func Decide(w World) Plan {
 }
 
 // addReferences adds the ConfigMaps and Secrets that spec references to the given sets.
-func note(configs, secrets map[string]bool, spec corev1.PodSpec) {
+func addReferences(configs, secrets map[string]bool, spec corev1.PodSpec) {
 	for _, volume := range spec.Volumes {
 		if volume.ConfigMap != nil {
 			configs[volume.ConfigMap.Name] = true

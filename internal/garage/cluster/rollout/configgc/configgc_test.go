@@ -32,18 +32,18 @@ func TestDecide(t *testing.T) {
 	first.Volumes = append(first.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}})
 	leaving := of("leaving")
 	leaving[0].DeletionTimestamp = &metav1.Time{}
-	w := World{
+	in := World{
 		Configs:   append(of("old", "set", "pod", "now"), leaving...),
 		Templates: []corev1.PodTemplateSpec{{Spec: mounts("set")}},
 		Pods:      []corev1.Pod{{Spec: starts("runs")}, {Spec: first}},
 		Secrets:   []string{"earlier", "runs", "first", "mounted", "tokens"},
 		Rendered:  map[string]bool{"now": true, "tokens": true},
 	}
-	if diff := cmp.Diff(Plan{Configs: of("old"), Secrets: []string{"earlier"}}, Decide(w)); diff != "" {
+	if diff := cmp.Diff(Plan{Configs: of("old"), Secrets: []string{"earlier"}}, Decide(in)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	w.Rolling = true
-	if diff := cmp.Diff(Plan{}, Decide(w)); diff != "" {
+	in.Rolling = true
+	if diff := cmp.Diff(Plan{}, Decide(in)); diff != "" {
 		t.Errorf("objects deleted during a rollout: %s", diff)
 	}
 }

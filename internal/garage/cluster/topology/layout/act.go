@@ -52,14 +52,14 @@ func (a *Actor) Act(ctx context.Context, action Action) (outcome.Outcome, error)
 func Write(ctx context.Context, writer API, action Action) (outcome.Outcome, error) {
 	do := map[Kind]func(context.Context, API, Action) error{Apply: apply, Withdraw: withdraw, Skip: skip}[action.Kind]
 	err := do(ctx, writer, action)
-	if errors.Is(err, errMoved) {
+	if errors.Is(err, errLayoutChanged) {
 		return outcome.Moved(err.Error()), nil
 	}
 	return outcome.Continue(), err
 }
 
 // errLayoutChanged reports that the layout differs from the one that the decision used.
-var errMoved = errors.New("the layout was modified concurrently")
+var errLayoutChanged = errors.New("the layout was modified concurrently")
 
 // apply stages the change if necessary, and applies it only if nothing else is staged.
 func apply(ctx context.Context, writer API, action Action) error {
@@ -73,7 +73,7 @@ func apply(ctx context.Context, writer API, action Action) error {
 		}
 	}
 	if at.Version != action.Version-1 || !same(stagedIn(at), action.Change) {
-		return errMoved
+		return errLayoutChanged
 	}
 	preview, err := writer.PreviewClusterLayoutChanges(ctx)
 	var answer *adminapi.Error
@@ -152,7 +152,7 @@ func withdraw(ctx context.Context, writer API, action Action) error {
 		return err
 	}
 	if at.Version != action.Version || Hash(stagedIn(at)) != action.Hash {
-		return errMoved
+		return errLayoutChanged
 	}
 	_, err = writer.RevertClusterLayout(ctx)
 	return err

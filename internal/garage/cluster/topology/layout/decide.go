@@ -102,8 +102,8 @@ var checks = []gates.Check[view]{
 	{Name: GateAnswers, Holds: silent},
 	{Name: GateIdentified, Holds: unidentified},
 	{Name: GateAgrees, Holds: differing},
-	{Name: GateConnected, Holds: apart},
-	{Name: GateSettled, Holds: moving},
+	{Name: GateConnected, Holds: disconnected},
+	{Name: GateSettled, Holds: syncing},
 	{Name: GateStaging, Holds: foreign},
 	{Name: GateVersions, Holds: func(v view) (string, bool) { return v.Mixed, v.Mixed != "" }},
 	{Name: GateRollout, Holds: replaced},
@@ -115,12 +115,12 @@ var checks = []gates.Check[view]{
 
 // withdrawChecks are the gates for reverting staged changes. A revert is cluster-wide, so all members must agree on the
 // layout. Nodes that have yet to join do not block it, because the first layout may be waiting for the revert.
-var toWithdraw = []gates.Check[view]{{Name: GateAnswers, Holds: silent}, {Name: GateAgrees, Holds: differing}}
+var withdrawChecks = []gates.Check[view]{{Name: GateAnswers, Holds: silent}, {Name: GateAgrees, Holds: differing}}
 
 // Decide returns the next layout action, or the gates that block it.
-func Decide(w World) Plan {
-	plan := Plan{Journal: w.Journal, Unmoved: w.Unmoved}
-	v := view{World: w, writer: w.chooseWriter()}
+func Decide(in World) Plan {
+	plan := Plan{Journal: in.Journal, Unmoved: in.Unmoved}
+	v := view{World: in, writer: in.chooseWriter()}
 	if v.writer == nil {
 		plan.Wanted = true
 		plan.Gates = gates.Closed(v, []gates.Check[view]{checks[0]})
@@ -128,11 +128,11 @@ func Decide(w World) Plan {
 	}
 	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
-	v.change, v.reason = w.next(v.at)
-	v.lost = w.lost(v.at)
+	v.change, v.reason = in.next(v.at)
+	v.lost = in.lost(v.at)
 	plan.Lost, plan.Wanted, plan.Version = v.lost, v.wanted(), v.version()
 	plan.Settled = plan.Version > 0 && len(gates.Closed(v, checks)) == 0
-	plan.Taken = v.taken()
+	plan.Taken = v.singleVersion()
 	if plan.Action = v.skip(); plan.Action != nil {
 		return plan
 	}
@@ -144,7 +144,7 @@ func Decide(w World) Plan {
 	}
 	plan.Gates = gates.Closed(v, checks)
 	next, hash := v.at.Version+1, Hash(v.change)
-	if j := w.Journal; j != nil && j.Version == next && j.Hash == hash && j.Refused != "" {
+	if j := in.Journal; j != nil && j.Version == next && j.Hash == hash && j.Refused != "" {
 		plan.Refused = j.Refused
 		return plan
 	}
@@ -160,19 +160,19 @@ func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
 
 // stale reports whether the staged change is unwanted. During a drain, only a revert request makes it so.
 func (v view) stale(staged adminapi.LayoutChange) bool {
-	return !empty(staged) && !same(staged, v.change) && (v.Drained == "" || v.orders(OrderRevert, Hash(staged)))
+	return !empty(staged) && !same(staged, v.change) && (v.Drained == "" || v.requested(OrderRevert, Hash(staged)))
 }
 
 // withdraw plans a revert if the operator staged the change or the user requested the revert. Otherwise it reports the
 // change as foreign.
 func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	hash := Hash(staged)
-	if (v.Journal == nil || v.Journal.Hash != hash) && !v.orders(OrderRevert, hash) {
+	if (v.Journal == nil || v.Journal.Hash != hash) && !v.requested(OrderRevert, hash) {
 		plan.Foreign = describe(staged)
 		plan.Gates = gates.Closed(v, checks)
 		return plan
 	}
-	plan.Gates = gates.Closed(v, toWithdraw)
+	plan.Gates = gates.Closed(v, withdrawChecks)
 	if len(plan.Gates) == 0 {
 		plan.Action = &Action{Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, For: "the staged changes are no longer wanted"}
 	}
@@ -182,10 +182,10 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 // chooseWriter returns the node to write the layout through, or nil. It prefers a node with a role, because changes
 // staged elsewhere may not propagate before they are applied, and then one that will get a role. It takes the first by
 // name, so that the choice survives a crash.
-func (w World) chooseWriter() *Node {
+func (in World) chooseWriter() *Node {
 	var outside *Node
-	for i := range w.Nodes {
-		node := &w.Nodes[i]
+	for i := range in.Nodes {
+		node := &in.Nodes[i]
 		seen, known := node.View.Get()
 		switch {
 		case !known || node.External || node.ID == "":
@@ -212,11 +212,11 @@ func (v view) version() uint64 {
 // existing roles come before new roles. Each group is batched into one version, so that data moves once. Garage also
 // looks for a block in only five earlier versions and moves blocks ten minutes after a change, so many versions in
 // quick succession could make blocks unreachable.
-func (w World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
+func (in World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 	var change adminapi.LayoutChange
-	updates, updated, additions, added := w.compare(at)
-	if at.Redundancy != w.Redundancy && (len(additions) == 0 || w.spans(at, updates)) {
-		change.Redundancy = &w.Redundancy
+	updates, updated, additions, added := in.compare(at)
+	if at.Redundancy != in.Redundancy && (len(additions) == 0 || in.hasEnoughZones(at, updates)) {
+		change.Redundancy = &in.Redundancy
 	}
 	switch {
 	case len(at.Roles) == 0 && len(additions) == 0:
@@ -228,7 +228,7 @@ func (w World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 		change.Roles = updates
 		return change, reasonForUpdates(updated, change.Redundancy)
 	case len(additions) > 0:
-		change.Roles, added = w.ready(additions, added)
+		change.Roles, added = in.ready(additions, added)
 		return change, "new roles for " + msgfmt.Names(added)
 	}
 	return change, ""
@@ -236,7 +236,7 @@ func (w World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 
 // hasEnoughZones reports whether the updated layout satisfies the desired zone redundancy, or has no roles yet.
 // Otherwise Garage would reject the redundancy, and new nodes may supply the missing zones.
-func (w World) spans(at adminapi.Layout, updates []adminapi.RoleChange) bool {
+func (in World) hasEnoughZones(at adminapi.Layout, updates []adminapi.RoleChange) bool {
 	zones := map[string]bool{}
 	for _, role := range at.Roles {
 		now := role.Role
@@ -247,13 +247,13 @@ func (w World) spans(at adminapi.Layout, updates []adminapi.RoleChange) bool {
 			zones[now.Zone] = true
 		}
 	}
-	return len(at.Roles) == 0 || uint64(len(zones)) >= w.Redundancy.AtLeast
+	return len(at.Roles) == 0 || uint64(len(zones)) >= in.Redundancy.AtLeast
 }
 
 // ready filters additions to the reachable nodes. If none is reachable it returns the first, so that a gate reports it.
-func (w World) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
+func (in World) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
 	for i, role := range additions {
-		if slices.ContainsFunc(w.Nodes, func(n Node) bool { return n.ID == role.Node() && w.answers(n) }) {
+		if slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.ID == role.Node() && in.reachable(n) }) {
 			roles, ready = append(roles, role), append(ready, names[i])
 		}
 	}
@@ -264,17 +264,17 @@ func (w World) ready(additions []adminapi.RoleChange, names []string) (roles []a
 }
 
 // compare returns the roles to update and the roles to add, each with the node names.
-func (w World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
-	for _, node := range w.Nodes {
+func (in World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
+	for _, node := range in.Nodes {
 		if node.ID == "" || node.Held != "" {
 			continue
 		}
 		i := slices.IndexFunc(at.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID })
-		if i >= 0 && (w.Patient || node.Cramped != "") {
+		if i >= 0 && (in.Patient || node.Cramped != "") {
 			node.Role.Capacity = smaller(node.Role.Capacity, at.Roles[i].Capacity)
 		}
 		switch {
-		case i < 0 && !w.joins(at, node):
+		case i < 0 && !in.mayJoin(at, node):
 		case i < 0:
 			additions, added = append(additions, adminapi.Assign(node.ID, node.Role)), append(added, node.Name)
 		case !at.Roles[i].Equal(node.Role):
@@ -285,25 +285,25 @@ func (w World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updat
 }
 
 // mayJoin reports whether this package may give a role to a node that has none.
-func (w World) joins(at adminapi.Layout, node Node) bool {
-	return node.Cramped == "" && !node.Goes && !w.hasLost(at, node)
+func (in World) mayJoin(at adminapi.Layout, node Node) bool {
+	return node.Cramped == "" && !node.Goes && !in.hasLost(at, node)
 }
 
 // hasLost reports whether the node had a role and no longer has one. It is false if no managed member remains, because
 // then no node could copy the data first.
-func (w World) hasLost(at adminapi.Layout, node Node) bool {
+func (in World) hasLost(at adminapi.Layout, node Node) bool {
 	had := node.Since > 0 && node.Since <= at.Version
 	if !had || node.Goes || node.ID == "" || node.Held != "" || adminapi.HasRole(at.Roles, node.ID) {
 		return false
 	}
-	return slices.ContainsFunc(w.Nodes, func(n Node) bool { return !n.External && adminapi.HasRole(at.Roles, n.ID) })
+	return slices.ContainsFunc(in.Nodes, func(n Node) bool { return !n.External && adminapi.HasRole(at.Roles, n.ID) })
 }
 
 // lost returns the nodes whose role can be restored now. An unreachable node may never return, so it blocks nothing.
-func (w World) lost(at adminapi.Layout) []string {
+func (in World) lost(at adminapi.Layout) []string {
 	var names []string
-	for _, node := range w.Nodes {
-		if w.answers(node) && node.Cramped == "" && w.hasLost(at, node) {
+	for _, node := range in.Nodes {
+		if in.reachable(node) && node.Cramped == "" && in.hasLost(at, node) {
 			names = append(names, node.Name)
 		}
 	}
@@ -311,9 +311,9 @@ func (w World) lost(at adminapi.Layout) []string {
 }
 
 // reachable reports whether the node responds or, if it is external, whether a member sees it as up.
-func (w World) answers(node Node) bool {
+func (in World) reachable(node Node) bool {
 	_, known := node.View.Get()
-	return known || node.External && slices.ContainsFunc(w.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
+	return known || node.External && slices.ContainsFunc(in.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
 }
 
 // smaller caps the wanted capacity at the current one, unless the node is currently a gateway.

@@ -22,7 +22,7 @@ func role(zone string, bytes uint64) adminapi.Role {
 }
 
 // fixture is a set of nodes that share one layout.
-type bench struct {
+type fixture struct {
 	World
 	layout  adminapi.Layout
 	history adminapi.LayoutHistory
@@ -33,8 +33,8 @@ type bench struct {
 }
 
 // fresh returns n nodes without a layout.
-func fresh(n int) *bench {
-	b := &bench{
+func fresh(n int) *fixture {
+	b := &fixture{
 		World:   World{Factor: min(n, 3)},
 		history: adminapi.LayoutHistory{Versions: []adminapi.LayoutVersion{{Status: adminapi.Current}}},
 		own:     map[string]func(*View){}, silent: map[string]string{},
@@ -46,7 +46,7 @@ func fresh(n int) *bench {
 }
 
 // settled returns n nodes that have their desired roles in version 4.
-func settled(n int) *bench {
+func settled(n int) *fixture {
 	b := fresh(n)
 	b.layout.Version = 4
 	b.history = adminapi.LayoutHistory{CurrentVersion: 4, MinAck: 4, Versions: []adminapi.LayoutVersion{{Version: 4, Status: adminapi.Current}}}
@@ -57,7 +57,7 @@ func settled(n int) *bench {
 }
 
 // input builds an Input with each node's view.
-func (b *bench) world() World {
+func (b *fixture) input() World {
 	var all []adminapi.NodeStatus
 	for _, node := range b.Nodes {
 		if node.ID != "" {
@@ -69,11 +69,11 @@ func (b *bench) world() World {
 			all = append(all, adminapi.NodeStatus{ID: role.ID, Up: true})
 		}
 	}
-	w := b.World
-	w.Nodes = slices.Clone(b.Nodes)
-	for i, node := range w.Nodes {
+	in := b.World
+	in.Nodes = slices.Clone(b.Nodes)
+	for i, node := range in.Nodes {
 		if why, is := b.silent[node.Name]; is {
-			w.Nodes[i].View = fact.Unknown[View](why)
+			in.Nodes[i].View = fact.Unknown[View](why)
 			continue
 		}
 		if node.External {
@@ -83,18 +83,18 @@ func (b *bench) world() World {
 		if change := b.own[node.Name]; change != nil {
 			change(&seen)
 		}
-		w.Nodes[i].View = fact.Known(seen)
+		in.Nodes[i].View = fact.Known(seen)
 	}
-	return w
+	return in
 }
 
-func (b *bench) node(i int) *Node { return &b.Nodes[i] }
+func (b *fixture) node(i int) *Node { return &b.Nodes[i] }
 
-func (b *bench) stage(change adminapi.LayoutChange) {
+func (b *fixture) stage(change adminapi.LayoutChange) {
 	b.layout.Staged, b.layout.StagedRedundancy = change.Roles, change.Redundancy
 }
 
-func assigned(b *bench, nodes ...int) adminapi.LayoutChange {
+func assigned(b *fixture, nodes ...int) adminapi.LayoutChange {
 	var change adminapi.LayoutChange
 	for _, i := range nodes {
 		change.Roles = append(change.Roles, adminapi.Assign(b.node(i).ID, b.node(i).Role))
@@ -118,23 +118,23 @@ type expected struct {
 	foreign []string
 	refused string
 	// upToDate is the inverse of Plan.Wanted.
-	rests bool
+	upToDate bool
 	// unsettled is the inverse of Plan.Settled.
-	moves bool
+	unsettled bool
 }
 
 func TestDecide(t *testing.T) {
 	atLeast2 := adminapi.ZoneRedundancy{AtLeast: 2}
 	for name, c := range map[string]struct {
-		given func() *bench
+		given func() *fixture
 		want  expected
 	}{
 		"the first layout has all nodes": {
-			given: func() *bench { return fresh(3) },
+			given: func() *fixture { return fresh(3) },
 			want:  expected{does: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2"},
 		},
 		"the first layout excludes a leaving node": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := fresh(4)
 				b.node(0).Goes, b.node(0).Held = true, "scaled down"
 				return b
@@ -142,11 +142,11 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 1: initial layout with g-storage-1, g-storage-2, g-storage-3"},
 		},
 		"a leaving node does not count towards the replication factor": {
-			given: func() *bench { b := fresh(3); b.node(0).Goes = true; return b },
+			given: func() *fixture { b := fresh(3); b.node(0).Goes = true; return b },
 			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; add a node, or keep g-storage-0"}},
 		},
 		"a leaving node may hold a newer layout": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := fresh(4)
 				b.node(3).Goes, b.node(3).Since, b.silent["g-storage-3"] = true, 5, "no answer"
 				return b
@@ -154,11 +154,11 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"NodesIdentified: g-storage-3 is being removed and may hold a newer layout: no answer"}},
 		},
 		"the first layout includes zone redundancy": {
-			given: func() *bench { b := fresh(3); b.Redundancy = atLeast2; return b },
+			given: func() *fixture { b := fresh(3); b.Redundancy = atLeast2; return b },
 			want:  expected{does: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2"},
 		},
 		"the first layout waits for a node that has no identity": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := fresh(3)
 				b.node(2).ID = ""
 				b.silent["g-storage-2"] = "Pod g-storage-2-0 does not exist"
@@ -167,15 +167,15 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"NodesIdentified: g-storage-2 has not reported its node ID"}},
 		},
 		"the first layout waits for a blocked node": {
-			given: func() *bench { b := fresh(3); b.node(0).Held = "its metadata volume has changed"; return b },
+			given: func() *fixture { b := fresh(3); b.node(0).Held = "its metadata volume has changed"; return b },
 			want:  expected{gates: []string{"NodesIdentified: g-storage-0: its metadata volume has changed"}},
 		},
 		"the first layout must meet the replication factor": {
-			given: func() *bench { b := fresh(2); b.Factor = 3; return b },
+			given: func() *fixture { b := fresh(2); b.Factor = 3; return b },
 			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3"}},
 		},
 		"no identified node": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := fresh(1)
 				b.node(0).ID = ""
 				return b
@@ -183,11 +183,11 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{}},
 		},
 		"up to date": {
-			given: func() *bench { return settled(3) },
-			want:  expected{rests: true},
+			given: func() *fixture { return settled(3) },
+			want:  expected{upToDate: true},
 		},
 		"role updates are batched": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(0).Role.Zone, b.node(2).Role.Capacity = "z2", adminapi.Bytes(2*gib)
 				return b
@@ -195,7 +195,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-0, g-storage-2"},
 		},
 		"updates precede additions": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.node(1).Role.Tags = []string{"other"}
@@ -204,19 +204,19 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
 		"redundancy change alone": {
-			given: func() *bench { b := settled(3); b.Redundancy = atLeast2; return b },
+			given: func() *fixture { b := settled(3); b.Redundancy = atLeast2; return b },
 			want:  expected{does: "Apply 5: new zone redundancy"},
 		},
 		"redundancy change with role updates": {
-			given: func() *bench { b := settled(3); b.Redundancy = atLeast2; b.node(1).Role.Zone = "z2"; return b },
+			given: func() *fixture { b := settled(3); b.Redundancy = atLeast2; b.node(1).Role.Zone = "z2"; return b },
 			want:  expected{does: "Apply 5: updated roles for g-storage-1 and new zone redundancy"},
 		},
 		"additions are batched": {
-			given: func() *bench { b := settled(5); b.layout.Roles = b.layout.Roles[:3]; return b },
+			given: func() *fixture { b := settled(5); b.layout.Roles = b.layout.Roles[:3]; return b },
 			want:  expected{does: "Apply 5: new roles for g-storage-3, g-storage-4"},
 		},
 		"redundancy waits for the zone of a new node": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles, b.Redundancy, b.node(3).Role.Zone = b.layout.Roles[:3], atLeast2, "z2"
 				return b
@@ -224,7 +224,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
 		"satisfiable redundancy precedes additions": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles, b.Redundancy, b.node(2).Role.Zone = b.layout.Roles[:3], atLeast2, "z2"
 				return b
@@ -232,7 +232,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-2 and new zone redundancy"},
 		},
 		"redundancy waits if an update removes a zone": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles, b.Redundancy, b.node(3).Role.Zone = b.layout.Roles[:3], atLeast2, "z2"
 				b.layout.Roles[2].Zone = "z2"
@@ -241,7 +241,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-2"},
 		},
 		"a missing new node does not block additions": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(5)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.node(4).ID = ""
@@ -251,7 +251,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
 		"an unreachable new node does not block additions": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(5)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.silent["g-storage-4"] = "no answer"
@@ -260,7 +260,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
 		"the only new node is unreachable": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.silent["g-storage-3"] = "no answer"
@@ -269,7 +269,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"MembersAnswer: g-storage-3: no answer"}},
 		},
 		"foreign staging on a node without a role": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.node(1).Role.Zone = "z2"
@@ -282,47 +282,47 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"a node without an ID needs no change": {
-			given: func() *bench { b := settled(4); b.layout.Roles = b.layout.Roles[:3]; b.node(3).ID = ""; return b },
-			want:  expected{rests: true},
+			given: func() *fixture { b := settled(4); b.layout.Roles = b.layout.Roles[:3]; b.node(3).ID = ""; return b },
+			want:  expected{upToDate: true},
 		},
 		"a blocked node keeps its role": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone, b.node(1).Held = "z2", "its metadata volume has changed"
 				return b
 			},
-			want: expected{rests: true},
+			want: expected{upToDate: true},
 		},
 		"an undersized node blocks the first layout": {
-			given: func() *bench { b := fresh(3); b.node(1).Cramped = "PVC is missing"; return b },
+			given: func() *fixture { b := fresh(3); b.node(1).Cramped = "PVC is missing"; return b },
 			want:  expected{gates: []string{"NodesIdentified: PVC is missing"}},
 		},
 		"an undersized node is not added": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles, b.node(3).Cramped = b.layout.Roles[:3], "PVC is expanding"
 				return b
 			},
-			want: expected{rests: true},
+			want: expected{upToDate: true},
 		},
 		"an undersized node keeps its capacity": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Capacity, b.node(1).Cramped = adminapi.Bytes(2*gib), "PVC is expanding"
 				return b
 			},
-			want: expected{rests: true},
+			want: expected{upToDate: true},
 		},
 		"an undersized first node keeps its capacity": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(0).Role.Capacity, b.node(0).Cramped = adminapi.Bytes(2*gib), "PVC is expanding"
 				return b
 			},
-			want: expected{rests: true},
+			want: expected{upToDate: true},
 		},
 		"an undersized node changes zone": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(0).Role.Zone, b.node(0).Cramped = "z2", "PVC is expanding"
 				return b
@@ -330,7 +330,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-0"},
 		},
 		"undersized nodes change zone or shrink": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Capacity, b.node(1).Role.Zone, b.node(1).Cramped = adminapi.Bytes(2*gib), "z2", "PVC is expanding"
 				b.node(2).Role.Capacity, b.node(2).Cramped = adminapi.Bytes(gib/2), "PVC is expanding"
@@ -339,7 +339,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-1, g-storage-2"},
 		},
 		"capacity increases wait for expansion": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.Patient, b.layout.Roles = true, b.layout.Roles[:3]
 				b.node(1).Role.Capacity = adminapi.Bytes(2 * gib)
@@ -348,7 +348,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: new roles for g-storage-3"},
 		},
 		"a gateway becomes a storage node during expansion": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.Patient, b.layout.Roles[1].Capacity = true, adminapi.Gateway()
 				return b
@@ -356,23 +356,23 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
 		"up to date but syncing": {
-			given: func() *bench { b := settled(3); b.history = moved(3); return b },
-			want:  expected{rests: true, moves: true},
+			given: func() *fixture { b := settled(3); b.history = moved(3); return b },
+			want:  expected{upToDate: true, unsettled: true},
 		},
 		"up to date with an unreachable member": {
-			given: func() *bench { b := settled(3); b.silent["g-storage-1"] = "no answer"; return b },
-			want:  expected{rests: true, moves: true},
+			given: func() *fixture { b := settled(3); b.silent["g-storage-1"] = "no answer"; return b },
+			want:  expected{upToDate: true, unsettled: true},
 		},
 		"an unmanaged role is kept": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: id(9), Role: role("z9", gib)})
 				return b
 			},
-			want: expected{rests: true},
+			want: expected{upToDate: true},
 		},
 		"all members unreachable": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(2)
 				b.silent["g-storage-0"], b.silent["g-storage-1"] = "no answer", "no answer"
 				return b
@@ -380,7 +380,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"MembersAnswer: g-storage-0: no answer; g-storage-1: no answer"}},
 		},
 		"one member unreachable": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.silent["g-storage-0"] = "no answer"
@@ -389,7 +389,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"MembersAnswer: g-storage-0: no answer"}},
 		},
 		"members disagree on the version": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Layout.Version = 3 }
@@ -398,7 +398,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"LayoutAgreed: g-storage-2 reports version 3, but g-storage-0 reports version 4"}},
 		},
 		"members disagree on a role": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) {
@@ -410,7 +410,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 report version 4 with different roles"}},
 		},
 		"a member lacks a role": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Layout.Roles = v.Layout.Roles[:2] }
@@ -419,7 +419,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 report version 4 with different roles"}},
 		},
 		"members disagree on redundancy": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Layout.Redundancy = atLeast2 }
@@ -428,7 +428,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"LayoutAgreed: g-storage-2 and g-storage-0 report version 4 with different roles"}},
 		},
 		"members disconnected": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-2"] = func(v *View) { v.Status.Nodes[0].Up = false }
@@ -437,7 +437,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"MembersConnected: g-storage-2 is not connected to g-storage-0"}},
 		},
 		"a member does not know the new node": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.layout.Roles = b.layout.Roles[:3]
 				b.own["g-storage-1"] = func(v *View) { v.Status.Nodes = v.Status.Nodes[:3] }
@@ -446,7 +446,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"MembersConnected: g-storage-1 is not connected to g-storage-3"}},
 		},
 		"an unmanaged node is down": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: id(9), Role: role("z9", gib)})
 				b.node(1).Role.Zone = "z2"
@@ -456,7 +456,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"MembersConnected: g-storage-1 is not connected to node 0a0a0a0a0a0a0a0a"}},
 		},
 		"previous change still syncing": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.own["g-storage-1"] = func(v *View) { v.History = moved(3) }
@@ -465,7 +465,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"LayoutSettled: g-storage-1 reports that version 4 is still syncing"}},
 		},
 		"synced but not yet acknowledged": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(1)
 				b.node(0).Role.Zone = "z2"
 				b.history = moved(4)
@@ -474,7 +474,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-0"},
 		},
 		"the change is staged already": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.stage(assigned(b, 1))
@@ -483,7 +483,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
 		"foreign staging blocks a change": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.stage(adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(0))}})
@@ -499,7 +499,7 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"foreign staging without a pending change": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(2)
 				b.stage(adminapi.LayoutChange{Roles: []adminapi.RoleChange{
 					adminapi.Assign(id(8), adminapi.Role{Zone: "edge", Capacity: adminapi.Gateway()}), adminapi.Assign(id(7), role("z7", 5)),
@@ -507,7 +507,7 @@ func TestDecide(t *testing.T) {
 				return b
 			},
 			want: expected{
-				rests: true,
+				upToDate: true,
 				gates: []string{
 					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change; " +
 						"g-storage-1 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change",
@@ -516,7 +516,7 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"foreign staging on one node": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(2)
 				b.node(0).Role.Zone = "z2"
 				b.own["g-storage-1"] = func(v *View) { v.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(0))} }
@@ -528,26 +528,26 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"own outdated staging is reverted": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.stage(assigned(fresh(4), 3))
 				b.Journal = &Journal{Version: 5, Hash: Hash(assigned(fresh(4), 3))}
 				return b
 			},
-			want: expected{rests: true, moves: true, does: "Withdraw 4: the staged changes are no longer wanted"},
+			want: expected{upToDate: true, unsettled: true, does: "Withdraw 4: the staged changes are no longer wanted"},
 		},
 		"revert waits for an unreachable member": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.stage(assigned(fresh(4), 3))
 				b.Journal = &Journal{Version: 5, Hash: Hash(assigned(fresh(4), 3))}
 				b.silent["g-storage-1"] = "no answer"
 				return b
 			},
-			want: expected{rests: true, gates: []string{"MembersAnswer: g-storage-1: no answer"}},
+			want: expected{upToDate: true, gates: []string{"MembersAnswer: g-storage-1: no answer"}},
 		},
 		"a rejected change is not retried": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.Journal = &Journal{Version: 5, Hash: Hash(assigned(b, 1)), Refused: "too few zones"}
@@ -556,7 +556,7 @@ func TestDecide(t *testing.T) {
 			want: expected{refused: "too few zones"},
 		},
 		"rejection of another version is ignored": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.Journal = &Journal{Version: 4, Hash: Hash(assigned(b, 1)), Refused: "too few zones"}
@@ -565,7 +565,7 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
 		"rejection of another change is ignored": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.node(1).Role.Zone = "z2"
 				b.Journal = &Journal{Version: 5, Hash: Hash(assigned(b, 0)), Refused: "too few zones"}
@@ -574,11 +574,16 @@ func TestDecide(t *testing.T) {
 			want: expected{does: "Apply 5: updated roles for g-storage-1"},
 		},
 		"the minor versions are mixed": {
-			given: func() *bench { b := settled(3); b.node(1).Role.Zone = "z2"; b.Mixed = "g-storage-0 runs 2.3"; return b },
-			want:  expected{gates: []string{"OneMinorVersion: g-storage-0 runs 2.3"}},
+			given: func() *fixture {
+				b := settled(3)
+				b.node(1).Role.Zone = "z2"
+				b.Mixed = "g-storage-0 runs 2.3"
+				return b
+			},
+			want: expected{gates: []string{"OneMinorVersion: g-storage-0 runs 2.3"}},
 		},
 		"an external node has no view": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.node(0).External, b.node(3).External = true, true
 				b.node(3).Role.Zone = "z2"
@@ -589,12 +594,12 @@ func TestDecide(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := c.given()
-			plan := Decide(b.world())
-			got := expected{gates: describeGates(plan.Gates), foreign: plan.Foreign, refused: plan.Refused, rests: !plan.Wanted, moves: !plan.Settled}
+			plan := Decide(b.input())
+			got := expected{gates: describeGates(plan.Gates), foreign: plan.Foreign, refused: plan.Refused, upToDate: !plan.Wanted, unsettled: !plan.Settled}
 			if plan.Action != nil {
 				got.does = fmt.Sprintf("%s %d: %s", plan.Action.Kind, plan.Action.Version, plan.Action.For)
 			}
-			c.want.moves = c.want.moves || len(c.want.gates) > 0 || b.layout.Version == 0
+			c.want.unsettled = c.want.unsettled || len(c.want.gates) > 0 || b.layout.Version == 0
 			if len(c.want.gates) == 0 {
 				c.want.gates = nil
 			}
@@ -606,7 +611,7 @@ func TestDecide(t *testing.T) {
 }
 
 // Capacity increases wait for volume expansion. Other role changes do not.
-func TestRolesOfDisksThatGrow(t *testing.T) {
+func TestCapacityWaitsForExpansion(t *testing.T) {
 	b := settled(4)
 	b.Patient, b.layout.Roles[0].Capacity = true, adminapi.Gateway()
 	for i := range 3 {
@@ -616,7 +621,7 @@ func TestRolesOfDisksThatGrow(t *testing.T) {
 	want := adminapi.LayoutChange{Roles: []adminapi.RoleChange{
 		adminapi.Assign(id(0), role("z2", 2*gib)), adminapi.Assign(id(1), role("z2", gib)), adminapi.Assign(id(2), role("z2", gib)), adminapi.Assign(id(3), role("z1", gib/2)),
 	}}
-	if plan := Decide(b.world()); plan.Action == nil || !same(plan.Action.Change, want) {
+	if plan := Decide(b.input()); plan.Action == nil || !same(plan.Action.Change, want) {
 		t.Errorf("%+v", plan.Action)
 	}
 }
@@ -636,29 +641,29 @@ func TestTheWriterIsInTheLayout(t *testing.T) {
 	b := settled(3)
 	b.Nodes = append([]Node{{Name: "g-new", ID: id(7), Role: role("z1", gib)}}, b.Nodes...)
 	b.own["g-new"] = func(v *View) { v.Layout = adminapi.Layout{} }
-	if plan := Decide(b.world()); plan.Action != nil || plan.Version != 0 || len(plan.Gates) != 1 || plan.Gates[0].Name != GateAgrees {
+	if plan := Decide(b.input()); plan.Action != nil || plan.Version != 0 || len(plan.Gates) != 1 || plan.Gates[0].Name != GateAgrees {
 		t.Errorf("want the change blocked until the new node has the current version: %+v", plan)
 	}
 	b.own["g-new"] = nil
-	plan := Decide(b.world())
+	plan := Decide(b.input())
 	if plan.Action == nil || plan.Action.Writer != id(0) || plan.Version != 4 {
 		t.Errorf("wrote through %+v", plan.Action)
 	}
 	b.node(1).External = true
-	if plan = Decide(b.world()); plan.Action == nil || plan.Action.Writer != id(1) {
+	if plan = Decide(b.input()); plan.Action == nil || plan.Action.Writer != id(1) {
 		t.Errorf("wrote through an external node, or not at all: %+v", plan.Action)
 	}
 }
 
-func TestTheWriterOfTheFirstLayoutIsNotHeld(t *testing.T) {
+func TestFirstLayoutWriterIsUsable(t *testing.T) {
 	b := fresh(3)
 	b.node(0).Held, b.Factor = "identity conflict", 2
-	if w := b.world(); w.chooseWriter().Name != "g-storage-1" {
-		t.Errorf("writer %+v", w.chooseWriter())
+	if in := b.input(); in.chooseWriter().Name != "g-storage-1" {
+		t.Errorf("writer %+v", in.chooseWriter())
 	}
 	b.node(0).Held, b.silent["g-storage-0"] = "", "no answer"
-	if w := b.world(); w.chooseWriter().Name != "g-storage-1" {
-		t.Errorf("unreachable node chosen as writer: %+v", w.chooseWriter())
+	if in := b.input(); in.chooseWriter().Name != "g-storage-1" {
+		t.Errorf("unreachable node chosen as writer: %+v", in.chooseWriter())
 	}
 }
 
@@ -672,7 +677,7 @@ func TestAtMost256StorageNodes(t *testing.T) {
 			b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: node.ID, Role: node.Role})
 		}
 		b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: id(254), Role: adminapi.Role{Zone: "edge", Capacity: adminapi.Gateway()}})
-		plan := Decide(b.world())
+		plan := Decide(b.input())
 		if (plan.Action != nil) != allowed {
 			t.Errorf("%d storage nodes: %+v, %v", n, plan.Action, plan.Gates)
 		}
@@ -683,19 +688,19 @@ func TestAtMost256StorageNodes(t *testing.T) {
 }
 
 // Pending block resync closes a gate only when a layout change is wanted.
-func TestBlocksThatMove(t *testing.T) {
+func TestPendingResyncBlocksChanges(t *testing.T) {
 	b := settled(3)
 	b.Unmoved = "g-storage-0 still checks blocks"
-	if plan := Decide(b.world()); !plan.Settled || plan.WaitsForBlocks() || plan.Unmoved != b.Unmoved {
+	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() || plan.Unmoved != b.Unmoved {
 		t.Errorf("without a change: %+v", plan)
 	}
 	b.node(1).Role.Zone = "z2"
-	plan := Decide(b.world())
+	plan := Decide(b.input())
 	if plan.Action != nil || !plan.WaitsForBlocks() || plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.Unmoved}) {
 		t.Errorf("with a change: %+v", plan)
 	}
 	b.Unmoved = ""
-	if plan := Decide(b.world()); plan.Action == nil || plan.WaitsForBlocks() {
+	if plan := Decide(b.input()); plan.Action == nil || plan.WaitsForBlocks() {
 		t.Errorf("after resync: %+v", plan)
 	}
 }
@@ -705,17 +710,17 @@ func TestJournalNamesTheChange(t *testing.T) {
 	b.node(1).Role.Zone = "z2"
 	before := &Journal{Version: 4, Hash: "old"}
 	b.Journal = before
-	plan := Decide(b.world())
+	plan := Decide(b.input())
 	if diff := cmp.Diff(&Journal{Version: 5, Hash: Hash(assigned(b, 1))}, plan.Journal); diff != "" {
 		t.Errorf("journal (-want +got):\n%s", diff)
 	}
 	b.silent["g-storage-0"] = "no answer"
-	if plan = Decide(b.world()); plan.Journal != before {
+	if plan = Decide(b.input()); plan.Journal != before {
 		t.Errorf("the journal changes without an action: %+v", plan.Journal)
 	}
 }
 
-func TestHashIsOfContent(t *testing.T) {
+func TestHashDependsOnlyOnContent(t *testing.T) {
 	b := fresh(3)
 	if Hash(assigned(b, 0, 1)) != Hash(assigned(b, 1, 0)) {
 		t.Error("hash depends on role order")

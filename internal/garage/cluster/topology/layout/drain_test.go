@@ -8,25 +8,25 @@ import (
 )
 
 // A role removal uses the same write sequence as any other change.
-func TestWriteTakesARoleAway(t *testing.T) {
-	w := &writer{b: settled(4)}
+func TestWriteRemovesRole(t *testing.T) {
+	api := &writer{b: settled(4)}
 	change := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(3))}}
-	if _, err := Write(t.Context(), w, Action{Kind: Apply, Change: change, Version: 5, Hash: Hash(change)}); err != nil {
+	if _, err := Write(t.Context(), api, Action{Kind: Apply, Change: change, Version: 5, Hash: Hash(change)}); err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Join(w.calls, " "); got != "Get Update Get Preview Apply" || w.b.layout.Version != 5 || adminapi.HasRole(w.b.layout.Roles, id(3)) {
-		t.Errorf("calls %q, and the layout is %+v", got, w.b.layout)
+	if got := strings.Join(api.calls, " "); got != "Get Update Get Preview Apply" || api.b.layout.Version != 5 || adminapi.HasRole(api.b.layout.Roles, id(3)) {
+		t.Errorf("calls %q, and the layout is %+v", got, api.b.layout)
 	}
 }
 
 // During a drain the layout is not changed, and staged changes are reverted only at the user's request.
-func TestADrainHoldsTheLayout(t *testing.T) {
+func TestDrainBlocksLayoutChanges(t *testing.T) {
 	removal := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(0))}}
-	for name, change := range map[string]func(*bench){
-		"new role":       func(b *bench) { b.layout.Roles = b.layout.Roles[:3] },
-		"changed role":   func(b *bench) { b.node(1).Role.Zone = "z2" },
-		"removal staged": func(b *bench) { b.stage(removal) },
-		"staged change matches the journal": func(b *bench) {
+	for name, change := range map[string]func(*fixture){
+		"new role":       func(b *fixture) { b.layout.Roles = b.layout.Roles[:3] },
+		"changed role":   func(b *fixture) { b.node(1).Role.Zone = "z2" },
+		"removal staged": func(b *fixture) { b.stage(removal) },
+		"staged change matches the journal": func(b *fixture) {
 			b.stage(removal)
 			b.Journal = &Journal{Version: 5, Hash: Hash(removal)}
 		},
@@ -34,7 +34,7 @@ func TestADrainHoldsTheLayout(t *testing.T) {
 		b := settled(4)
 		change(b)
 		b.Drained = "g-storage-0"
-		plan := Decide(b.world())
+		plan := Decide(b.input())
 		if plan.Action != nil || plan.Settled || len(plan.Foreign) > 0 {
 			t.Errorf("%s: %+v, settled %t, foreign %v", name, plan.Action, plan.Settled, plan.Foreign)
 		}
@@ -45,27 +45,27 @@ func TestADrainHoldsTheLayout(t *testing.T) {
 	b := settled(4)
 	b.stage(removal)
 	b.Drained, b.Order = "g-storage-0", &Order{Kind: OrderRevert, Hash: Hash(removal)}
-	if plan := Decide(b.world()); plan.Action == nil || plan.Action.Kind != Withdraw {
+	if plan := Decide(b.input()); plan.Action == nil || plan.Action.Kind != Withdraw {
 		t.Errorf("with a revert request: %+v, gates %v", plan.Action, plan.Gates)
 	}
 }
 
 // A role removed outside a drain is not reassigned here, and blocks other changes until it is restored.
-func TestALostRole(t *testing.T) {
+func TestLostRoleBlocksChanges(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*bench)
+		change func(*fixture)
 		lost   string
 	}{
-		"role removed":                 {func(*bench) {}, "g-storage-3"},
-		"role removed in this version": {func(b *bench) { b.node(3).Since = 4 }, "g-storage-3"},
-		"with a pending update":        {func(b *bench) { b.node(1).Role.Zone = "z2" }, "g-storage-3"},
-		"with a new node":              {func(b *bench) { b.node(2).Since, b.layout.Roles = 0, b.layout.Roles[:2] }, "g-storage-3"},
-		"two roles removed":            {func(b *bench) { b.layout.Roles = b.layout.Roles[:2] }, "g-storage-2 g-storage-3"},
-		"role not applied yet":         {func(b *bench) { b.node(3).Since = 5 }, ""},
-		"never had a role":             {func(b *bench) { b.node(3).Since = 0 }, ""},
-		"external node":                {func(b *bench) { b.node(3).External = true }, "g-storage-3"},
-		"all other nodes external":     {func(b *bench) { b.node(0).External, b.node(1).External, b.node(2).External = true, true, true }, ""},
-		"no layout":                    {func(b *bench) { b.layout = adminapi.Layout{} }, ""},
+		"role removed":                 {func(*fixture) {}, "g-storage-3"},
+		"role removed in this version": {func(b *fixture) { b.node(3).Since = 4 }, "g-storage-3"},
+		"with a pending update":        {func(b *fixture) { b.node(1).Role.Zone = "z2" }, "g-storage-3"},
+		"with a new node":              {func(b *fixture) { b.node(2).Since, b.layout.Roles = 0, b.layout.Roles[:2] }, "g-storage-3"},
+		"two roles removed":            {func(b *fixture) { b.layout.Roles = b.layout.Roles[:2] }, "g-storage-2 g-storage-3"},
+		"role not applied yet":         {func(b *fixture) { b.node(3).Since = 5 }, ""},
+		"never had a role":             {func(b *fixture) { b.node(3).Since = 0 }, ""},
+		"external node":                {func(b *fixture) { b.node(3).External = true }, "g-storage-3"},
+		"all other nodes external":     {func(b *fixture) { b.node(0).External, b.node(1).External, b.node(2).External = true, true, true }, ""},
+		"no layout":                    {func(b *fixture) { b.layout = adminapi.Layout{} }, ""},
 	} {
 		b := settled(4)
 		b.layout.Roles = b.layout.Roles[:3]
@@ -73,7 +73,7 @@ func TestALostRole(t *testing.T) {
 			b.node(i).Since = 1
 		}
 		c.change(b)
-		plan := Decide(b.world())
+		plan := Decide(b.input())
 		if got := strings.Join(plan.Lost, " "); got != c.lost || !plan.Wanted {
 			t.Errorf("%s: lost %q, want %q; wanted %t", name, got, c.lost, plan.Wanted)
 		}
@@ -85,15 +85,15 @@ func TestALostRole(t *testing.T) {
 }
 
 // A node whose role cannot or should not be restored neither blocks changes nor gets a role.
-func TestNoLostRole(t *testing.T) {
-	for name, change := range map[string]func(*bench){
-		"blocked":          func(b *bench) { b.node(3).Held = "scaled down" },
-		"leaving":          func(b *bench) { b.node(3).Goes = true },
-		"new and leaving":  func(b *bench) { b.node(3).Goes, b.node(3).Since = true, 0 },
-		"volume too small": func(b *bench) { b.node(3).Cramped = "its disk is too small" },
-		"no ID":            func(b *bench) { b.node(3).ID = "" },
-		"unreachable":      func(b *bench) { b.silent["g-storage-3"] = "no answer" },
-		"external and down": func(b *bench) {
+func TestUnrestorableRoleDoesNotBlock(t *testing.T) {
+	for name, change := range map[string]func(*fixture){
+		"blocked":          func(b *fixture) { b.node(3).Held = "scaled down" },
+		"leaving":          func(b *fixture) { b.node(3).Goes = true },
+		"new and leaving":  func(b *fixture) { b.node(3).Goes, b.node(3).Since = true, 0 },
+		"volume too small": func(b *fixture) { b.node(3).Cramped = "its disk is too small" },
+		"no ID":            func(b *fixture) { b.node(3).ID = "" },
+		"unreachable":      func(b *fixture) { b.silent["g-storage-3"] = "no answer" },
+		"external and down": func(b *fixture) {
 			b.node(3).External = true
 			for i := range 3 {
 				b.own[b.node(i).Name] = func(seen *View) { seen.Status.Nodes[3].Up = false }
@@ -104,7 +104,7 @@ func TestNoLostRole(t *testing.T) {
 		b.layout.Roles = b.layout.Roles[:3]
 		b.node(3).Since = 2
 		change(b)
-		if plan := Decide(b.world()); len(plan.Lost) > 0 || plan.Action != nil || plan.Wanted {
+		if plan := Decide(b.input()); len(plan.Lost) > 0 || plan.Action != nil || plan.Wanted {
 			t.Errorf("%s: lost %v, %+v, wanted %t", name, plan.Lost, plan.Action, plan.Wanted)
 		}
 	}

@@ -39,7 +39,7 @@ func unidentified(v view) (string, bool) {
 	storage := 0
 	for _, node := range v.Nodes {
 		switch {
-		case v.mayKnowMore(node):
+		case v.mayHaveNewerLayout(node):
 			why = append(why, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
 		case node.Goes:
 			going = append(going, node.Name)
@@ -56,7 +56,7 @@ func unidentified(v view) (string, bool) {
 	if len(v.at.Roles) > 0 {
 		return "", false
 	}
-	if v.orders(OrderForce, Hash(v.change)) {
+	if v.requested(OrderForce, Hash(v.change)) {
 		why = nil // the missing nodes join later
 	}
 	if len(why) == 0 && storage < v.Factor {
@@ -71,7 +71,9 @@ func unidentified(v view) (string, bool) {
 
 // mayHaveNewerLayout reports whether a leaving, unreachable node once had a role. If it returned with a newer layout,
 // that layout would replace the initial one.
-func (v view) mayKnowMore(node Node) bool { return node.Goes && node.Since > 0 && !v.answers(node) }
+func (v view) mayHaveNewerLayout(node Node) bool {
+	return node.Goes && node.Since > 0 && !v.reachable(node)
+}
 
 // differing blocks until every member reports the same version and roles.
 func differing(v view) (string, bool) {
@@ -108,7 +110,7 @@ func lost(v view) (string, bool) {
 }
 
 // disconnected blocks until every member is connected to every node that has or is getting a role.
-func apart(v view) (string, bool) {
+func disconnected(v view) (string, bool) {
 	var why []string
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
@@ -144,7 +146,7 @@ func (v view) expected() map[adminapi.NodeID]string {
 }
 
 // syncing blocks until every member has finished syncing the current version.
-func moving(v view) (string, bool) {
+func syncing(v view) (string, bool) {
 	var why []string
 	for _, node := range v.members() {
 		if seen, known := node.View.Get(); known && !Settled(seen.History) {
@@ -156,7 +158,7 @@ func moving(v view) (string, bool) {
 
 // singleVersion reports whether every member has only one active layout version. A single-node cluster never reports
 // that, but has no data to move and so counts too.
-func (v view) taken() bool {
+func (v view) singleVersion() bool {
 	return v.version() > 0 && !slices.ContainsFunc(v.members(), func(node Node) bool {
 		seen, known := node.View.Get()
 		return !known || len(seen.Layout.Roles) > 1 && !seen.History.Settled()

@@ -44,20 +44,20 @@ type Verdict struct {
 }
 
 // Evaluate returns whether the input's Request is done, refused or executable. The Request must not be nil.
-func Judge(w World) Verdict {
-	v := view{World: w, writer: w.chooseWriter()}
+func Judge(in World) Verdict {
+	v := view{World: in, writer: in.chooseWriter()}
 	if v.writer == nil {
-		return w.Order.unless("no node is reachable")
+		return in.Order.refuseIfNew("no node is reachable")
 	}
 	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
-	v.change, v.reason = w.next(v.at)
-	judge := map[OrderKind]func(view) Verdict{OrderRevert: judgeRevert, OrderForce: judgeForce, OrderSkip: judgeSkip}[w.Order.Kind]
-	return judge(v)
+	v.change, v.reason = in.next(v.at)
+	evaluator := map[OrderKind]func(view) Verdict{OrderRevert: evaluateRevert, OrderForce: evaluateForce, OrderSkip: evaluateSkip}[in.Order.Kind]
+	return evaluator(v)
 }
 
 // refuseIfNew refuses a new request. An accepted request keeps waiting, because the obstacle may be transient.
-func (o *Order) unless(why string) Verdict {
+func (o *Order) refuseIfNew(why string) Verdict {
 	if o.Hash != "" {
 		return Verdict{Hash: o.Hash}
 	}
@@ -65,7 +65,7 @@ func (o *Order) unless(why string) Verdict {
 }
 
 // bindTo accepts the request for the state with the given hash, unless it was accepted for a different state.
-func (o *Order) on(hash, moved string) Verdict {
+func (o *Order) bindTo(hash, moved string) Verdict {
 	if o.Hash != "" && o.Hash != hash {
 		return Verdict{Refused: moved}
 	}
@@ -73,11 +73,11 @@ func (o *Order) on(hash, moved string) Verdict {
 }
 
 // requested reports whether an accepted request has the given kind and hash.
-func (w World) orders(kind OrderKind, hash string) bool {
-	return w.Order != nil && w.Order.Kind == kind && w.Order.Hash != "" && w.Order.Hash == hash
+func (in World) requested(kind OrderKind, hash string) bool {
+	return in.Order != nil && in.Order.Kind == kind && in.Order.Hash != "" && in.Order.Hash == hash
 }
 
-func judgeRevert(v view) Verdict {
+func evaluateRevert(v view) Verdict {
 	staged := v.stagedNow()
 	if empty(staged) {
 		return Verdict{Done: true}
@@ -85,13 +85,13 @@ func judgeRevert(v view) Verdict {
 	if same(staged, v.change) {
 		return Verdict{Refused: "the staged changes match the spec and would be staged again"}
 	}
-	if closed := gates.Closed(v, toWithdraw); len(closed) > 0 {
-		return v.Order.unless(closed[0].Why)
+	if closed := gates.Closed(v, withdrawChecks); len(closed) > 0 {
+		return v.Order.refuseIfNew(closed[0].Why)
 	}
-	return v.Order.on(Hash(staged), "the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
+	return v.Order.bindTo(Hash(staged), "the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
 }
 
-func judgeForce(v view) Verdict {
+func evaluateForce(v view) Verdict {
 	if len(v.at.Roles) > 0 {
 		if v.Order.Hash != "" {
 			return Verdict{Done: true}
@@ -102,16 +102,16 @@ func judgeForce(v view) Verdict {
 	forced := v
 	forced.Order = &Order{Kind: OrderForce, Hash: hash}
 	if closed := gates.Closed(forced, checks); len(closed) > 0 {
-		return v.Order.unless(closed[0].Why)
+		return v.Order.refuseIfNew(closed[0].Why)
 	}
 	if j := v.Journal; j != nil && j.Version == v.at.Version+1 && j.Hash == hash && j.Refused != "" {
 		return Verdict{Refused: j.Refused}
 	}
-	return v.Order.on(hash, "the set of nodes for the initial layout changed after the request was accepted")
+	return v.Order.bindTo(hash, "the set of nodes for the initial layout changed after the request was accepted")
 }
 
 // evaluateSkip refuses to skip a node that could return, unless the request allows missing data for this version.
-func judgeSkip(v view) Verdict {
+func evaluateSkip(v view) Verdict {
 	allow, current := v.Order.AllowMissing, v.at.Version
 	switch {
 	case allow != 0 && allow != current:
@@ -122,15 +122,15 @@ func judgeSkip(v view) Verdict {
 		return Verdict{Refused: "the layout is not waiting for any dead node"}
 	}
 	if why := v.unskippable(); why != "" {
-		return v.Order.unless(why)
+		return v.Order.refuseIfNew(why)
 	}
-	return v.Order.on(v.skipHash(), "the set of nodes to skip changed after the request was accepted")
+	return v.Order.bindTo(v.skipHash(), "the set of nodes to skip changed after the request was accepted")
 }
 
 // unskippable returns why skipping is unsafe now, or "".
 func (v view) unskippable() string {
 	dead := v.dead()
-	for _, check := range []func(view, map[adminapi.NodeID]string) string{differently, connected, returning} {
+	for _, check := range []func(view, map[adminapi.NodeID]string) string{liveMemberDisagrees, deadNodeAlive, deadNodeNeeded} {
 		if why := check(v, dead); why != "" {
 			return why
 		}
@@ -140,10 +140,10 @@ func (v view) unskippable() string {
 
 // behind returns the nodes whose trackers the request would advance.
 func (v view) behind() []adminapi.NodeID {
-	said, _ := v.writer.View.Get() // the writer's view is always known
+	seen, _ := v.writer.View.Get() // the writer's view is always known
 	dead := v.dead()
 	var found []adminapi.NodeID
-	for id, tracker := range said.History.Trackers {
+	for id, tracker := range seen.History.Trackers {
 		_, down := dead[id]
 		late := tracker.Ack < v.at.Version
 		if v.Order.AllowMissing != 0 && (late || tracker.Sync < v.at.Version) || down && late {
@@ -156,10 +156,10 @@ func (v view) behind() []adminapi.NodeID {
 
 // dead returns the display names of the nodes in active layout versions that the writer sees as down.
 func (v view) dead() map[adminapi.NodeID]string {
-	said, _ := v.writer.View.Get() // the writer's view is always known
+	seen, _ := v.writer.View.Get() // the writer's view is always known
 	found := map[adminapi.NodeID]string{}
-	for id := range said.History.Trackers {
-		if !sees(said, id) {
+	for id := range seen.History.Trackers {
+		if !sees(seen, id) {
 			found[id] = fmt.Sprintf("node %.16s", id)
 		}
 	}
@@ -171,22 +171,22 @@ func (v view) dead() map[adminapi.NodeID]string {
 	return found
 }
 
-func sees(said View, id adminapi.NodeID) bool {
-	return slices.ContainsFunc(said.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
+func sees(seen View, id adminapi.NodeID) bool {
+	return slices.ContainsFunc(seen.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Up })
 }
 
 // liveMemberDisagrees returns a reason if a member that is not dead is unreachable or reports another layout. A node
 // that only the writer considers dead may just be partitioned from it.
-func differently(v view, dead map[adminapi.NodeID]string) string {
+func liveMemberDisagrees(v view, dead map[adminapi.NodeID]string) string {
 	for _, node := range v.Nodes {
 		if _, down := dead[node.ID]; down || node.External || !adminapi.HasRole(v.at.Roles, node.ID) {
 			continue
 		}
-		said, known := node.View.Get()
+		seen, known := node.View.Get()
 		switch {
 		case !known:
 			return node.Name + ": " + node.View.Why()
-		case said.Layout.Version != v.at.Version || !SameRoles(said.Layout, v.at):
+		case seen.Layout.Version != v.at.Version || !SameRoles(seen.Layout, v.at):
 			return fmt.Sprintf("%s and %s report different layouts", node.Name, v.writer.Name)
 		}
 	}
@@ -194,14 +194,14 @@ func differently(v view, dead map[adminapi.NodeID]string) string {
 }
 
 // deadNodeAlive returns a reason if a supposedly dead node responds or is seen by another member.
-func connected(v view, dead map[adminapi.NodeID]string) string {
+func deadNodeAlive(v view, dead map[adminapi.NodeID]string) string {
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
 		for _, node := range v.Nodes {
-			said, known := node.View.Get()
+			seen, known := node.View.Get()
 			switch {
 			case known && node.ID == id:
 				return dead[id] + " is reachable, but disconnected from the other nodes"
-			case known && sees(said, id):
+			case known && sees(seen, id):
 				return fmt.Sprintf("%s sees %s, which %s does not", node.Name, dead[id], v.writer.Name)
 			}
 		}
@@ -210,14 +210,14 @@ func connected(v view, dead map[adminapi.NodeID]string) string {
 }
 
 // deadNodeNeeded returns a reason if a dead node could return or still has a role in the current layout.
-func returning(v view, dead map[adminapi.NodeID]string) string {
+func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
 	if v.Order.AllowMissing != 0 {
 		return ""
 	}
 	const anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the current layout version"
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
 		if adminapi.HasRole(v.at.Roles, id) {
-			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" + v.withoutRole(id)
+			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" + v.removeRoleHint(id)
 		}
 		for _, node := range v.Nodes {
 			if node.ID == id && node.Returns != "" {
@@ -229,7 +229,7 @@ func returning(v view, dead map[adminapi.NodeID]string) string {
 }
 
 // removeRoleHint tells the user how to remove the role of a permanently lost node, or why that is impossible.
-func (v view) withoutRole(id adminapi.NodeID) string {
+func (v view) removeRoleHint(id adminapi.NodeID) string {
 	if StoringWithout(v.at.Roles, id) < v.Factor {
 		return fmt.Sprintf(", and Garage requires at least %d storage nodes", v.Factor)
 	}
@@ -247,7 +247,7 @@ func (v view) skip() *Action {
 		return nil
 	}
 	hash, late := v.skipHash(), v.behind()
-	if !v.orders(OrderSkip, hash) || len(late) == 0 || v.unskippable() != "" {
+	if !v.requested(OrderSkip, hash) || len(late) == 0 || v.unskippable() != "" {
 		return nil
 	}
 	var names []string

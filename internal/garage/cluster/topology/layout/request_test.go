@@ -14,7 +14,7 @@ import (
 var theirs = adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id(1))}}
 
 // losing returns four nodes. The last is down and has lost its role, and the previous version is still active.
-func losing() *bench {
+func losing() *fixture {
 	b := settled(4)
 	b.layout.Roles = b.layout.Roles[:3]
 	b.node(3).Held = "it is draining"
@@ -27,7 +27,7 @@ func losing() *bench {
 }
 
 // down makes a node unreachable for the operator and its peers.
-func (b *bench) down(i int) {
+func (b *fixture) down(i int) {
 	b.silent[b.node(i).Name] = "no answer"
 	for j := range b.Nodes {
 		name, was := b.node(j).Name, b.own[b.node(j).Name]
@@ -45,7 +45,7 @@ func (b *bench) down(i int) {
 }
 
 // sees applies a further change to one node's view.
-func (b *bench) sees(i int, do func(*View)) {
+func (b *fixture) sees(i int, do func(*View)) {
 	was := b.own[b.node(i).Name]
 	b.own[b.node(i).Name] = func(v *View) {
 		if was != nil {
@@ -55,13 +55,13 @@ func (b *bench) sees(i int, do func(*View)) {
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	const (
 		anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the current layout version"
 		nodes  = "the set of nodes to skip changed after the request was accepted"
 	)
 	for name, c := range map[string]struct {
-		given func() *bench
+		given func() *fixture
 		order Order
 		// want is the refusal, "done", or the action that follows acceptance.
 		want string
@@ -69,42 +69,42 @@ func TestJudge(t *testing.T) {
 		later string
 	}{
 		"no node reachable": {
-			given: func() *bench { b := settled(1); b.silent["g-storage-0"] = "no answer"; return b },
+			given: func() *fixture { b := settled(1); b.silent["g-storage-0"] = "no answer"; return b },
 			order: Order{Kind: OrderRevert}, want: "no node is reachable", later: "waits",
 		},
 
 		"revert foreign changes": {
-			given: func() *bench { b := settled(3); b.stage(theirs); return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := settled(3); b.stage(theirs); return b }, order: Order{Kind: OrderRevert},
 			want: "Withdraw 4: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
 		"revert before the first layout": {
-			given: func() *bench { b := fresh(4); b.stage(theirs); b.node(3).Held = "identity conflict"; return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := fresh(4); b.stage(theirs); b.node(3).Held = "identity conflict"; return b }, order: Order{Kind: OrderRevert},
 			want: "Withdraw 0: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
-		"revert with nothing staged": {given: func() *bench { return settled(3) }, order: Order{Kind: OrderRevert}, want: "done", later: "done"},
+		"revert with nothing staged": {given: func() *fixture { return settled(3) }, order: Order{Kind: OrderRevert}, want: "done", later: "done"},
 		"revert of the desired change": {
-			given: func() *bench { b := grown(); b.stage(assigned(b, 3)); return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := grown(); b.stage(assigned(b, 3)); return b }, order: Order{Kind: OrderRevert},
 			want: "the staged changes match the spec and would be staged again", later: "the staged changes match the spec and would be staged again",
 		},
 		"revert with an unreachable member": {
-			given: func() *bench { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b }, order: Order{Kind: OrderRevert},
 			want: "g-storage-2: no answer", later: "waits",
 		},
 
 		"force without a missing node": {
-			given: func() *bench { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b }, order: Order{Kind: OrderForce},
+			given: func() *fixture { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b }, order: Order{Kind: OrderForce},
 			want: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2", later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
 		"force without a blocked node": {
-			given: func() *bench { b := fresh(4); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
+			given: func() *fixture { b := fresh(4); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
 			want: "Apply 1: initial layout with g-storage-0, g-storage-2, g-storage-3", later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
 		"force below the replication factor": {
-			given: func() *bench { b := fresh(3); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
+			given: func() *fixture { b := fresh(3); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
 			want: "2 nodes are fewer than the replication factor of 3", later: "waits",
 		},
 		"force with foreign changes": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := fresh(3)
 				b.own["g-storage-1"] = func(v *View) { v.Layout.Staged = theirs.Roles }
 				return b
@@ -112,7 +112,7 @@ func TestJudge(t *testing.T) {
 			want: "g-storage-1 has staged layout changes that the operator did not make: removal of node 0202020202020202", later: "waits",
 		},
 		"force after Garage rejected the layout": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := fresh(3)
 				b.Journal = &Journal{Version: 1, Hash: Hash(assigned(b, 0, 1, 2)), Refused: "too few zones"}
 				return b
@@ -120,7 +120,7 @@ func TestJudge(t *testing.T) {
 			order: Order{Kind: OrderForce}, want: "too few zones", later: "too few zones",
 		},
 		"force with an existing layout": {
-			given: func() *bench { return settled(3) }, order: Order{Kind: OrderForce},
+			given: func() *fixture { return settled(3) }, order: Order{Kind: OrderForce},
 			want: "a layout already exists; force-layout-apply only affects the initial layout", later: "done",
 		},
 
@@ -134,12 +134,12 @@ func TestJudge(t *testing.T) {
 			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 3}, want: "allow-missing-data names version 3, but the current layout version is 4",
 			later: "allow-missing-data names version 3, but the current layout version is 4",
 		},
-		"skip on a settled layout": {given: func() *bench { return settled(3) }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done"},
+		"skip on a settled layout": {given: func() *fixture { return settled(3) }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done"},
 		"skip when only live nodes lag": {
-			given: func() *bench { b := settled(3); b.history = moved(3); return b }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
+			given: func() *fixture { b := settled(3); b.history = moved(3); return b }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
 		"skip when the dead node has acknowledged": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := losing()
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 3, SyncAck: 3}
 				return b
@@ -147,7 +147,7 @@ func TestJudge(t *testing.T) {
 			order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
 		"skip a lagging live node with allow-missing-data": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := losing()
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 4, SyncAck: 3}
 				return b
@@ -155,15 +155,15 @@ func TestJudge(t *testing.T) {
 			order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101", later: nodes,
 		},
 		"skip a node that may return": {
-			given: func() *bench { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip},
 			want: "g-storage-3 could come back: its Pod still exists" + anyway, later: "waits",
 		},
 		"skip a node that may return with allow-missing-data": {
-			given: func() *bench { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
+			given: func() *fixture { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
 			want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
 		"skip a node with a role": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(4)
 				b.history = losing().history
 				b.down(3)
@@ -173,7 +173,7 @@ func TestJudge(t *testing.T) {
 			want:  "g-storage-3 still has a role in the current layout, so skipping it would not unblock the layout; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove 0404040404040404; /garage layout apply --version 5", later: "waits",
 		},
 		"skip a node needed for the replication factor": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := settled(3)
 				b.history = losing().history
 				b.down(2)
@@ -183,11 +183,11 @@ func TestJudge(t *testing.T) {
 			want:  "g-storage-2 still has a role in the current layout, so skipping it would not unblock the layout, and Garage requires at least 3 storage nodes", later: "waits",
 		},
 		"skip a node without a GarageNode": {
-			given: func() *bench { b := losing(); b.Nodes = b.Nodes[:3]; return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); b.Nodes = b.Nodes[:3]; return b }, order: Order{Kind: OrderSkip},
 			want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip a node that a member sees": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := losing()
 				b.sees(2, func(v *View) { v.Status.Nodes[3].Up = true })
 				return b
@@ -195,15 +195,15 @@ func TestJudge(t *testing.T) {
 			order: Order{Kind: OrderSkip}, want: "g-storage-2 sees g-storage-3, which g-storage-0 does not", later: "waits",
 		},
 		"skip a reachable node": {
-			given: func() *bench { b := losing(); delete(b.silent, "g-storage-3"); return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); delete(b.silent, "g-storage-3"); return b }, order: Order{Kind: OrderSkip},
 			want: "g-storage-3 is reachable, but disconnected from the other nodes", later: "waits",
 		},
 		"skip with an unreachable member": {
-			given: func() *bench { b := losing(); b.silent["g-storage-1"] = "no answer"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
+			given: func() *fixture { b := losing(); b.silent["g-storage-1"] = "no answer"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
 			want: "g-storage-1: no answer", later: "waits",
 		},
 		"skip ignores joining nodes": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := losing()
 				b.Nodes = append(b.Nodes, Node{Name: "g-new", ID: id(7), Role: role("z1", gib), Held: "later"}, Node{Name: "g-far", ID: id(8), External: true, Held: "later"})
 				b.silent["g-new"] = "no answer"
@@ -212,11 +212,11 @@ func TestJudge(t *testing.T) {
 			order: Order{Kind: OrderSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip with differing versions": {
-			given: func() *bench { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b }, order: Order{Kind: OrderSkip},
 			want: "g-storage-1 and g-storage-0 report different layouts", later: "waits",
 		},
 		"skip with differing roles": {
-			given: func() *bench {
+			given: func() *fixture {
 				b := losing()
 				b.sees(1, func(v *View) { v.Layout.Roles = v.Layout.Roles[1:] })
 				return b
@@ -225,11 +225,11 @@ func TestJudge(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := c.given().world()
-			if got := judge(w, c.order, ""); got != c.want {
+			in := c.given().input()
+			if got := evaluate(in, c.order, ""); got != c.want {
 				t.Errorf("%s\nwant\n%s", got, c.want)
 			}
-			if got := judge(w, c.order, "another"); got != c.later {
+			if got := evaluate(in, c.order, "another"); got != c.later {
 				t.Errorf("accepted for a different state: %s\nwant\n%s", got, c.later)
 			}
 		})
@@ -237,35 +237,35 @@ func TestJudge(t *testing.T) {
 }
 
 // evaluate summarizes the verdict on a request, or the action that it leads to.
-func judge(w World, order Order, hash string) string {
-	order.Hash = hash
-	w.Order = &order
-	verdict := Judge(w)
+func evaluate(in World, request Order, hash string) string {
+	request.Hash = hash
+	in.Order = &request
+	verdict := Judge(in)
 	switch {
 	case verdict.Refused != "":
 		return verdict.Refused
 	case verdict.Done:
 		return "done"
 	case hash != "":
-		ordered := did(Decide(w))
-		w.Order = nil
-		if alone := did(Decide(w)); alone != ordered {
+		ordered := describeAction(Decide(in))
+		in.Order = nil
+		if alone := describeAction(Decide(in)); alone != ordered {
 			return ordered
 		}
 		return "waits"
 	}
-	return did(Decide(taken(w, verdict.Hash)))
+	return describeAction(Decide(accepted(in, verdict.Hash)))
 }
 
 // accepted returns the input with its request accepted for the given hash.
-func taken(w World, hash string) World {
-	order := *w.Order
-	order.Hash = hash
-	w.Order = &order
-	return w
+func accepted(in World, hash string) World {
+	request := *in.Order
+	request.Hash = hash
+	in.Order = &request
+	return in
 }
 
-func did(plan Plan) string {
+func describeAction(plan Plan) string {
 	if plan.Action == nil {
 		return ""
 	}
@@ -277,22 +277,22 @@ func did(plan Plan) string {
 }
 
 // A request has no effect unless it was accepted with the matching kind and hash.
-func TestOrdersNeedTheirHash(t *testing.T) {
+func TestRequestRequiresMatchingHash(t *testing.T) {
 	staged := settled(3)
 	staged.stage(theirs)
 	waiting := fresh(4)
 	waiting.node(3).Held = "identity conflict"
-	for kind, b := range map[OrderKind]*bench{OrderRevert: staged, OrderForce: waiting, OrderSkip: losing()} {
-		w := b.world()
-		w.Order = &Order{Kind: kind}
-		hash := Judge(w).Hash
-		if did(Decide(taken(w, hash))) == "" {
+	for kind, b := range map[OrderKind]*fixture{OrderRevert: staged, OrderForce: waiting, OrderSkip: losing()} {
+		in := b.input()
+		in.Order = &Order{Kind: kind}
+		hash := Judge(in).Hash
+		if describeAction(Decide(accepted(in, hash))) == "" {
 			t.Fatalf("accepted request %s produced no action", kind)
 		}
-		for _, order := range []*Order{nil, {Kind: kind}, {Kind: kind, Hash: "another"}, {Kind: "other", Hash: hash}} {
-			w.Order = order
-			if got := did(Decide(w)); got != "" {
-				t.Errorf("%s with %+v: %s", kind, order, got)
+		for _, request := range []*Order{nil, {Kind: kind}, {Kind: kind, Hash: "another"}, {Kind: "other", Hash: hash}} {
+			in.Order = request
+			if got := describeAction(Decide(in)); got != "" {
+				t.Errorf("%s with %+v: %s", kind, request, got)
 			}
 		}
 	}
@@ -304,17 +304,17 @@ func TestActSkips(t *testing.T) {
 		calls string
 	}{
 		"state unchanged":    {func(*writer) {}, "Skip 4 true"},
-		"another node died":  {func(w *writer) { w.b.history.Trackers[id(7)] = adminapi.Tracker{Ack: 3} }, ""},
-		"dead node returned": {func(w *writer) { delete(w.b.silent, "g-storage-3") }, ""},
+		"another node died":  {func(api *writer) { api.b.history.Trackers[id(7)] = adminapi.Tracker{Ack: 3} }, ""},
+		"dead node returned": {func(api *writer) { delete(api.b.silent, "g-storage-3") }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &writer{b: losing(), meanwhile: map[string]func(){}}
-			w.b.Order = &Order{Kind: OrderSkip, AllowMissing: 4}
-			w.b.Order.Hash = Judge(w.b.world()).Hash
-			action := Decide(w.b.world()).Action
-			c.given(w)
-			out, err := w.act(t, *action)
-			if diff := cmp.Diff(c.calls, strings.Join(w.calls, " ")); diff != "" || err != nil {
+			api := &writer{b: losing(), meanwhile: map[string]func(){}}
+			api.b.Order = &Order{Kind: OrderSkip, AllowMissing: 4}
+			api.b.Order.Hash = Judge(api.b.input()).Hash
+			action := Decide(api.b.input()).Action
+			c.given(api)
+			out, err := api.act(t, *action)
+			if diff := cmp.Diff(c.calls, strings.Join(api.calls, " ")); diff != "" || err != nil {
 				t.Errorf("calls (-want +got): %v\n%s", err, diff)
 			}
 			if (out.Kind() == outcome.KindRetry) != (c.calls == "") {
@@ -324,11 +324,11 @@ func TestActSkips(t *testing.T) {
 	}
 }
 
-func TestActDropsOnOrder(t *testing.T) {
-	w := &writer{b: settled(3), meanwhile: map[string]func(){}}
-	w.b.stage(theirs)
-	w.b.Order = &Order{Kind: OrderRevert, Hash: Hash(theirs)}
-	if _, err := w.act(t, *Decide(w.b.world()).Action); err != nil || strings.Join(w.calls, " ") != "Get Revert" || len(w.b.layout.Staged) != 0 {
-		t.Errorf("%v: %v", w.calls, err)
+func TestActRevertsOnRequest(t *testing.T) {
+	api := &writer{b: settled(3), meanwhile: map[string]func(){}}
+	api.b.stage(theirs)
+	api.b.Order = &Order{Kind: OrderRevert, Hash: Hash(theirs)}
+	if _, err := api.act(t, *Decide(api.b.input()).Action); err != nil || strings.Join(api.calls, " ") != "Get Revert" || len(api.b.layout.Staged) != 0 {
+		t.Errorf("%v: %v", api.calls, err)
 	}
 }
