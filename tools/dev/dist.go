@@ -70,9 +70,10 @@ func (r *repo) writeDist(ctx context.Context, dir string, op operator, o release
 		return err
 	}
 	archive := filepath.Join(dir, op.chart()+"-"+o.version+".tgz")
-	for _, m := range plainManifests(o.namespace) {
+	for _, m := range plainManifests(op, o.namespace) {
 		text, err := stdoutOf(exec.CommandContext(ctx, helm, "template", op.chart(), archive,
-			"--namespace", o.namespace, "--kube-version=1.34.0", "--no-hooks", "--set", m.value, image.helmFlag(op)))
+			"--namespace", o.namespace, "--kube-version", m.kubernetes, "--no-hooks",
+			fmt.Sprintf("--set=crds.install=%t", m.crds), image.helmFlag(op)))
 		if err != nil {
 			return err
 		}
@@ -107,10 +108,16 @@ func stageChart(from, to, repository string) error {
 var helmLines = regexp.MustCompile(
 	`(?m)^(# Source: .*| +helm\.sh/chart: .*| +app\.kubernetes\.io/managed-by: "?Helm"?)\n`)
 
-// A plainManifest is a chart rendered with one value set, for use with kubectl.
-type plainManifest struct{ file, value, header string }
+// A plainManifest is a chart rendered for use with kubectl.
+type plainManifest struct {
+	file, header string
+	// kubernetes is the oldest version that must accept the manifest. The chart omits newer kinds and fields.
+	kubernetes string
+	crds       bool
+}
 
-func plainManifests(namespace string) []plainManifest {
+func plainManifests(op operator, namespace string) []plainManifest {
+	const servesPolicies = "1.30.0"
 	install := fmt.Sprintf(`# Do not pass this file to kubectl delete: deleting the CRDs deletes every cluster they define.
 # Use uninstall.yaml instead.
 apiVersion: v1
@@ -119,14 +126,17 @@ metadata:
   name: %q
 `, namespace)
 	return []plainManifest{
-		{"install.yaml", "policies.install=true", "# For Kubernetes 1.30 and later.\n" + install},
 		{
-			"install-no-policies.yaml", "policies.install=false",
-			"# For Kubernetes before 1.30, which does not serve ValidatingAdmissionPolicy.\n" + install,
+			file: "install.yaml", kubernetes: servesPolicies, crds: true,
+			header: "# For Kubernetes 1.30 and later.\n" + install,
 		},
 		{
-			"uninstall.yaml", "crds.install=false",
-			"# For kubectl delete -f. Removes the operator and keeps the namespace, the CRDs and all data.\n",
+			file: "install-no-policies.yaml", kubernetes: op.minKubernetes, crds: true,
+			header: "# For Kubernetes before 1.30, which does not serve ValidatingAdmissionPolicy.\n" + install,
+		},
+		{
+			file: "uninstall.yaml", kubernetes: servesPolicies,
+			header: "# For kubectl delete -f. Removes the operator and keeps the namespace, the CRDs and all data.\n",
 		},
 	}
 }

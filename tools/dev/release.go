@@ -19,17 +19,19 @@ type operator struct {
 	binary string
 	// valuesKey is the key of the operator's settings in the chart values.
 	valuesKey string
+	// minKubernetes is the oldest version that the chart accepts.
+	minKubernetes string
 	// managedCRDs are the kinds whose objects depend on a running operator.
 	managedCRDs []string
 }
 
 var operators = []operator{
 	{
-		system: "garage", binary: "garage-operator", valuesKey: "operator",
+		system: "garage", binary: "garage-operator", valuesKey: "operator", minKubernetes: "1.25.0",
 		managedCRDs: []string{"garageclusters.garage.rajsingh.info", "garagenodes.garage.rajsingh.info"},
 	},
 	{
-		system: "nats", binary: "nats-cluster-controller", valuesKey: "cluster",
+		system: "nats", binary: "nats-cluster-controller", valuesKey: "cluster", minKubernetes: "1.29.0",
 		managedCRDs: []string{"natsclusters.cluster.nats.mikluko.io"},
 	},
 }
