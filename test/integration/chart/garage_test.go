@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func garageChart() chart {
@@ -65,7 +66,11 @@ func TestOneLayoutWriter(t *testing.T) {
 	if strategy := only[*appsv1.Deployment](t, c.rendered(t, "default", nil)).Spec.Strategy.Type; strategy != "" {
 		t.Errorf("with leader election, the strategy is %s", strategy)
 	}
-	in := install(t, c, env.Start(t).Namespace(t), nil)
+}
+
+func TestOperatorRequiresLeaderElection(t *testing.T) {
+	tier.FullOnly(t)
+	in := install(t, garageChart(), env.Start(t).Namespace(t), nil)
 	output, err := exec.CommandContext(t.Context(), in.binary, "--leader-elect=false").CombinedOutput()
 	if err == nil || !strings.Contains(string(output), "--unsafe-allow-no-leader-election") {
 		t.Errorf("%v: %s", err, output)

@@ -297,7 +297,10 @@ func (in *installation) scrape(r *replica, bearer string) (status int, body stri
 }
 
 // TestWatchedNamespaces checks that a controller limited to two namespaces reconciles them and ignores a third.
-func TestWatchedNamespaces(t *testing.T) { forEachChart(t, checkWatched) }
+func TestWatchedNamespaces(t *testing.T) {
+	tier.FullOnly(t)
+	forEachChart(t, checkWatched)
+}
 
 func checkWatched(t *testing.T, c chart) {
 	t.Helper()
