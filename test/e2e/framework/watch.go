@@ -4,11 +4,13 @@ package framework
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -34,18 +36,39 @@ type Disruptions struct {
 	Replaced
 }
 
+// Watch starts a watch and returns its events until ctx is canceled. The test fails if the watch ends earlier,
+// because checks such as "at most one Pod was down" would otherwise pass on incomplete data.
+func (f *Test) Watch(ctx context.Context, list client.ObjectList, options ...client.ListOption) iter.Seq[watch.Event] {
+	f.Helper()
+	// Start from the watch cache. A consistent start needs progress notifications, which the prebuilt etcd lacks.
+	options = append(options, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}})
+	watcher, err := f.Client.Watch(ctx, list, options...)
+	f.Must(err)
+	return func(yield func(watch.Event) bool) {
+		defer watcher.Stop()
+		var last watch.Event
+		for last = range watcher.ResultChan() {
+			if !yield(last) {
+				return
+			}
+		}
+		if ctx.Err() == nil {
+			f.Errorf("the watch of %T ended early; last event: %+v", list, last)
+		}
+	}
+}
+
 // WatchRollout watches a NatsCluster and its Pods until the returned function is called. It must be up to date
 // when the watch begins.
 func (f *Test) WatchRollout(namespace, name string) func() Rollout {
 	ctx, stop := context.WithCancel(f.Context())
-	clusters, err := f.Client.Watch(ctx, &v1beta1.NatsClusterList{}, client.InNamespace(namespace))
-	f.Must(err)
+	clusters := f.Watch(ctx, &v1beta1.NatsClusterList{}, client.InNamespace(namespace))
 	var (
 		seen Rollout
 		done sync.WaitGroup
 	)
 	done.Go(func() {
-		for event := range clusters.ResultChan() {
+		for event := range clusters {
 			if cluster, ok := event.Object.(*v1beta1.NatsCluster); ok && cluster.Name == name {
 				seen.step(cluster)
 			}
@@ -64,15 +87,14 @@ func (f *Test) WatchRollout(namespace, name string) func() Rollout {
 // the server name.
 func (f *Test) WatchPods(namespace string, labels client.MatchingLabels, of string) func() Disruptions {
 	ctx, stop := context.WithCancel(f.Context())
-	pods, err := f.Client.Watch(ctx, &corev1.PodList{}, client.InNamespace(namespace), labels)
-	f.Must(err)
+	pods := f.Watch(ctx, &corev1.PodList{}, client.InNamespace(namespace), labels)
 	var (
 		seen Disruptions
 		done sync.WaitGroup
 	)
 	done.Go(func() {
 		down := map[string]bool{}
-		for event := range pods.ResultChan() {
+		for event := range pods {
 			pod, ok := event.Object.(*corev1.Pod)
 			if !ok {
 				continue

@@ -60,14 +60,13 @@ func (d Drain) Copied() time.Time {
 func (f *Test) WatchDrain(load *ledger.Client) func() Drain {
 	f.Helper()
 	ctx, stop := context.WithCancel(f.Context())
-	clusters, err := f.Client.Watch(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(f.Namespace))
-	f.Must(err)
+	clusters := f.Watch(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(f.Namespace))
 	var (
 		seen Drain
 		done sync.WaitGroup
 	)
 	done.Go(func() {
-		for event := range clusters.ResultChan() {
+		for event := range clusters {
 			if cluster, is := event.Object.(*v1beta2.GarageCluster); is {
 				seen.observe(cluster.Status.StorageDrain, time.Now(), func() uint64 {
 					report, err := load.Report(f.Context())
