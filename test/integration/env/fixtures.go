@@ -125,10 +125,10 @@ func Samples(tb testing.TB) map[string][]*unstructured.Unstructured {
 	return samples
 }
 
-// shown is a manifest in a page; a part of one has no apiVersion.
+// shown matches a complete manifest in Markdown. Fragments have no apiVersion and do not match.
 var shown = regexp.MustCompile("(?ms)^```yaml\n(apiVersion: .*?)^```$")
 
-// Pages are the objects of the manifests that each page of docs shows, by the page's name.
+// Pages returns the objects of the manifests in the README and docs, keyed by file name.
 func Pages(tb testing.TB) map[string][]*unstructured.Unstructured {
 	tb.Helper()
 	root, err := repository()
