@@ -181,7 +181,7 @@ func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
 	l.Expect(l.client.Patch(t.Context(), more, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
-		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).To(gomega.HavePrefix("PersistentVolumeClaim data-garage-storage-3-0: of a name"))
+		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).To(gomega.HavePrefix("Name conflict with existing objects that this GarageCluster does not control: PersistentVolumeClaim data-garage-storage-3-0."))
 		g.Expect(cluster.Status.Phase).To(gomega.Equal(v1beta2.PhaseFailed))
 	}).Should(gomega.Succeed())
 
