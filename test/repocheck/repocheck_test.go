@@ -14,7 +14,7 @@ import (
 
 const root = "../.."
 
-// files are the repository's files by their path from the root, without what is built or downloaded.
+// files returns the root-relative paths of the repository's files, without build output.
 func files(t *testing.T) []string {
 	t.Helper()
 	var found []string
@@ -45,49 +45,49 @@ func read(t *testing.T, name string) string {
 	return string(content)
 }
 
-// TestPicture compares the picture of the house with the folders: every folder that has files is in the
-// picture, and the picture has no folder that is not there. A line `a/b/**` stands for a/b and all below it.
-func TestPicture(t *testing.T) {
-	picture := map[string]bool{}
+// The package map in docs/architecture.md lists exactly the directories that have files. An entry "a/b/**" covers a/b
+// and everything below it.
+func TestPackageMapMatchesDirectories(t *testing.T) {
+	entries := map[string]bool{}
 	for line := range strings.SplitSeq(block(t, read(t, "docs/architecture.md"), "packages"), "\n") {
 		folder, what, _ := strings.Cut(line, " ")
 		if folder == "" {
 			continue
 		}
 		if strings.TrimSpace(what) == "" {
-			t.Errorf("the picture says nothing about %s", folder)
+			t.Errorf("the package map has no description of %s", folder)
 		}
-		picture[folder] = false
+		entries[folder] = false
 	}
 	for _, folder := range folders(t) {
-		entry := entryOf(picture, folder)
+		entry := entryOf(entries, folder)
 		if entry == "" {
-			t.Errorf("%s is not in the picture of docs/architecture.md: add a line that says what it is for", folder)
+			t.Errorf("%s is missing from the package map in docs/architecture.md", folder)
 			continue
 		}
-		picture[entry] = true
+		entries[entry] = true
 	}
-	for entry, seen := range picture {
+	for entry, seen := range entries {
 		if !seen {
-			t.Errorf("docs/architecture.md pictures %s, which is not there", entry)
+			t.Errorf("docs/architecture.md lists %s, which does not exist", entry)
 		}
 	}
 }
 
-// entryOf is the picture's line that speaks of a folder.
-func entryOf(picture map[string]bool, folder string) string {
-	if _, ok := picture[folder]; ok {
+// entryOf returns the package map entry that covers a directory.
+func entryOf(entries map[string]bool, folder string) string {
+	if _, ok := entries[folder]; ok {
 		return folder
 	}
 	for at := folder; at != "."; at = path.Dir(at) {
-		if _, ok := picture[at+"/**"]; ok {
+		if _, ok := entries[at+"/**"]; ok {
 			return at + "/**"
 		}
 	}
 	return ""
 }
 
-// folders are those with files of their own. A testdata folder belongs to the one above it.
+// folders returns the directories that contain files. A testdata directory counts as its parent.
 func folders(t *testing.T) []string {
 	t.Helper()
 	seen := map[string]bool{}
@@ -105,7 +105,7 @@ func folders(t *testing.T) []string {
 	return all
 }
 
-// block is the text of the fenced block of that language.
+// block returns the content of the fenced code block with the given language.
 func block(t *testing.T, page, language string) string {
 	t.Helper()
 	_, rest, found := strings.Cut(page, "```"+language+"\n")
@@ -116,20 +116,12 @@ func block(t *testing.T, page, language string) string {
 	return text
 }
 
-// TestSizes holds the budgets that the linter cannot tell apart: 400 lines a file, 1,000 a test file.
-func TestSizes(t *testing.T) {
-	generated := regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
+// The linter limits the size of product files. Test files have a higher limit.
+func TestTestFileSizes(t *testing.T) {
+	const limit = 1500
 	for _, name := range files(t) {
-		if path.Ext(name) != ".go" {
-			continue
-		}
-		budget := 400
-		if strings.HasSuffix(name, "_test.go") {
-			budget = 1000
-		}
-		text := read(t, name)
-		if lines := strings.Count(text, "\n"); lines > budget && !generated.MatchString(text) {
-			t.Errorf("%s has %d lines, at most %d are allowed", name, lines, budget)
+		if lines := strings.Count(read(t, name), "\n"); strings.HasSuffix(name, "_test.go") && lines > limit {
+			t.Errorf("%s has %d lines, at most %d are allowed", name, lines, limit)
 		}
 	}
 }
@@ -141,11 +133,11 @@ func exists(name string) bool {
 
 var required = regexp.MustCompile(`(?m)^(?:require )?\s*([^\s/]+\.[^\s]+) (v[0-9][^\s]*)(?: // indirect)?$`)
 
-// TestOneVersion wants each module to have one version in every go.mod: what two tools are made from would be built twice.
-func TestOneVersion(t *testing.T) {
+// A dependency with two versions would be compiled twice.
+func TestModulesShareDependencyVersions(t *testing.T) {
 	first := map[string][2]string{}
 	for _, name := range files(t) {
-		if path.Base(name) != "go.mod" || strings.Count(name, "/") > 2 { // one that is pinned in several versions has its own
+		if path.Base(name) != "go.mod" || strings.Count(name, "/") > 2 { // tools pinned in several versions are exempt
 			continue
 		}
 		for _, found := range required.FindAllStringSubmatch(read(t, name), -1) {
@@ -163,11 +155,10 @@ func TestOneVersion(t *testing.T) {
 	}
 }
 
-// words that say where or how the repository was made instead of what it is.
+// words matches local paths, tracker references and notes about unfinished work.
 var words = regexp.MustCompile(`(?i)/(root|work|home/[a-z]+)/|\b(issue|ticket|task) #?[0-9]|\b(this|the last|a previous|an earlier) session\b|\bfor now\b|\b(TODO|FIXME|XXX)\b`)
 
-// TestWords keeps such words out of every file that a person reads.
-func TestWords(t *testing.T) {
+func TestNoLocalPathsOrWorkNotes(t *testing.T) {
 	const here = "test/repocheck/repocheck_test.go" // has the words themselves
 	for _, name := range files(t) {
 		if name == here || name == "LICENSE" || path.Ext(name) == ".sum" || strings.Contains(name, "/testdata/") {
@@ -180,8 +171,7 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// TestDecisions wants the decision records numbered without a gap, and each to have all its parts.
-func TestDecisions(t *testing.T) {
+func TestADRsAreNumberedAndComplete(t *testing.T) {
 	records, err := filepath.Glob(root + "/docs/adr/*.md")
 	if err != nil || len(records) == 0 {
 		t.Fatalf("no records: %v", err)

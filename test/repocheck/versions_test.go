@@ -17,8 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// TestOldestKubernetes wants every rule of a chart's CRDs to be one that the oldest Kubernetes knows that the chart admits: an API server
-// refuses a CRD with any other.
+// Every CEL rule must compile on the oldest Kubernetes version that its chart accepts.
 func TestOldestKubernetes(t *testing.T) {
 	for _, name := range files(t) {
 		if path.Base(name) != "Chart.yaml" {
@@ -43,7 +42,7 @@ func TestOldestKubernetes(t *testing.T) {
 	}
 }
 
-// rules compiles those of every version in the file, and counts them.
+// rules compiles the CEL rules of every version in a CRD file and returns their number.
 func rules(t *testing.T, file string, env *environment.EnvSet) int {
 	t.Helper()
 	n := 0
@@ -65,7 +64,7 @@ func rules(t *testing.T, file string, env *environment.EnvSet) int {
 	return n
 }
 
-// compile counts the rules of a schema and of all below it.
+// compile compiles the CEL rules of a schema recursively and returns their number.
 func compile(t *testing.T, at string, s *schema.Structural, of *apiservercel.DeclType, env *environment.EnvSet) int {
 	t.Helper()
 	if s == nil || of == nil {

@@ -42,9 +42,9 @@ var goals = map[string]float64{
 	"CRD/GarageNode bytes":                   262_144,
 }
 
-// benchVerb runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings depend
+// benchCommand runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings depend
 // on the host.
-func benchVerb(ctx context.Context, r *repo, args []string) error {
+func benchCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("bench", flag.ContinueOnError)
 	pattern := set.String("run", ".", "only benchmarks that match this pattern")
 	if err := parse(set, args); err != nil {
@@ -64,7 +64,7 @@ func benchVerb(ctx context.Context, r *repo, args []string) error {
 			return fmt.Errorf("%s: %w", at, err)
 		}
 	}
-	r.say("took %s", time.Since(begin).Round(time.Second))
+	r.printf("took %s", time.Since(begin).Round(time.Second))
 	if missing := slices.Sorted(maps.Keys(left)); *pattern == "." && len(missing) > 0 {
 		return fmt.Errorf("goals without a metric: %s", strings.Join(missing, ", "))
 	}
@@ -121,7 +121,7 @@ func (r *repo) printMetrics(stream io.Reader, left map[string]float64) (rest str
 			fmt.Fprintln(&others, lines.Text())
 		}
 		for _, f := range found {
-			r.say("%s", f)
+			r.printf("%s", f)
 			delete(left, f.name())
 		}
 	}

@@ -90,10 +90,10 @@ func (r *repo) checkCompat(ctx context.Context, binary, version string, systems 
 	started := time.Now()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		r.say("%s", regexp.MustCompile(`(?m)^ *(=== |--- PASS).*\n`).ReplaceAll(out, nil))
+		r.printf("%s", regexp.MustCompile(`(?m)^ *(=== |--- PASS).*\n`).ReplaceAll(out, nil))
 		return fmt.Errorf("testing %s on Kubernetes %s: %w", list, version, err)
 	}
-	r.say("ok  Kubernetes %s  %-12s %d tests in %s",
+	r.printf("ok  Kubernetes %s  %-12s %d tests in %s",
 		version, list, strings.Count(string(out), "--- PASS"), time.Since(started).Round(time.Second))
 	return nil
 }

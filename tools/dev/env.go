@@ -119,7 +119,7 @@ func (r *repo) kubeEnv(ctx context.Context, version string) ([]string, error) {
 func printEnv(ctx context.Context, r *repo, _ []string) error {
 	env, err := r.integrationEnv(ctx, selectServers(os.Getenv("HOLDFAST_FULL") == "1", ""))
 	for _, variable := range env {
-		r.say("export %q", variable)
+		r.printf("export %q", variable)
 	}
 	return err
 }

@@ -26,9 +26,9 @@ var groupsOfCharts = map[string][]string{
 // sharedTemplates are copied into every chart, so that each chart is self-contained.
 const sharedTemplates = "charts/shared"
 
-// generateVerb writes what is made from the types: deep copies, CRDs, and the charts' copies of those. And their copies of the
+// generateCommand writes what is made from the types: deep copies, CRDs, and the charts' copies of those. And their copies of the
 // policies and of the templates that they share.
-func generateVerb(ctx context.Context, r *repo, args []string) error {
+func generateCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("generate", flag.ContinueOnError), args); err != nil {
 		return err
 	}

@@ -6,8 +6,8 @@ import (
 	"flag"
 )
 
-// lintVerb runs the linters in every module and checks that decision code is pure.
-func lintVerb(ctx context.Context, r *repo, args []string) error {
+// lintCommand runs the linters in every module and checks that decision code is pure.
+func lintCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("lint", flag.ContinueOnError)
 	fix := set.Bool("fix", false, "apply the linters' suggested fixes")
 	only := set.String("module", "", "lint only the module in this directory")
@@ -33,7 +33,7 @@ func (r *repo) lint(ctx context.Context, fix bool, only string) error {
 	var problems []error
 	for _, module := range modules {
 		if only == "" || only == module {
-			r.say("lint %s", module)
+			r.printf("lint %s", module)
 			problems = append(problems, r.run(ctx, module, linter, append(args, "./...")...))
 		}
 	}

@@ -15,22 +15,22 @@ import (
 )
 
 // A command is one subcommand.
-type verb func(ctx context.Context, r *repo, args []string) error
+type command func(ctx context.Context, r *repo, args []string) error
 
-var verbs = map[string]verb{
+var commands = map[string]command{
 	"env":      printEnv,
-	"test":     testVerb,
-	"generate": generateVerb,
-	"lint":     lintVerb,
-	"tidy":     tidyVerb,
-	"verify":   verifyVerb,
-	"mutate":   mutateVerb,
-	"bench":    benchVerb,
+	"test":     testCommand,
+	"generate": generateCommand,
+	"lint":     lintCommand,
+	"tidy":     tidyCommand,
+	"verify":   verifyCommand,
+	"mutate":   mutateCommand,
+	"bench":    benchCommand,
 	"deploy":   deploy,
 	"undeploy": undeploy,
 	"dist":     dist,
 	"compat":   compat,
-	"clean":    cleanVerb,
+	"clean":    cleanCommand,
 }
 
 func main() {
@@ -43,14 +43,14 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) == 0 || verbs[args[0]] == nil {
+	if len(args) == 0 || commands[args[0]] == nil {
 		return fmt.Errorf("unknown command %q; `make help` lists the targets", strings.Join(args, " "))
 	}
 	box, err := toolbox.New(".", os.Stderr)
 	if err != nil {
 		return err
 	}
-	return verbs[args[0]](ctx, &repo{box: box, out: os.Stdout}, args[1:])
+	return commands[args[0]](ctx, &repo{box: box, out: os.Stdout}, args[1:])
 }
 
 // parse parses a command's flags and rejects positional arguments.

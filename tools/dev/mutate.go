@@ -17,10 +17,10 @@ import (
 
 // A mutant is a single-token change to decision code.
 type mutant struct {
-	file          string // relative to the root
+	file            string // relative to the root
 	mutator, status string
-	line, column  int
-	source        string // the trimmed source line
+	line, column    int
+	source          string // the trimmed source line
 }
 
 // key identifies the mutant in tools/dev/mutants.txt. It omits the line number, so it survives unrelated edits.
@@ -29,9 +29,9 @@ func (m mutant) key() string { return m.file + " | " + m.mutator + " | " + m.sou
 // alive reports whether no test is known to fail on the mutant.
 func (m mutant) alive() bool { return m.status != "KILLED" && m.status != "NOT VIABLE" }
 
-// mutateVerb mutates the decision code of one package and requires a test of that package to fail on each mutant.
+// mutateCommand mutates the decision code of one package and requires a test of that package to fail on each mutant.
 // Equivalent mutants are listed with a reason in tools/dev/mutants.txt.
-func mutateVerb(ctx context.Context, r *repo, args []string) error {
+func mutateCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("mutate", flag.ContinueOnError)
 	only := set.String("package", "", "directory of the package to mutate")
 	if err := parse(set, args); err != nil {
@@ -85,7 +85,7 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisio
 			args = append(args, "--exclude-files", "^"+regexp.QuoteMeta(filepath.Base(other))+"$")
 		}
 	}
-	r.say("== %s", folder)
+	r.printf("== %s", folder)
 	cmd := exec.CommandContext(ctx, gremlins, append(args, r.path(folder))...)
 	// Gremlins derives its timeout from the test duration, so the result must not be cached.
 	cmd.Dir, cmd.Env = r.box.Root, append(os.Environ(), append(env, "GOFLAGS="+os.Getenv("GOFLAGS")+" -count=1")...)
@@ -164,9 +164,9 @@ func (r *repo) reportMutants(all []mutant, reasons map[string]string, dir string
 			unexplained++
 			reason = "no reason in tools/dev/mutants.txt"
 		}
-		r.say("%s:%d:%d: %s %s: %s\n    %s", m.file, m.line, m.column, m.mutator, m.status, reason, m.source)
+		r.printf("%s:%d:%d: %s %s: %s\n    %s", m.file, m.line, m.column, m.mutator, m.status, reason, m.source)
 	}
-	r.say("%d mutants: %d killed, %d not killed", len(all), len(all)-alive, alive)
+	r.printf("%d mutants: %d killed, %d not killed", len(all), len(all)-alive, alive)
 	var problems []error
 	if unexplained > 0 {
 		problems = append(problems, fmt.Errorf("%d mutants live without a reason", unexplained))

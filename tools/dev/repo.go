@@ -81,4 +81,4 @@ func (r *repo) run(ctx context.Context, dir, program string, args ...string) err
 	return nil
 }
 
-func (r *repo) say(format string, args ...any) { fmt.Fprintf(r.out, format+"\n", args...) }
+func (r *repo) printf(format string, args ...any) { fmt.Fprintf(r.out, format+"\n", args...) }

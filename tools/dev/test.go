@@ -33,8 +33,8 @@ type result struct {
 	took  time.Duration
 }
 
-// testVerb runs the selected tiers in order and prints their counts. No test is retried.
-func testVerb(ctx context.Context, r *repo, args []string) error {
+// testCommand runs the selected tiers in order and prints their counts. No test is retried.
+func testCommand(ctx context.Context, r *repo, args []string) error {
 	var o testOptions
 	set := flag.NewFlagSet("test", flag.ContinueOnError)
 	names := set.String("tiers", "unit,integration", "comma-separated tiers to run")
@@ -89,7 +89,7 @@ func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOp
 }
 
 func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, error) {
-	r.say("== %s tests", t.name)
+	r.printf("== %s tests", t.name)
 	res := result{tier: t.name}
 	env := []string{"HOLDFAST_FULL=0"}
 	if o.full {
@@ -171,10 +171,10 @@ func (r *repo) goTest(ctx context.Context, name, module string, env, args []stri
 func (r *repo) report(results []result, filtered bool) error {
 	var all tally
 	var problems []error
-	r.say("\n%-12s %7s %7s %10s %8s", "tier", "passed", "failed", "full only", "time")
+	r.printf("\n%-12s %7s %7s %10s %8s", "tier", "passed", "failed", "full only", "time")
 	for _, res := range results {
 		t := res.tally
-		r.say("%-12s %7d %7d %10d %8s",
+		r.printf("%-12s %7d %7d %10d %8s",
 			res.tier, len(t.passed), len(t.failed), len(t.fullOnly), res.took.Round(time.Second))
 		if len(t.passed)+len(t.failed) == 0 && !filtered {
 			problems = append(problems, fmt.Errorf("no %s test ran", res.tier))
@@ -189,11 +189,11 @@ func (r *repo) report(results []result, filtered bool) error {
 	}
 	for _, id := range all.failed {
 		// Repeat the messages here, because CI systems often show only the end of a log.
-		r.say("%s:\n  %s", id, strings.Join(all.messages[id], "\n  "))
+		r.printf("%s:\n  %s", id, strings.Join(all.messages[id], "\n  "))
 		problems = append(problems, fmt.Errorf("failed: %s", id))
 	}
 	passed, failed := len(all.passed), len(all.failed)+len(all.skipped)
-	r.say("%d passed, %d failed", passed, failed)
+	r.printf("%d passed, %d failed", passed, failed)
 	return errors.Join(errors.Join(problems...), os.MkdirAll(r.path("out"), 0o755),
 		os.WriteFile(r.path("out", "test-counts"), fmt.Appendln(nil, passed, failed), 0o644))
 }

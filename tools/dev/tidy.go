@@ -13,9 +13,9 @@ import (
 	"strings"
 )
 
-// tidyVerb tidies every go.mod and aligns dependency versions across them, so that shared dependencies are compiled
+// tidyCommand tidies every go.mod and aligns dependency versions across them, so that shared dependencies are compiled
 // once. Tools pinned in several versions keep the dependencies they were released with.
-func tidyVerb(ctx context.Context, r *repo, args []string) error {
+func tidyCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("tidy", flag.ContinueOnError), args); err != nil {
 		return err
 	}

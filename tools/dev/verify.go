@@ -9,9 +9,9 @@ import (
 	"os/exec"
 )
 
-// verifyVerb regenerates and formats files, runs the static checks, and fails if the tree differs from HEAD. It
+// verifyCommand regenerates and formats files, runs the static checks, and fails if the tree differs from HEAD. It
 // continues after a failed step and reports every failure.
-func verifyVerb(ctx context.Context, r *repo, args []string) error {
+func verifyCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("verify", flag.ContinueOnError), args); err != nil {
 		return err
 	}
@@ -19,7 +19,7 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 		name string
 		run  func(context.Context) error
 	}{
-		{"generate", func(ctx context.Context) error { return generateVerb(ctx, r, nil) }},
+		{"generate", func(ctx context.Context) error { return generateCommand(ctx, r, nil) }},
 		{"format", r.format},
 		{"lint", func(ctx context.Context) error { return r.lint(ctx, false, "") }},
 		{"workflows", r.lintWorkflows},
@@ -28,7 +28,7 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 	}
 	var problems []error
 	for _, step := range steps {
-		r.say("== %s", step.name)
+		r.printf("== %s", step.name)
 		if err := step.run(ctx); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", step.name, err))
 		}
@@ -39,7 +39,7 @@ func verifyVerb(ctx context.Context, r *repo, args []string) error {
 	if err := errors.Join(problems...); err != nil {
 		return err
 	}
-	r.say("verified")
+	r.printf("verified")
 	return nil
 }
 
@@ -68,7 +68,7 @@ func (r *repo) cleanTree(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.say("%s%s", status, diff)
+	r.printf("%s%s", status, diff)
 	return errors.New("the work tree has the uncommitted changes shown above: commit or revert them")
 }
 

@@ -173,7 +173,7 @@ var workers = map[Repair]string{
 
 // SyncedByRepair reports whether RepairTables triggers a sync of table. Other tables sync only periodically: every ten
 // minutes if sharded, and every ten seconds if fully replicated.
-func Repaired(table string) bool {
+func SyncedByRepair(table string) bool {
 	return slices.Contains([]string{"block_ref", "bucket_v2", "key", "object", "version"}, table)
 }
 

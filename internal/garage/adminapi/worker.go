@@ -70,16 +70,16 @@ func SyncWorkers(workers []Worker) []Worker {
 }
 
 // Syncing reports whether a table sync worker is active or has queued work.
-func (w Worker) Sends() bool {
+func (w Worker) Syncing() bool {
 	queue, _ := w.QueueLength.Get()
 	return w.State != WorkerIdle || queue > 0
 }
 
 // TableSyncPending reports whether any table sync is active, queued or failing. It also returns true if workers has no
 // sync workers, because the state is then unknown.
-func SendsRows(workers []Worker) bool {
+func TableSyncPending(workers []Worker) bool {
 	tables := SyncWorkers(workers)
-	return len(tables) == 0 || slices.ContainsFunc(tables, func(w Worker) bool { return w.Sends() || w.ConsecutiveErrors > 0 })
+	return len(tables) == 0 || slices.ContainsFunc(tables, func(w Worker) bool { return w.Syncing() || w.ConsecutiveErrors > 0 })
 }
 
 var listWorkers = call{endpoint: "ListWorkers", method: http.MethodPost, node: true, timeout: quickTimeout}

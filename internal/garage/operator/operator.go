@@ -42,7 +42,7 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 			Metrics:      kitmetrics.New(metrics.Registry, "garage_operator"),
 			Clock:        clock,
 			DefaultImage: images.garage,
-			LookerImage:  images.own,
+			ScanImage:    images.own,
 
 			ResyncPeriod: options.ResyncPeriod,
 		}
@@ -82,9 +82,9 @@ const terminationLog = "/dev/termination-log"
 
 // scanDisks counts the blocks in the directories and writes the result to file.
 func scanDisks(ctx context.Context, directories []string, file string) error {
-	found, err := drain.Look(ctx, directories)
+	found, err := drain.ScanDirectories(ctx, directories)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(found.Say()), 0o600)
+	return os.WriteFile(file, []byte(found.Encode()), 0o600)
 }

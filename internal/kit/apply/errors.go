@@ -23,7 +23,7 @@ func (e *ForeignError) Error() string {
 }
 
 // ForeignErrors returns one ForeignError per name, joined. It returns nil if names is empty.
-func Taken(kind, namespace string, names []string) error {
+func ForeignErrors(kind, namespace string, names []string) error {
 	errs := make([]error, 0, len(names))
 	for _, name := range names {
 		errs = append(errs, &ForeignError{Kind: kind, Namespace: namespace, Name: name})
@@ -83,7 +83,7 @@ func adoptionHint(secret *ForeignError, owner metav1.OwnerReference) string {
 // ClassifyError returns the status message and the outcome for an error that ended a reconcile of owner. The message is
 // empty for transient errors. Foreign objects are not watched, so they are polled at the given interval. All other
 // errors are retried with backoff.
-func Stopped(err error, owner metav1.OwnerReference, interval time.Duration) (why string, out outcome.Outcome) {
+func ClassifyError(err error, owner metav1.OwnerReference, interval time.Duration) (why string, out outcome.Outcome) {
 	why, foreign := describeError(err, owner)
 	if foreign {
 		return why, outcome.Retry(interval, "foreign objects")

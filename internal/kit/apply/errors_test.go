@@ -70,7 +70,7 @@ func TestClassifyError(t *testing.T) {
 				`kubectl patch secret a -n n --type merge -p '{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Thing","name":"one","uid":"u","controller":true}]}}'`,
 		},
 	} {
-		got, out := apply.Stopped(c.err, metav1.OwnerReference{APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true)}, time.Minute)
+		got, out := apply.ClassifyError(c.err, metav1.OwnerReference{APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true)}, time.Minute)
 		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want || out.Kind() != kind {
 			t.Errorf("%s: %q, %v", name, got, out)
 		}

@@ -15,14 +15,14 @@ type Check[I any] struct {
 	// Name becomes the Gate's name.
 	Name string
 	// Blocks reports whether the gate blocks for the given input, and why.
-	Holds func(I) (why string, blocks bool)
+	Blocks func(I) (why string, blocks bool)
 }
 
 // Closed returns the gates that block for input, in the order of checks.
 func Closed[I any](input I, checks []Check[I]) []Gate {
 	var closed []Gate
 	for _, check := range checks {
-		if why, blocks := check.Holds(input); blocks {
+		if why, blocks := check.Blocks(input); blocks {
 			closed = append(closed, Gate{Name: check.Name, Why: why})
 		}
 	}

@@ -13,7 +13,7 @@ func TestClosedReturnsAllBlockingGatesInOrder(t *testing.T) {
 		return func(input int) (string, bool) { return "above the limit", input > limit }
 	}
 	checks := []gates.Check[int]{
-		{Name: "Third", Holds: above(3)}, {Name: "First", Holds: above(1)}, {Name: "Second", Holds: above(2)},
+		{Name: "Third", Blocks: above(3)}, {Name: "First", Blocks: above(1)}, {Name: "Second", Blocks: above(2)},
 	}
 	for name, c := range map[string]struct {
 		input int

@@ -13,7 +13,7 @@ import (
 // IgnoreStatusUpdates filters out updates that change only the status, because each reconcile puts load on the managed
 // servers. Use it for kinds that track spec changes in metadata.generation and whose status the controller either
 // writes itself or does not read.
-var News = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+var IgnoreStatusUpdates = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 	return !reflect.DeepEqual(stableMetadata(e.ObjectOld), stableMetadata(e.ObjectNew))
 }}
 

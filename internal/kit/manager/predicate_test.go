@@ -30,7 +30,7 @@ func TestIgnoreStatusUpdates(t *testing.T) {
 			after := before.DeepCopy()
 			after.ResourceVersion, after.ManagedFields = "8", []metav1.ManagedFieldsEntry{{Manager: "other"}}
 			c.change(after)
-			if got := News.Update(event.UpdateEvent{ObjectOld: before, ObjectNew: after}); got != c.want {
+			if got := IgnoreStatusUpdates.Update(event.UpdateEvent{ObjectOld: before, ObjectNew: after}); got != c.want {
 				t.Errorf("Update returned %t, want %t", got, c.want)
 			}
 		})

@@ -38,7 +38,7 @@ func joinLimited(list []string, limit int, separator, last string) string {
 
 // Truncate shortens text to the byte limit and drops invalid UTF-8. Use it for external text, because one oversized
 // field makes the API server reject the whole object.
-func UpTo(text string, bytes int) string {
+func Truncate(text string, bytes int) string {
 	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
 }
 

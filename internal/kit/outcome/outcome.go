@@ -53,7 +53,7 @@ func Stalled(reason, message string) Outcome {
 }
 
 // Stale requeues after 500 ms. Use it when an action was skipped because the state changed after the decision.
-func Moved(why string) Outcome { return Retry(afterStale, why) }
+func Stale(why string) Outcome { return Retry(afterStale, why) }
 
 // Failed skips the remaining steps and retries with backoff. err must not be nil.
 func Failed(err error) Outcome {
@@ -83,7 +83,7 @@ const (
 )
 
 // RunSteps runs steps in order and returns the first outcome that is not Continue, if any.
-func InTurn(ctx context.Context, steps ...func(context.Context) Outcome) Outcome {
+func RunSteps(ctx context.Context, steps ...func(context.Context) Outcome) Outcome {
 	for _, step := range steps {
 		if out := step(ctx); out.Stops() {
 			return out
@@ -97,7 +97,7 @@ func InTurn(ctx context.Context, steps ...func(context.Context) Outcome) Outcome
 //
 // failure is the status message for a failed outcome. If it is empty, the error was transient and the observations are
 // incomplete, so Finish leaves the status unchanged.
-func Told(o Outcome, failure string, write func() error, wake func() time.Duration) (reconcile.Result, error) {
+func Finish(o Outcome, failure string, write func() error, wake func() time.Duration) (reconcile.Result, error) {
 	if o.Kind() == KindFailed && failure == "" {
 		return Result(o)
 	}

@@ -55,10 +55,10 @@ func TestRunSteps(t *testing.T) {
 	step := func(name string, out outcome.Outcome) func(context.Context) outcome.Outcome {
 		return func(context.Context) outcome.Outcome { had = append(had, name); return out }
 	}
-	if out := outcome.InTurn(t.Context(), step("a", outcome.Continue()), step("b", outcome.Wait("c")), step("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
+	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue()), step("b", outcome.Wait("c")), step("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
 		t.Errorf("%s after %v", out, had)
 	}
-	if out := outcome.InTurn(t.Context(), step("a", outcome.Continue())); out.Stops() {
+	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue())); out.Stops() {
 		t.Errorf("%s", out)
 	}
 }
@@ -89,7 +89,7 @@ func TestFinish(t *testing.T) {
 				}
 				return time.Minute
 			}
-			result, err := outcome.Told(c.out, c.failure, write, wake)
+			result, err := outcome.Finish(c.out, c.failure, write, wake)
 			if written != c.written || result.RequeueAfter != c.after || !errors.Is(err, c.err) {
 				t.Errorf("written %t, after %s, %v", written, result.RequeueAfter, err)
 			}

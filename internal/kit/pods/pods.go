@@ -31,7 +31,7 @@ func Container(pod *corev1.Pod, name string) *corev1.ContainerStatus {
 
 // NotReadyReason returns the scheduling or container problem that keeps a Pod from becoming Ready, or "" if there is
 // none. The text has no times or counts, so it is stable while the problem lasts.
-func Trouble(pod *corev1.Pod) string {
+func NotReadyReason(pod *corev1.Pod) string {
 	for _, condition := range pod.Status.Conditions {
 		if condition.Type != corev1.PodScheduled || condition.Status != corev1.ConditionFalse {
 			continue
@@ -58,7 +58,7 @@ func Trouble(pod *corev1.Pod) string {
 
 // Stuck reports whether the Pod is unschedulable or has a container that cannot start.
 func Stuck(pod *corev1.Pod) bool {
-	return Unschedulable(pod) || slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), GivenUp)
+	return Unschedulable(pod) || slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), CannotStart)
 }
 
 // Unschedulable reports whether the scheduler found no Kubernetes node for the Pod.
@@ -69,7 +69,7 @@ func Unschedulable(pod *corev1.Pod) bool {
 }
 
 // CannotStart reports whether the container is waiting because of a crash loop or an image or configuration error.
-func GivenUp(container corev1.ContainerStatus) bool {
+func CannotStart(container corev1.ContainerStatus) bool {
 	return container.State.Waiting != nil && slices.Contains(startFailureReasons, container.State.Waiting.Reason)
 }
 

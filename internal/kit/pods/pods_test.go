@@ -36,7 +36,7 @@ func TestReadyAndNotReadyReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}, Status: c.status}
-			if ready, trouble := pods.Ready(pod), pods.Trouble(pod); ready != c.ready || trouble != c.trouble {
+			if ready, trouble := pods.Ready(pod), pods.NotReadyReason(pod); ready != c.ready || trouble != c.trouble {
 				t.Errorf("ready %v, trouble %q", ready, trouble)
 			}
 		})

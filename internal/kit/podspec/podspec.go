@@ -47,7 +47,7 @@ func Restricted() *corev1.SecurityContext {
 }
 
 // PreferSeparateNodes returns a soft anti-affinity that spreads Pods with these labels across Kubernetes nodes.
-func Apart(labels map[string]string) *corev1.Affinity {
+func PreferSeparateNodes(labels map[string]string) *corev1.Affinity {
 	return &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
 		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{{
 			Weight: 100,

@@ -102,7 +102,7 @@ func TestCurrentMessage(t *testing.T) {
 		"different reason":           {2, "Ready", "Few", ""},
 		"missing condition":          {2, "Settled", "Failed", ""},
 	} {
-		if got := kitstatus.Standing(existing, c.generation, c.kind, c.reason); got != c.want {
+		if got := kitstatus.CurrentMessage(existing, c.generation, c.kind, c.reason); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
@@ -121,7 +121,7 @@ func TestFailure(t *testing.T) {
 		if !errors.Is(err, errors.ErrUnsupported) || during != c.during || failure != c.failure {
 			t.Errorf("%s: %v, %v while it is written, %v afterwards", name, err, during, failure)
 		}
-		if failure.Untried(); failure != c.untried {
+		if failure.KeepPrevious(); failure != c.untried {
 			t.Errorf("%s: %v after a step that was not tried", name, failure)
 		}
 	}

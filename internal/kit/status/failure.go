@@ -18,10 +18,10 @@ type Failure struct {
 func (f *Failure) Journal(ctx context.Context, write func(context.Context) error) error {
 	was := f.Text
 	defer func() { f.Text = was }()
-	f.Untried()
+	f.KeepPrevious()
 	return write(ctx)
 }
 
 // KeepPrevious reports the previous failure again unless there is a new one. Call it when the failed action was not
 // retried.
-func (f *Failure) Untried() { f.Text = cmp.Or(f.Text, f.Before) }
+func (f *Failure) KeepPrevious() { f.Text = cmp.Or(f.Text, f.Before) }

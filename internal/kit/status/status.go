@@ -17,7 +17,7 @@ type Kind[S any] struct {
 	// Conditions returns the conditions of a status.
 	Conditions func(S) []metav1.Condition
 	// EventRules selects the transitions that are reported as events.
-	Told events.Rules
+	EventRules events.Rules
 }
 
 // Write updates the status of object to next, unless it is unchanged, and reports the condition transitions. current
@@ -34,6 +34,6 @@ func (k Kind[S]) Write(ctx context.Context, api client.StatusClient, recorder ev
 		*current = previous
 		return fmt.Errorf("writing the status of %s: %w", client.ObjectKeyFromObject(object), err)
 	}
-	recorder.Report(object, events.Transitions(k.Conditions(previous), k.Conditions(next), k.Told))
+	recorder.Report(object, events.Transitions(k.Conditions(previous), k.Conditions(next), k.EventRules))
 	return nil
 }

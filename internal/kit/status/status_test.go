@@ -25,7 +25,7 @@ var kind = Kind[corev1.PersistentVolumeClaimStatus]{
 		}
 		return found
 	},
-	Told: events.Rules{Types: []string{"Resizing"}},
+	EventRules: events.Rules{Types: []string{"Resizing"}},
 }
 
 func resizing(reason string) corev1.PersistentVolumeClaimStatus {

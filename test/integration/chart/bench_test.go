@@ -63,7 +63,7 @@ func (r *benchmark) createNatsClusters(b *testing.B, servers *monitorfake.Transp
 			addresses = append(addresses, r.listen(8222, servers))
 		}
 		r.Eventually(func() error {
-			return steadystate.Pretend(b.Context(), r.env.Client, servers, cluster, addresses...)
+			return steadystate.FakeNATSPods(b.Context(), r.env.Client, servers, cluster, addresses...)
 		}).Should(gomega.Succeed())
 	}
 	r.Eventually(func() (int, error) {
@@ -71,7 +71,7 @@ func (r *benchmark) createNatsClusters(b *testing.B, servers *monitorfake.Transp
 		err := r.env.Client.List(b.Context(), &list, client.InNamespace(r.namespace))
 		steady := 0
 		for _, cluster := range list.Items {
-			if steadystate.Holds(&cluster) {
+			if steadystate.NATSReached(&cluster) {
 				steady++
 			}
 		}

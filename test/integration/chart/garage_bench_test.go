@@ -71,13 +71,13 @@ func (g *garageBenchmark) make(b *testing.B, namespace string, more int) {
 		cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}}
 		g.must(g.env.Client.Create(b.Context(), cluster))
 		addresses := g.startFakeNodes()
-		g.Eventually(func() error { return steadystate.PretendGarage(b.Context(), g.env.Client, cluster, addresses...) }).Should(gomega.Succeed())
+		g.Eventually(func() error { return steadystate.FakeGaragePods(b.Context(), g.env.Client, cluster, addresses...) }).Should(gomega.Succeed())
 	}
 	g.Eventually(func() (busy []string, err error) {
 		var list v1beta2.GarageClusterList
 		err = g.env.Client.List(b.Context(), &list, client.InNamespace(namespace))
 		for _, cluster := range list.Items {
-			if !steadystate.HoldsGarage(&cluster) {
+			if !steadystate.GarageReached(&cluster) {
 				busy = append(busy, cluster.Name)
 			}
 		}

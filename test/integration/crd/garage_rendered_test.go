@@ -103,7 +103,7 @@ func decodeGarageSample(t *testing.T, namespace string, objects []*unstructured.
 // podOf returns the Pod that the StatefulSet controller would create, including its PVC volumes.
 func podOf(node render.Node) *corev1.Pod {
 	pod := templatePod(node.StatefulSet)
-	for _, claim := range node.Claims {
+	for _, claim := range node.PVCs {
 		if !claim.Existing {
 			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: claim.Volume, VolumeSource: corev1.VolumeSource{
 				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name},

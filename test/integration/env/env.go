@@ -35,15 +35,15 @@ import (
 const assetsVariable = "KUBEBUILDER_ASSETS"
 
 // PollInterval is long because many tests poll in parallel on few cores.
-const Glance = 500 * time.Millisecond
+const PollInterval = 500 * time.Millisecond
 
 // NewGomega returns assertions that poll at PollInterval and whose Eventually times out after wait.
-func Patient(tb testing.TB, wait time.Duration) *gomega.WithT {
+func NewGomega(tb testing.TB, wait time.Duration) *gomega.WithT {
 	tb.Helper()
 	g := gomega.NewWithT(tb)
 	g.SetDefaultEventuallyTimeout(wait)
-	g.SetDefaultEventuallyPollingInterval(Glance)
-	g.SetDefaultConsistentlyPollingInterval(Glance)
+	g.SetDefaultEventuallyPollingInterval(PollInterval)
+	g.SetDefaultConsistentlyPollingInterval(PollInterval)
 	return g
 }
 

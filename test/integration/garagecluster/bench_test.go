@@ -147,9 +147,9 @@ func (l *fixture) changeImage() benchutil.Rolled {
 		pod := server.Name + "-0"
 		server.Out = since(seen, idle, server.Signalled, func(now snapshot) bool { return !slices.Contains(now.serving, pod) })
 		server.Back = first(seen, server.Started, func(now snapshot) bool { return slices.Contains(now.answering, pod) })
-		server.Whole = since(seen, server.Back, until, snapshot.healthy)
-		idle = server.Whole
-		if server.Back.IsZero() || server.Whole.IsZero() {
+		server.Healthy = since(seen, server.Back, until, snapshot.healthy)
+		idle = server.Healthy
+		if server.Back.IsZero() || server.Healthy.IsZero() {
 			for _, now := range seen {
 				if now.at.After(server.Started) && now.at.Before(until.Add(time.Second)) {
 					l.Logf("%s: %q", now.at.Format(time.StampMilli), now.problems)

@@ -81,7 +81,7 @@ func (l *fixture) waitForPDB(cluster *v1beta2.GarageCluster) {
 }
 
 // expectRolloutCalls checks that crash injection covered the essential calls.
-func expectRolloutCalls(t *testing.T, r *crashinject.Reaper) {
+func expectRolloutCalls(t *testing.T, r *crashinject.Injector) {
 	t.Helper()
 	applied := false
 	for ordinal := range 3 {
@@ -101,7 +101,7 @@ func expectRolloutCalls(t *testing.T, r *crashinject.Reaper) {
 	}
 }
 
-func allCrashesFired(r *crashinject.Reaper) bool {
+func allCrashesFired(r *crashinject.Injector) bool {
 	_, due, fired := r.Count()
 	return fired == due
 }
@@ -133,7 +133,7 @@ func stableName(object string) string {
 
 // newInjector crashes the controller before and after each mutating call, and drops the reply to each call. When
 // sampling, it applies one of those three faults per mutating call and drops one in 32 reads.
-func newInjector() *crashinject.Reaper {
+func newInjector() *crashinject.Injector {
 	return crashinject.New(crashinject.Options{Anytime: occursInAnyStep, Part: currentStep, Named: stableName, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
 		due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
 		switch {
@@ -155,7 +155,7 @@ func isMutating(c crashinject.Call) bool {
 	return c.Effect() && !slices.Contains([]string{"ListWorkers", "GetWorkerVariable", "PreviewClusterLayoutChanges"}, endpoint)
 }
 
-func printCrashSummary(t *testing.T, r *crashinject.Reaper) {
+func printCrashSummary(t *testing.T, r *crashinject.Injector) {
 	t.Helper()
 	for _, left := range r.Left() {
 		fmt.Printf("crash point not reached: %s\n", left)
@@ -170,15 +170,15 @@ func printCrashSummary(t *testing.T, r *crashinject.Reaper) {
 }
 
 // runWithCrashes starts controllers, crashing each at the next untested call, until one satisfies the condition.
-func (l *fixture) runWithCrashes(r *crashinject.Reaper, o controllerOptions, until func(gomega.Gomega)) {
+func (l *fixture) runWithCrashes(r *crashinject.Injector, o controllerOptions, until func(gomega.Gomega)) {
 	l.Helper()
-	r.Through(l.victim(o), l.untilDoneOrCrashed(until))
+	r.RunAll(l.victim(o), l.untilDoneOrCrashed(until))
 }
 
 // victim returns a function that starts a controller under crash injection.
 func (l *fixture) victim(o controllerOptions) func(*crashinject.Victim) (stop func()) {
 	return func(v *crashinject.Victim) func() {
-		o.transport, o.admin = v.Through, v.Asking(&http.Transport{DisableKeepAlives: true}, l.describeRequest)
+		o.transport, o.admin = v.Through, v.WrapServerTransport(&http.Transport{DisableKeepAlives: true}, l.describeRequest)
 		return l.startController(o)
 	}
 }

@@ -98,7 +98,7 @@ func TestANodeThatNeverStarts(t *testing.T) {
 	l := start(t)
 	cluster := l.cluster()
 	l.waitReady(cluster)
-	l.kubelet.NoRoom(render.PodName(render.NodeName(cluster.Name, 3)))
+	l.kubelet.MarkUnschedulable(render.PodName(render.NodeName(cluster.Name, 3)))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.nodes()).To(gomega.HaveLen(4))

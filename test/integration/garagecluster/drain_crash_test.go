@@ -54,7 +54,7 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 			return []crashinject.Ending{crashinject.After}
 		}
 		return nil
-	}}).One(l.victim(o), l.untilDoneOrCrashed(func(g gomega.Gomega) { g.Expect(false).To(gomega.BeTrue(), "nothing is staged") }))
+	}}).RunOne(l.victim(o), l.untilDoneOrCrashed(func(g gomega.Gomega) { g.Expect(false).To(gomega.BeTrue(), "nothing is staged") }))
 	r.Begin(withdrawing)
 	l.setDrainAnnotation(source, "")
 	l.runWithCrashes(r, o, l.drainIdle)
@@ -100,7 +100,7 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 }
 
 // expectDrainCalls checks that crash injection covered the essential calls.
-func expectDrainCalls(t *testing.T, r *crashinject.Reaper, source string) {
+func expectDrainCalls(t *testing.T, r *crashinject.Injector, source string) {
 	t.Helper()
 	for step, calls := range map[string][]crashinject.Call{
 		"RemovingRole":         {{Verb: http.MethodPost, Object: "ApplyClusterLayout of " + render.NodeName(clusterName, 0)}},

@@ -83,7 +83,7 @@ func startServers(tb testing.TB, servers map[string]string) *fixture {
 // newFixture returns a fixture with no kubelet and no controller.
 func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
-	l := &fixture{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
+	l := &fixture{TB: tb, WithT: env.NewGomega(tb, wait), env: env.Start(tb)}
 	l.client, l.namespace = l.env.Client, l.env.Namespace(tb)
 	// The controller gets exactly the RBAC permissions of the chart's ServiceAccount.
 	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
@@ -102,11 +102,11 @@ func scanDisks(args []string, folder func(string) (string, error)) (message stri
 		}
 		directories = append(directories, directory)
 	}
-	found, err := drain.Look(context.Background(), directories)
+	found, err := drain.ScanDirectories(context.Background(), directories)
 	if err != nil {
 		return err.Error(), 1
 	}
-	return found.Say(), 0
+	return found.Encode(), 0
 }
 
 type controllerOptions struct {
@@ -132,7 +132,7 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
-			DefaultImage: image, LookerImage: "holdfast-dev/garage-operator",
+			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator",
 		}
 		if o.api != nil {
 			reconciler.Client, reconciler.Live = o.api(reconciler.Client, reconciler.Live)

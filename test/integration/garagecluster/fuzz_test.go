@@ -30,7 +30,7 @@ func TestRandomSpecs(t *testing.T) {
 	l := newFixture(t)
 	l.startController(controllerOptions{})
 	accepted := specfuzz.Create(t, l.client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.namespace,
-		specGenerator{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
+		specGenerator{specfuzz.Generator{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	good := l.cluster()
 	l.Eventually(func() string { return l.missingStatefulSet(good) }).Should(gomega.BeEmpty(), "an invalid cluster blocks the valid one")
 	held, refused := 0, 0
@@ -58,7 +58,7 @@ func TestRandomSpecs(t *testing.T) {
 			held++
 		}
 	}
-	specfuzz.Fair(t, len(accepted), held, refused)
+	specfuzz.CheckDistribution(t, len(accepted), held, refused)
 }
 
 // missingStatefulSet returns the name of a StatefulSet that the cluster lacks, or "".
@@ -76,7 +76,7 @@ func (l *fixture) missingStatefulSet(cluster *v1beta2.GarageCluster) (missing st
 	return ""
 }
 
-type specGenerator struct{ specfuzz.Dice }
+type specGenerator struct{ specfuzz.Generator }
 
 // A field lists candidate values for a spec field. Some are valid. Others are rejected by the schema, by the
 // controller, or by the API server in a rendered object.

@@ -70,7 +70,7 @@ func TestLifecycleKilledAtEveryCall(t *testing.T) {
 }
 
 // expectLifecycleCalls checks that crash injection covered the essential calls.
-func expectLifecycleCalls(t *testing.T, r *crashinject.Reaper) {
+func expectLifecycleCalls(t *testing.T, r *crashinject.Injector) {
 	t.Helper()
 	node := render.NodeName(clusterName, 0)
 	for step, calls := range map[string][]crashinject.Call{

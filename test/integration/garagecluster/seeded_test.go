@@ -46,8 +46,8 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 		"no bug, late delete":                  {lateDelete, fault{}},
 		"no bug, frozen node":                  {frozenNode, fault{}},
 		"no preconditions":                     {lateDelete, fault{api: seeded.Unfenced[*v1beta2.GarageCluster]}},
-		"unreachable member counts as healthy": {frozenNode, fault{replies: seeded.SilentIsWell().Over}},
-		"one member's state is used for all":   {frozenNode, fault{replies: seeded.OneForAll().Over}},
+		"unreachable member counts as healthy": {frozenNode, fault{replies: seeded.ReplayOnFailure().Over}},
+		"one member's state is used for all":   {frozenNode, fault{replies: seeded.NewSingleSource().Over}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -58,7 +58,7 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 			stop()
 			bug.run(l, cluster, bug.fault)
 			found := l.overlappingOutages()
-			seeded.Tell(t, name, bug.fault.api != nil || bug.fault.replies != nil, found)
+			seeded.Check(t, name, bug.fault.api != nil || bug.fault.replies != nil, found)
 		})
 	}
 }
@@ -79,7 +79,7 @@ func lateDelete(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 	l.Eventually(func() bool {
 		return slices.ContainsFunc(l.kubelet.History(), func(event kubelet.Event) bool { return event.Kind == kubelet.Stopping && event.Pod != first })
 	}).Should(gomega.BeTrue(), "a Pod other than %s should be stopped", first)
-	close(r.LetGo)
+	close(r.Release)
 	if code := <-r.Arrived; code != http.StatusConflict {
 		l.Eventually(l.overlappingOutages).ShouldNot(gomega.BeEmpty())
 	}
@@ -115,11 +115,11 @@ func frozenNode(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 }
 
 // crashDuringRollout starts a rollout and waits for the controller to crash.
-func (l *fixture) crashDuringRollout(r *crashinject.Reaper, cluster *v1beta2.GarageCluster, with fault) {
+func (l *fixture) crashDuringRollout(r *crashinject.Injector, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
 	v := r.Victim()
 	stop := l.startController(controllerOptions{
-		api: with.api, transport: v.Through, admin: v.Asking(with.over(&http.Transport{DisableKeepAlives: true}), l.describeRequest),
+		api: with.api, transport: v.Through, admin: v.WrapServerTransport(with.over(&http.Transport{DisableKeepAlives: true}), l.describeRequest),
 	})
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
 	l.Eventually(v.Dead).Should(gomega.BeClosed())

@@ -23,7 +23,7 @@ import (
 )
 
 // newInjector returns a crash injector. ends selects the crash points for each call.
-func newInjector(change string, ends func(c crashinject.Call, server string) []crashinject.Ending) *crashinject.Reaper {
+func newInjector(change string, ends func(c crashinject.Call, server string) []crashinject.Ending) *crashinject.Injector {
 	return crashinject.New(crashinject.Options{Change: change, Ends: ends, Part: currentServer})
 }
 
@@ -97,11 +97,11 @@ func (v *victim) start(l *lab, with fault) (stop func()) {
 
 // applyWithCrashes applies a spec change, crashing each controller at the first untested call until one finishes. It
 // returns the number of crashes.
-func applyWithCrashes(l *lab, r *crashinject.Reaper, change string, how func(*v1beta1.NatsClusterSpec)) (ended int) {
+func applyWithCrashes(l *lab, r *crashinject.Injector, change string, how func(*v1beta1.NatsClusterSpec)) (ended int) {
 	l.Helper()
 	r.Begin(change)
 	l.change("demo", how)
-	return r.Through(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, fault{}) }, l.waitSteadyOrDead)
+	return r.RunAll(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, fault{}) }, l.waitSteadyOrDead)
 }
 
 // waitSteadyOrDead waits until the cluster is in steady state or the controller has crashed.
@@ -113,7 +113,7 @@ func (l *lab) waitSteadyOrDead(dead <-chan struct{}) {
 		default:
 		}
 		seen := l.cluster("demo")
-		return seen.Status.ObservedGeneration == seen.Generation && steadystate.Holds(seen)
+		return seen.Status.ObservedGeneration == seen.Generation && steadystate.NATSReached(seen)
 	}).Should(gomega.BeTrue(), func() string {
 		return "the controller is running but has not converged: " + conditionsOf(l.cluster("demo"))
 	})
@@ -163,13 +163,13 @@ const (
 )
 
 // allInjected reports whether every planned crash has happened.
-func allInjected(r *crashinject.Reaper) bool {
+func allInjected(r *crashinject.Injector) bool {
 	calls, due, fired := r.Count()
 	return calls > 0 && fired == due
 }
 
 // checkCoverage checks that every planned crash happened, including in a reload and a restart of each server.
-func checkCoverage(t *testing.T, r *crashinject.Reaper, servers []string) {
+func checkCoverage(t *testing.T, r *crashinject.Injector, servers []string) {
 	t.Helper()
 	if calls, due, fired := r.Count(); fired != due {
 		t.Errorf("%d calls and %d crashes, want %d", calls, fired, due)

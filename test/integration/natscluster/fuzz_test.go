@@ -31,7 +31,7 @@ func TestRandomSpecs(t *testing.T) {
 	secret, _ := selfSigned(t, "there", "f.svc")
 	l.create(secret)
 	accepted := specfuzz.Create(t, l.client, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster), l.namespace,
-		specGenerator{specfuzz.Dice{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
+		specGenerator{specfuzz.Generator{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	l.create(plain("good", 1))
 	l.Eventually(func() error {
 		return l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "good-0"}, &appsv1.StatefulSet{})
@@ -56,7 +56,7 @@ func TestRandomSpecs(t *testing.T) {
 			t.Errorf("%s without %q: %s\n%s", c.Reason, word, c.Message, specfuzz.Text(sent))
 		}
 	}
-	specfuzz.Fair(t, len(accepted), count[v1beta1.ReasonUnsupportedSpec], count[v1beta1.ReasonReconcileFailed])
+	specfuzz.CheckDistribution(t, len(accepted), count[v1beta1.ReasonUnsupportedSpec], count[v1beta1.ReasonReconcileFailed])
 }
 
 // The schema rejects quantities that the client cannot decode, since one would break listing all NatsClusters.
@@ -76,7 +76,7 @@ func TestUnreadableQuantity(t *testing.T) {
 }
 
 // specGenerator generates random specs.
-type specGenerator struct{ specfuzz.Dice }
+type specGenerator struct{ specfuzz.Generator }
 
 func (d specGenerator) labels() any { return d.Labels(v1beta1.LabelCluster) }
 

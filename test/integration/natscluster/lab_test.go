@@ -66,7 +66,7 @@ type lab struct {
 // newLab returns a lab without a controller.
 func newLab(tb testing.TB) *lab {
 	tb.Helper()
-	l := &lab{TB: tb, WithT: env.Patient(tb, wait), env: env.Start(tb)}
+	l := &lab{TB: tb, WithT: env.NewGomega(tb, wait), env: env.Start(tb)}
 	l.namespace = l.env.Namespace(tb)
 	var err error
 	if l.client, err = client.NewWithWatch(l.env.Config, client.Options{Scheme: l.env.Scheme}); err != nil {
@@ -269,7 +269,7 @@ func reason(kind, reason string) func(*v1beta1.NatsCluster) bool {
 
 func (l *lab) untilSteady(name string) *v1beta1.NatsCluster {
 	l.Helper()
-	return l.until(name, "in steady state", steadystate.Holds)
+	return l.until(name, "in steady state", steadystate.NATSReached)
 }
 
 // servers returns the sorted server names in status.

@@ -68,7 +68,7 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 			l, _ := startTrusting(t)
 			l.stopControllers()
 			found := bug.run(l, bug.fault)
-			seeded.Tell(t, name, bug.fault.api != nil || bug.fault.memory != nil, found)
+			seeded.Check(t, name, bug.fault.api != nil || bug.fault.memory != nil, found)
 		})
 	}
 }
@@ -90,7 +90,7 @@ func lateWrite(l *lab, with fault) []string {
 	l.Eventually(func() bool {
 		return slices.ContainsFunc(l.stops(from), func(server string) bool { return server != r.Part() })
 	}).Should(gomega.BeTrue(), "another server than %s is stopped", r.Part())
-	close(r.LetGo)
+	close(r.Release)
 	if code := <-r.Arrived; code == http.StatusConflict {
 		return l.downTogether(from)
 	}
@@ -152,9 +152,9 @@ func silentServer(l *lab, with fault) []string {
 }
 
 // crashOne starts a rolling restart and waits for the controller to crash.
-func crashOne(l *lab, r *crashinject.Reaper, with fault) {
+func crashOne(l *lab, r *crashinject.Injector, with fault) {
 	l.Helper()
-	r.One(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, with) }, func(dead <-chan struct{}) {
+	r.RunOne(func(v *crashinject.Victim) (stop func()) { return victimOf(v).start(l, with) }, func(dead <-chan struct{}) {
 		l.change("demo", withMemory("8Gi"))
 		l.Eventually(dead).Should(gomega.BeClosed())
 	})

@@ -18,7 +18,7 @@ import (
 )
 
 // Decide is the drain decision function under test.
-type Decide func(drain.World, time.Time) drain.Plan
+type Decide func(drain.Input, time.Time) drain.Plan
 
 // controller is one instance of the simulated operator.
 type controller struct {
@@ -32,7 +32,7 @@ func (c *controller) run(ctx context.Context, _ *fault.Instance) {
 	for ctx.Err() == nil {
 		wake := 10 * time.Second
 		if plan, err := c.reconcile(); err == nil {
-			wake = cmp.Or(plan.Wake, time.Minute)
+			wake = cmp.Or(plan.RequeueAfter, time.Minute)
 			if plan.Action == nil {
 				wake = max(wake, 30*time.Second) // polling more often would only slow the search
 			}
@@ -126,36 +126,36 @@ func (c *controller) persist(plan drain.Plan, record Record) (_ Record, err erro
 }
 
 // observe queries every member and builds the decision's input.
-func (c *controller) observe(record Record) drain.World {
-	w := drain.World{
+func (c *controller) observe(record Record) drain.Input {
+	w := drain.Input{
 		Mode: "consistent", Factor: c.Cluster.Factor, Busy: fact.Known(""), Directories: fact.Known([]string{"/data"}),
-		Deleted: record.Deleted, Journal: record.Journal, Lacks: fact.Known(""),
+		Deleted: record.Deleted, Journal: record.Journal, Unhealthy: fact.Known(""),
 	}
-	source := &drain.Order{Name: c.Cluster.source().name(), ID: c.Cluster.source().id, Role: sourceRole}
+	source := &drain.Request{Name: c.Cluster.source().name(), ID: c.Cluster.source().id, Role: sourceRole}
 	if record.Requested {
-		w.Order = source
+		w.Request = source
 	}
 	first := c.members(&w, record)
 	if !record.Requested && record.Journal == nil && lostRole(w.Members, source.ID) {
 		w.Lost = source
 	}
-	if j := record.Journal; j == nil || j.Seen == 0 || j.Last != nil {
+	if j := record.Journal; j == nil || j.Seen == 0 || j.FinalScan != nil {
 		why := health.Why(first, "")
 		if why == "" {
-			c.sleep(health.Apart)
+			c.sleep(health.StablePeriod)
 			why = health.Why(c.members(&w, record), "")
 		}
-		w.Lacks = fact.Known(why)
+		w.Unhealthy = fact.Known(why)
 	}
 	listing, err := do(c, fault.Service, "get", "Listing", record.ListToken, func() (diskScan, error) { return c.Cluster.list, nil })
-	w.Listing = fact.Unknown[drain.Listing]("the scan has not finished")
+	w.Scan = fact.Unknown[drain.ScanResult]("the scan has not finished")
 	if err == nil && listing.done {
-		w.Listing = fact.Known(listing.found)
+		w.Scan = fact.Known(listing.found)
 	}
 	return w
 }
 
-func (c *controller) members(w *drain.World, record Record) []health.Member {
+func (c *controller) members(w *drain.Input, record Record) []health.Member {
 	w.Members = nil
 	var reported []health.Member
 	for _, n := range c.Cluster.nodes {
@@ -163,16 +163,16 @@ func (c *controller) members(w *drain.World, record Record) []health.Member {
 			continue
 		}
 		member := drain.Member{
-			Name: n.name(), ID: n.id, Life: fmt.Sprint(n.shown), RPCTimeout: rpcTimeout * time.Second,
+			Name: n.name(), ID: n.id, Incarnation: fmt.Sprint(n.shown), RPCTimeout: rpcTimeout * time.Second,
 			Serves: n.number == c.Cluster.Source && record.Serves,
 		}
 		reply, err := do(c, fault.Service, "query", "Node", n.name(), func() (response, error) { return c.Cluster.query(n) })
 		one := health.Member{Name: n.name(), ID: n.id}
 		if err == nil {
-			member.Says = fact.Known(reply.state)
-			one.Says = fact.Known(health.Says{Health: reply.health, Status: reply.state.Status, Layout: reply.state.Layout, History: reply.state.History})
+			member.State = fact.Known(reply.state)
+			one.Report = fact.Known(health.Report{Health: reply.health, Status: reply.state.Status, Layout: reply.state.Layout, History: reply.state.History})
 		} else {
-			member.Says, one.Says = fact.Unknown[drain.Says](err.Error()), fact.Unknown[health.Says](err.Error())
+			member.State, one.Report = fact.Unknown[drain.MemberState](err.Error()), fact.Unknown[health.Report](err.Error())
 		}
 		w.Members, reported = append(w.Members, member), append(reported, one)
 	}
@@ -183,7 +183,7 @@ func (c *controller) members(w *drain.World, record Record) []health.Member {
 func lostRole(members []drain.Member, id adminapi.NodeID) bool {
 	var at adminapi.Layout
 	for _, m := range members {
-		if reported, known := m.Says.Get(); known && reported.Layout.Version > at.Version {
+		if reported, known := m.State.Get(); known && reported.Layout.Version > at.Version {
 			at = reported.Layout
 		}
 	}
@@ -194,17 +194,17 @@ var errMoved = errors.New("the layout changed since the decision")
 
 func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, bad []int) error {
 	switch a.Kind {
-	case drain.Remove, drain.GiveBack:
+	case drain.Remove, drain.RestoreRole:
 		return c.changeLayout(a)
 	case drain.Withdraw:
 		return c.withdraw(a)
 	case drain.Launch:
 		n := c.Cluster.byID(a.Node)
 		return c.callNode(n, "launch", func() error { n.launch(a.Repair); return nil })
-	case drain.Pace:
+	case drain.SetTranquility:
 		n := c.Cluster.byID(a.Node)
 		return c.callNode(n, "pace", func() error { c.setTranquility(n, a.Tranquility); return nil })
-	case drain.List:
+	case drain.Scan:
 		return c.callNode(c.Cluster.source(), "list", func() error { c.Cluster.startScan(a.Token); return nil })
 	case drain.Complete:
 		completed := *journal
@@ -223,7 +223,7 @@ func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, ba
 // from the journal, because the drain cannot undo such a request.
 func (c *controller) setTranquility(n *node, tranquility uint64) {
 	journal := c.Cluster.Record.newest().Journal
-	known := journal != nil && slices.Contains(journal.Paced, drain.Paced{Node: n.id, Was: defaultTranquility})
+	known := journal != nil && slices.Contains(journal.Unthrottled, drain.UnthrottledNode{Node: n.id, Previous: defaultTranquility})
 	n.tranquility, n.late = tranquility, tranquility == 0 && (n.restored || !known)
 	n.restored = n.restored || tranquility > 0
 	c.TranquilityChanges++

@@ -16,8 +16,8 @@ const quiet = 670 * time.Second
 // quietWindowRule is the rejected design from ADR 15. Once the layout settles, it repairs the blocks of the source and
 // every storage node, waits for a quiet window, and requires idle resync workers and no block errors. It reuses
 // RemovingRole and SettlingLayout, so it queries every member and is stricter than the original.
-func quietWindowRule(w drain.World, now time.Time) drain.Plan {
-	plan := drain.DecideBy(drain.Steps()[:2], w, now)
+func quietWindowRule(w drain.Input, now time.Time) drain.Plan {
+	plan := drain.DecideWithSteps(drain.Steps()[:2], w, now)
 	passed := plan.Proved || plan.Action != nil && plan.Action.Kind == drain.Complete
 	if !passed {
 		return plan
@@ -45,9 +45,9 @@ func quietWindowRule(w drain.World, now time.Time) drain.Plan {
 	return plan
 }
 
-func storageAnd(w drain.World, source adminapi.NodeID) []drain.Member {
+func storageAnd(w drain.Input, source adminapi.NodeID) []drain.Member {
 	return slices.DeleteFunc(slices.Clone(w.Members), func(m drain.Member) bool {
-		reported, _ := m.Says.Get()
+		reported, _ := m.State.Get()
 		return m.ID != source && !slices.ContainsFunc(reported.Layout.Roles, func(r adminapi.NodeRole) bool {
 			_, storage := r.Capacity.Storage()
 			return r.ID == m.ID && storage
@@ -57,18 +57,18 @@ func storageAnd(w drain.World, source adminapi.NodeID) []drain.Member {
 
 // ensureRepair adopts the newest repair above the baseline, or launches one.
 func ensureRepair(j *drain.Journal, m *drain.Member, now time.Time) (*drain.Action, string) {
-	reported, known := m.Says.Get()
+	reported, known := m.State.Get()
 	if !known {
 		return nil, m.Name + " is unreachable"
 	}
 	launch := &drain.Action{Kind: drain.Launch, Node: m.ID, Repair: adminapi.RepairBlocks}
 	i := slices.IndexFunc(j.Copies, func(r drain.Repair) bool { return r.Node == m.ID })
-	if i >= 0 && j.Copies[i].Life != m.Life {
+	if i >= 0 && j.Copies[i].Incarnation != m.Incarnation {
 		j.Copies, i = slices.Delete(j.Copies, i, i+1), -1
 	}
 	if i < 0 {
 		highest := slices.MaxFunc(reported.Workers, func(a, b adminapi.Worker) int { return cmp.Compare(a.ID, b.ID) })
-		j.Copies = append(j.Copies, drain.Repair{Node: m.ID, Life: m.Life, At: now, Baseline: highest.ID})
+		j.Copies = append(j.Copies, drain.Repair{Node: m.ID, Incarnation: m.Incarnation, At: now, Baseline: highest.ID})
 		return launch, m.Name + " needs a repair"
 	}
 	newest := newestRepair(reported.Workers, j.Copies[i].Baseline)
@@ -98,7 +98,7 @@ func newestRepair(workers []adminapi.Worker, baseline uint64) (newest *adminapi.
 
 func allIdle(members []drain.Member) bool {
 	for _, m := range members {
-		reported, _ := m.Says.Get()
+		reported, _ := m.State.Get()
 		for _, w := range reported.Workers {
 			if w.Name == resyncName && w.State != adminapi.WorkerIdle {
 				return false

@@ -38,7 +38,7 @@ func except(of []Disturbance, name string) []Disturbance {
 
 func without(step drain.Phase) Decide {
 	steps := slices.DeleteFunc(drain.Steps(), func(s drain.Step) bool { return s.Name == step })
-	return func(w drain.World, now time.Time) drain.Plan { return drain.DecideBy(steps, w, now) }
+	return func(w drain.Input, now time.Time) drain.Plan { return drain.DecideWithSteps(steps, w, now) }
 }
 
 // necessaryPhases maps a phase to a scenario that loses data without it.
@@ -65,12 +65,12 @@ func newScenario(decide Decide, clients []Disturbance, failures ...string) scena
 
 // inexact bypasses the Preflight check for a database engine with exact row counts.
 func inexact() scenario {
-	p := newScenario(func(w drain.World, now time.Time) drain.Plan {
+	p := newScenario(func(w drain.Input, now time.Time) drain.Plan {
 		w.Members = slices.Clone(w.Members)
 		for i := range w.Members {
-			if reported, known := w.Members[i].Says.Get(); known {
+			if reported, known := w.Members[i].State.Get(); known {
 				reported.Info.DBEngine = "LMDB"
-				w.Members[i].Says = fact.Known(reported)
+				w.Members[i].State = fact.Known(reported)
 			}
 		}
 		return drain.Decide(w, now)

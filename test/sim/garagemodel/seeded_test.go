@@ -41,35 +41,35 @@ func earlyRestore() scenario {
 	return p
 }
 
-func restoreImmediately(w drain.World, now time.Time) drain.Plan {
+func restoreImmediately(w drain.Input, now time.Time) drain.Plan {
 	plan := drain.Decide(w, now)
 	if plan.Step != drain.PhaseCancelling || plan.Action == nil || plan.Action.Kind != drain.Launch {
 		return plan
 	}
 	back := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(plan.Journal.ID, plan.Journal.Role)}}
 	plan.Gates, plan.Action = nil, &drain.Action{
-		Kind: drain.GiveBack, Node: plan.Action.Node, Change: back, Version: plan.Journal.Seen + 1, Hash: layout.Hash(back),
+		Kind: drain.RestoreRole, Node: plan.Action.Node, Change: back, Version: plan.Journal.Seen + 1, Hash: layout.Hash(back),
 	}
 	return plan
 }
 
-func forgetUnthrottled(w drain.World, now time.Time) drain.Plan {
+func forgetUnthrottled(w drain.Input, now time.Time) drain.Plan {
 	if w.Journal != nil {
 		journal := *w.Journal
-		journal.Paced, w.Journal = nil, &journal
+		journal.Unthrottled, w.Journal = nil, &journal
 	}
 	return drain.Decide(w, now)
 }
 
-func assumeRestored(w drain.World, now time.Time) drain.Plan {
+func assumeRestored(w drain.Input, now time.Time) drain.Plan {
 	if w.Journal != nil {
 		journal := *w.Journal
-		journal.Paced = slices.DeleteFunc(slices.Clone(journal.Paced), func(paced drain.Paced) bool {
+		journal.Unthrottled = slices.DeleteFunc(slices.Clone(journal.Unthrottled), func(paced drain.UnthrottledNode) bool {
 			i := slices.IndexFunc(w.Members, func(m drain.Member) bool { return m.ID == paced.Node })
 			if i < 0 {
 				return false
 			}
-			reported, answers := w.Members[i].Says.Get()
+			reported, answers := w.Members[i].State.Get()
 			_, known := reported.Tranquility.Get()
 			return answers && !known
 		})
@@ -79,28 +79,28 @@ func assumeRestored(w drain.World, now time.Time) drain.Plan {
 }
 
 // oneForAll uses the first destination's state for every destination.
-func oneForAll(w drain.World, now time.Time) drain.Plan {
+func oneForAll(w drain.Input, now time.Time) drain.Plan {
 	source := sourceOf(w)
 	w.Members = slices.Clone(w.Members)
 	first := slices.IndexFunc(w.Members, func(m drain.Member) bool { return m.ID != source })
 	for i := range w.Members {
 		if w.Members[i].ID != source {
-			w.Members[i].Says = w.Members[first].Says
+			w.Members[i].State = w.Members[first].State
 		}
 	}
 	return drain.Decide(w, now)
 }
 
 // assumeHealthy gives an unreachable member another member's state and pretends that its repairs finished.
-func assumeHealthy(w drain.World, now time.Time) drain.Plan {
+func assumeHealthy(w drain.Input, now time.Time) drain.Plan {
 	source := sourceOf(w)
 	w.Members = slices.Clone(w.Members)
-	speaks := slices.IndexFunc(w.Members, func(m drain.Member) bool { _, known := m.Says.Get(); return known && m.ID != source })
+	speaks := slices.IndexFunc(w.Members, func(m drain.Member) bool { _, known := m.State.Get(); return known && m.ID != source })
 	for i := range w.Members {
-		if _, known := w.Members[i].Says.Get(); known || speaks < 0 {
+		if _, known := w.Members[i].State.Get(); known || speaks < 0 {
 			continue
 		}
-		reported, _ := w.Members[speaks].Says.Get()
+		reported, _ := w.Members[speaks].State.Get()
 		reported.Workers = []adminapi.Worker{{ID: 1, Name: resyncName, State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(0))}}
 		if w.Journal != nil {
 			for _, r := range slices.Concat(w.Journal.Copies, w.Journal.Checks) {
@@ -110,19 +110,19 @@ func assumeHealthy(w drain.World, now time.Time) drain.Plan {
 				}
 			}
 		}
-		w.Members[i].Says = fact.Known(reported)
+		w.Members[i].State = fact.Known(reported)
 	}
-	w.Lacks = fact.Known("")
+	w.Unhealthy = fact.Known("")
 	return drain.Decide(w, now)
 }
 
 // sourceOf returns the ID of the node to drain, or "".
-func sourceOf(w drain.World) adminapi.NodeID {
+func sourceOf(w drain.Input) adminapi.NodeID {
 	switch {
 	case w.Journal != nil:
 		return w.Journal.ID
-	case w.Order != nil:
-		return w.Order.ID
+	case w.Request != nil:
+		return w.Request.ID
 	}
 	return ""
 }

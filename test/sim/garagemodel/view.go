@@ -15,13 +15,13 @@ import (
 type diskScan struct {
 	token string
 	done  bool
-	found drain.Listing
+	found drain.ScanResult
 }
 
 var errSilent = errors.New("no answer")
 
 type response struct {
-	state  drain.Says
+	state  drain.MemberState
 	health adminapi.ClusterHealth
 }
 
@@ -30,7 +30,7 @@ func (w *Cluster) query(n *node) (response, error) {
 	if !n.up || w.Clock < n.silentUntil {
 		return response{}, errSilent
 	}
-	reported := drain.Says{
+	reported := drain.MemberState{
 		Info:   adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB"},
 		Layout: w.layoutOf(n), History: w.historyOf(n), Status: w.statusOf(n),
 		Statistics: adminapi.NodeStatistics{Tables: fact.Known(w.tablesOf(n)), Blocks: fact.Known(n.blockCounts())},
@@ -169,7 +169,7 @@ func (w *Cluster) startScan(token string) {
 		if w.list.token != token || w.source().gone {
 			return
 		}
-		w.list.done, w.list.found = true, drain.Listing{Token: token}
+		w.list.done, w.list.found = true, drain.ScanResult{Token: token}
 		for b := range w.source().files {
 			if w.source().files[b] != nowhere {
 				w.list.found.Blocks++

@@ -11,7 +11,7 @@ func (k *Kubelet) Addr(pod string) string {
 }
 
 // MarkUnschedulable leaves future Pods of that name unscheduled.
-func (k *Kubelet) NoRoom(pod string) {
+func (k *Kubelet) MarkUnschedulable(pod string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.unschedulable[pod] = true

@@ -20,7 +20,7 @@ type Replies struct {
 }
 
 // ReplayOnFailure returns an empty Replies.
-func SilentIsWell() *Replies { return &Replies{seen: map[string][]byte{}} }
+func ReplayOnFailure() *Replies { return &Replies{seen: map[string][]byte{}} }
 
 // Over wraps the transport next.
 func (r *Replies) Over(next http.RoundTripper) http.RoundTripper { return replies{r, next} }

@@ -12,7 +12,7 @@ import (
 
 // SingleSource redirects all Garage cluster status queries to one member, as if the operator did not query each.
 // Node-specific queries still go to that node, and fall back to its last reply.
-type Spokesman struct {
+type SingleSource struct {
 	selves *Replies
 
 	mu    sync.Mutex
@@ -20,15 +20,15 @@ type Spokesman struct {
 }
 
 // NewSingleSource returns a SingleSource that learns the members from the requests it sees.
-func OneForAll() *Spokesman { return &Spokesman{selves: SilentIsWell()} }
+func NewSingleSource() *SingleSource { return &SingleSource{selves: ReplayOnFailure()} }
 
 // Over wraps the transport next.
-func (s *Spokesman) Over(next http.RoundTripper) http.RoundTripper {
+func (s *SingleSource) Over(next http.RoundTripper) http.RoundTripper {
 	return singleSourceTransport{s, next}
 }
 
 type singleSourceTransport struct {
-	*Spokesman
+	*SingleSource
 	next http.RoundTripper
 }
 
@@ -55,7 +55,7 @@ func (s singleSourceTransport) RoundTrip(request *http.Request) (*http.Response,
 }
 
 // known registers host and returns all hosts seen so far.
-func (s *Spokesman) known(host string) []string {
+func (s *SingleSource) known(host string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.hosts, host) {
@@ -65,7 +65,7 @@ func (s *Spokesman) known(host string) []string {
 }
 
 // prefer moves host to the front of the list.
-func (s *Spokesman) prefer(host string) {
+func (s *SingleSource) prefer(host string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if at := slices.Index(s.hosts, host); at > 0 {

@@ -24,7 +24,7 @@ func TestSingleSource(t *testing.T) {
 		}))
 		defer servers[i].Close()
 	}
-	client := &http.Client{Transport: OneForAll().Over(http.DefaultTransport)}
+	client := &http.Client{Transport: NewSingleSource().Over(http.DefaultTransport)}
 	expect := func(member int, what, want string) {
 		t.Helper()
 		response, err := client.Get(servers[member].URL + what)

@@ -14,7 +14,7 @@ import (
 )
 
 // GarageReached reports whether a GarageCluster is ready and has no pending topology change or rollout.
-func HoldsGarage(cluster *v1beta2.GarageCluster) bool {
+func GarageReached(cluster *v1beta2.GarageCluster) bool {
 	for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady} {
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		if found == nil || found.Status != metav1.ConditionTrue || found.ObservedGeneration != cluster.Generation {
@@ -26,7 +26,7 @@ func HoldsGarage(cluster *v1beta2.GarageCluster) bool {
 
 // FakeGaragePods creates bound PVCs and a ready Pod for each address. The caller must serve the Admin API there. It
 // returns NotFound, and creates nothing, if a StatefulSet does not exist yet.
-func PretendGarage(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, addresses ...string) error {
+func FakeGaragePods(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, addresses ...string) error {
 	sets := make([]appsv1.StatefulSet, len(addresses))
 	for i := range sets {
 		name := fmt.Sprintf("%s-storage-%d", cluster.Name, i)

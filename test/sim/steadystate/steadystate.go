@@ -18,7 +18,7 @@ import (
 )
 
 // NATSReached reports whether a NatsCluster is ready, settled and up to date.
-func Holds(cluster *v1beta1.NatsCluster) bool {
+func NATSReached(cluster *v1beta1.NatsCluster) bool {
 	has := func(kind, reason string) bool {
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		return found != nil && found.Reason == reason
@@ -30,7 +30,7 @@ func Holds(cluster *v1beta1.NatsCluster) bool {
 // FakeNATSPods creates a ready Pod for each address and serves their monitoring endpoints on the transport. They report
 // five accounts, each with a three-replica stream and two consumers. It returns NotFound, and creates nothing, if a
 // StatefulSet does not exist yet.
-func Pretend(ctx context.Context, c client.Client, on *monitorfake.Transport, cluster *v1beta1.NatsCluster, addresses ...string) error {
+func FakeNATSPods(ctx context.Context, c client.Client, on *monitorfake.Transport, cluster *v1beta1.NatsCluster, addresses ...string) error {
 	replies := monitorfake.Cluster{}
 	sets := make([]appsv1.StatefulSet, len(addresses))
 	for i, address := range addresses {

@@ -130,7 +130,7 @@ func (w *Environment) Transitions() []Transition {
 // nextPVCStep binds or expands one of the node's PVCs.
 func (w *Environment) nextPVCStep(number int) *Transition {
 	for _, volume := range []string{"metadata", "data"} {
-		claim, exists := peek(w, &corev1.PersistentVolumeClaim{}, render.ClaimName(volume, node(number)))
+		claim, exists := peek(w, &corev1.PersistentVolumeClaim{}, render.PVCName(volume, node(number)))
 		if !exists || claim.Status.Capacity.Storage().Cmp(*claim.Spec.Resources.Requests.Storage()) == 0 {
 			continue
 		}
@@ -201,7 +201,7 @@ func (w *Environment) report(pod *corev1.Pod, ip string, ready corev1.ConditionS
 // createPod creates the PVCs and the Pod as the StatefulSet controller would.
 func (w *Environment) createPod(set *appsv1.StatefulSet) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
-		name := render.ClaimName(template.Name, set.Name)
+		name := render.PVCName(template.Name, set.Name)
 		if _, exists := peek(w, &corev1.PersistentVolumeClaim{}, name); exists {
 			continue
 		}

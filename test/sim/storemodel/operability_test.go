@@ -73,7 +73,7 @@ func (o *timedOperator) loop(ctx context.Context, instance *fault.Instance) {
 	}
 }
 
-func (o *timedOperator) converged() bool { return steadystate.HoldsGarage(o.Cluster()) }
+func (o *timedOperator) converged() bool { return steadystate.GarageReached(o.Cluster()) }
 
 func (o *timedOperator) runUntil(what string, limit time.Duration, done func() bool) {
 	o.t.Helper()

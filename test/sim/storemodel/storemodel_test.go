@@ -340,7 +340,7 @@ func (h *runner) converges(passes int) bool {
 		h.finishReconcile(instance)
 		h.move(20)
 		h.check()
-		if h.API.Revision() == before && len(h.Transitions()) == 0 && steadystate.HoldsGarage(h.Cluster()) {
+		if h.API.Revision() == before && len(h.Transitions()) == 0 && steadystate.GarageReached(h.Cluster()) {
 			return true
 		}
 		h.Pass(time.Second)

@@ -37,7 +37,7 @@ type Restarted struct {
 	Signalled, Exited, Started, Back time.Time
 	// Out is when the server was removed from its Service, and Healthy is when all its peers saw it again. Each is zero
 	// if the restart has no such phase.
-	Out, Whole time.Time
+	Out, Healthy time.Time
 }
 
 // Restarts extracts restarts from a kubelet's history, in the order of shutdown. The caller must set Back.
@@ -88,7 +88,7 @@ func (r Rolled) Parts() map[string]time.Duration {
 		until("exits", s.Exited)
 		until("new-pods", s.Started)
 		until("starts", s.Back)
-		until("settles", s.Whole)
+		until("settles", s.Healthy)
 	}
 	until("reporting", r.Ended)
 	return parts

@@ -27,7 +27,7 @@ type Options struct {
 }
 
 // An Injector crashes successive controllers, each at the first fault that has not been injected yet.
-type Reaper struct {
+type Injector struct {
 	mu           sync.Mutex
 	ends         func(c Call, part string) []Ending
 	anytime      func(verb, object string) bool
@@ -37,41 +37,41 @@ type Reaper struct {
 	calls        map[Call]bool
 	change, part string
 	// Release is closed by the test to deliver a request delayed by Sending.
-	LetGo chan struct{}
+	Release chan struct{}
 	// Arrived receives the HTTP status of the delayed request.
 	Arrived chan int
 }
 
 // New returns an Injector.
-func New(o Options) *Reaper {
+func New(o Options) *Injector {
 	if o.Anytime == nil {
 		o.Anytime = func(_, object string) bool { return object == Events }
 	}
 	if o.Named == nil {
 		o.Named = func(object string) string { return object }
 	}
-	return &Reaper{
+	return &Injector{
 		ends: o.Ends, anytime: o.Anytime, partOf: o.Part, named: o.Named, fired: map[Crash]bool{}, calls: map[Call]bool{}, change: o.Change,
-		LetGo: make(chan struct{}), Arrived: make(chan int, 1),
+		Release: make(chan struct{}), Arrived: make(chan int, 1),
 	}
 }
 
 // Begin sets the name of the change under test.
-func (r *Reaper) Begin(change string) {
+func (r *Injector) Begin(change string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.change = change
 }
 
 // Part returns the most recently journalled part of the change.
-func (r *Reaper) Part() string {
+func (r *Injector) Part() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.part
 }
 
 // Count returns the number of distinct calls seen, of faults planned for them, and of faults injected.
-func (r *Reaper) Count() (calls, due, fired int) {
+func (r *Injector) Count() (calls, due, fired int) {
 	left := len(r.Left())
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +79,7 @@ func (r *Reaper) Count() (calls, due, fired int) {
 }
 
 // Left returns the faults planned for observed calls that have not been injected yet.
-func (r *Reaper) Left() (found []Crash) {
+func (r *Injector) Left() (found []Crash) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for c := range r.calls {
@@ -94,7 +94,7 @@ func (r *Reaper) Left() (found []Crash) {
 }
 
 // Fired returns the number of injected faults of one kind.
-func (r *Reaper) Fired(how Ending) (n int) {
+func (r *Injector) Fired(how Ending) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for crash := range r.fired {
@@ -106,13 +106,13 @@ func (r *Reaper) Fired(how Ending) (n int) {
 }
 
 // Saw reports whether any controller made the call.
-func (r *Reaper) Saw(c Call) bool {
+func (r *Injector) Saw(c Call) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.calls[c]
 }
 
-func (r *Reaper) step() string {
+func (r *Injector) step() string {
 	if r.part == "" {
 		return r.change
 	}
@@ -127,7 +127,7 @@ var errLost = errors.New("the reply is lost")
 
 // A Victim intercepts the calls of one controller instance.
 type Victim struct {
-	*Reaper
+	*Injector
 	once sync.Once
 	died chan Crash // receives the crash, at most once
 	// Dead is closed when the controller crashes.
@@ -138,8 +138,8 @@ type Victim struct {
 }
 
 // Victim returns the interceptor for a new controller instance.
-func (r *Reaper) Victim() *Victim {
-	return &Victim{Reaper: r, died: make(chan Crash, 1), Dead: make(chan struct{})}
+func (r *Injector) Victim() *Victim {
+	return &Victim{Injector: r, died: make(chan Crash, 1), Dead: make(chan struct{})}
 }
 
 // at records a call and returns the fault to inject, or "".
@@ -261,7 +261,7 @@ func (v *Victim) Through(next http.RoundTripper) http.RoundTripper {
 }
 
 // WrapServerTransport wraps the transport to the managed servers. object returns the Call.Object of a request.
-func (v *Victim) Asking(next http.RoundTripper, object func(*http.Request) string) http.RoundTripper {
+func (v *Victim) WrapServerTransport(next http.RoundTripper, object func(*http.Request) string) http.RoundTripper {
 	return roundTripper(func(request *http.Request) (*http.Response, error) {
 		return v.carry(next, request, request.Method, object(request))
 	})
@@ -298,7 +298,7 @@ func (v *Victim) send(next http.RoundTripper, request *http.Request) error {
 	}
 	late.Body = body
 	go func() {
-		<-v.LetGo
+		<-v.Release
 		response, err := next.RoundTrip(late)
 		if err == nil {
 			v.Arrived <- response.StatusCode

@@ -3,9 +3,9 @@ package crashinject
 import "fmt"
 
 // RunAll runs controllers until one finishes without a crash, and returns the number of crashes.
-func (r *Reaper) Through(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (ended int) {
+func (r *Injector) RunAll(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (ended int) {
 	for {
-		if _, hasEnded := r.One(start, rest); !hasEnded {
+		if _, hasEnded := r.RunOne(start, rest); !hasEnded {
 			return ended
 		}
 		ended++
@@ -14,7 +14,7 @@ func (r *Reaper) Through(start func(*Victim) (stop func()), rest func(dead <-cha
 
 // RunOne runs one controller and returns its crash, if any. start starts the controller, and rest must block until it
 // is idle or dead.
-func (r *Reaper) One(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (end Crash, hasEnded bool) {
+func (r *Injector) RunOne(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (end Crash, hasEnded bool) {
 	v := r.Victim()
 	stop := start(v)
 	rest(v.Dead)

@@ -17,31 +17,31 @@ import (
 const specs = 200
 
 // Generator produces fields common to all kinds from a random source that the test provides.
-type Dice struct{ *rand.Rand }
+type Generator struct{ *rand.Rand }
 
 // One returns one of the values at random.
-func (d Dice) One(values ...any) any { return values[d.IntN(len(values))] }
+func (d Generator) One(values ...any) any { return values[d.IntN(len(values))] }
 
 // Maybe sets a field with probability 1/n.
-func (d Dice) Maybe(into map[string]any, n int, name string, value func() any) {
+func (d Generator) Maybe(into map[string]any, n int, name string, value func() any) {
 	if d.IntN(n) == 0 {
 		into[name] = value()
 	}
 }
 
 // Quantity returns a valid or invalid resource quantity.
-func (d Dice) Quantity() any {
+func (d Generator) Quantity() any {
 	return d.One("4Gi", "256Mi", "1Gi", "100m", "2", int64(3), "0", "4Gi", "1Gi", "-1Gi", "9E", "1e30", "1e1.5", "0.5e-400", "99999999999999Ei", "x", int64(-1))
 }
 
 // Labels returns valid or invalid labels or annotations. own is a key reserved by the controller.
-func (d Dice) Labels(own string) any {
+func (d Generator) Labels(own string) any {
 	return d.One(map[string]any{"a": "b"}, map[string]any{"a/b/c": "d"}, map[string]any{"a": "not a label!"},
 		map[string]any{own: "other"}, map[string]any{strings.Repeat("l", 64): ""}, map[string]any{"": "x"})
 }
 
 // Resources returns random container requests and limits.
-func (d Dice) Resources() any {
+func (d Generator) Resources() any {
 	kind := func() any {
 		return map[string]any{d.One("memory", "cpu", "storage", "hugepages-2Mi", "no thing").(string): d.Quantity()}
 	}
@@ -75,7 +75,7 @@ func Create(tb testing.TB, api client.Client, kind schema.GroupVersionKind, name
 
 // CheckDistribution logs the outcomes and fails the test if any is too rare. Of the accepted specs, held counts those
 // that the controller blocked, and refused counts those with a rendered object that the API server rejected.
-func Fair(tb testing.TB, accepted, held, refused int) {
+func CheckDistribution(tb testing.TB, accepted, held, refused int) {
 	tb.Helper()
 	good := accepted - held - refused
 	tb.Logf("%d specs: %d rejected at admission, %d blocked, %d with a rejected child object, %d reconciled", specs, specs-accepted, held, refused, good)

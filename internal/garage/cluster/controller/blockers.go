@@ -56,15 +56,15 @@ func currentBlockers(report status.Report, complete bool) map[string]blocker {
 		current["Drain"] = blockedBy(fmt.Sprintf("The drain of %s (%s)", plan.Source, plan.Step), plan.Gates, "")
 	}
 	if plan := report.Rollout; plan != nil {
-		current["Rollout"] = blockedBy("The rollout of "+plan.Next, plan.Gates, plan.Back)
+		current["Rollout"] = blockedBy("The rollout of "+plan.Next, plan.Gates, plan.WaitingFor)
 	}
 	if complete {
 		var deletions []string
-		for _, name := range slices.Sorted(maps.Keys(report.Removal.Held)) {
-			deletions = append(deletions, name+": "+report.Removal.Held[name])
+		for _, name := range slices.Sorted(maps.Keys(report.Removal.Blocked)) {
+			deletions = append(deletions, name+": "+report.Removal.Blocked[name])
 		}
 		current["Deletion"] = blockedBy("GarageNode deletion", nil, msgfmt.Clauses(deletions))
-		current["Expansion"] = blockedBy("PVC expansion", nil, msgfmt.Clauses(report.Growth.Stuck))
+		current["Expansion"] = blockedBy("PVC expansion", nil, msgfmt.Clauses(report.Expansion.Stuck))
 	}
 	return current
 }

@@ -117,7 +117,7 @@ func (p *pipeline) readObjects(ctx context.Context) (workload.Retained, error) {
 func (p *pipeline) ensureCredentials(ctx context.Context) (credentials.Plan, bool) {
 	secrets, result := credentials.Run(ctx, p.env, p.snap.Cluster, p.snap.MayHaveStarted())
 	p.env.Admin.Secret, p.env.Admin.Token = secrets.Static, secrets.Token
-	p.out.report.Static = secrets.Static
+	p.out.report.CurrentSnapshot = secrets.Static
 	return secrets, p.out.proceed(result)
 }
 
@@ -136,7 +136,7 @@ func (p *pipeline) observeMembers(ctx context.Context) bool {
 	start := p.env.Clock.Now()
 	p.snap.Processes = observe.Observe(ctx, p.env.Admin.Connect, p.snap.Nodes)
 	p.queryTime = p.env.Clock.Since(start)
-	p.out.report.Processes, p.out.report.Asked, p.out.queryTime = p.snap.Processes, start, p.queryTime
+	p.out.report.Processes, p.out.report.ObservedAt, p.out.queryTime = p.snap.Processes, start, p.queryTime
 
 	identities, result := identity.Run(ctx, p.env, p.snap)
 	p.routing.identities, p.out.report.Identity = identities, identities
@@ -145,7 +145,7 @@ func (p *pipeline) observeMembers(ctx context.Context) bool {
 
 func (p *pipeline) expandPVCs(ctx context.Context) (expansion.State, bool) {
 	volumes, result := expansion.Run(ctx, p.env, p.snap)
-	p.out.report.Growth = volumes.Plan
+	p.out.report.Expansion = volumes.Plan
 	if !p.out.proceed(result) {
 		return volumes, false
 	}
@@ -234,10 +234,10 @@ func (p *pipeline) rollOut(ctx context.Context, inputs topology.Inputs, layoutPl
 	if !p.out.proceed(result) {
 		return
 	}
-	if plan.Lags && !p.out.proceed(catchup.Run(ctx, p.env, p.snap, &p.memory.CatchUp, plan.Next)) {
+	if plan.CatchingUp && !p.out.proceed(catchup.Run(ctx, p.env, p.snap, &p.memory.CatchUp, plan.Next)) {
 		return
 	}
 	rollingOut := plan.Journal != nil || len(plan.Behind) > 0
-	p.out.report.Forgotten, result = configgc.Run(ctx, p.env, p.snap, tokenSecret, rollingOut)
+	p.out.report.DeletedSnapshots, result = configgc.Run(ctx, p.env, p.snap, tokenSecret, rollingOut)
 	p.out.proceed(result)
 }

@@ -49,7 +49,7 @@ type Reconciler struct {
 	Metrics *metrics.Recorder
 	Clock   clock.PassiveClock
 	// ScanImage is the operator's own image, which runs the disk-scan Pod. Drains are blocked without it.
-	LookerImage string
+	ScanImage string
 	// DefaultImage is the Garage image for a GarageCluster that does not specify one.
 	DefaultImage string
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
@@ -67,7 +67,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	out := newReporter(env, r.Metrics, cluster, &memory.blockers)
 	out.resyncPeriod = r.ResyncPeriod
 	steps := pipeline{
-		env: env, out: out, memory: &memory.topology, defaultImage: r.DefaultImage, scanImage: r.LookerImage,
+		env: env, out: out, memory: &memory.topology, defaultImage: r.DefaultImage, scanImage: r.ScanImage,
 		snap: observe.Snapshot{Cluster: cluster},
 	}
 	stepCtx, cancel := step.Reserve(ctx, statusReserve)

@@ -31,7 +31,7 @@ import (
 var (
 	clusterKind = kitstatus.Kind[v1beta2.GarageClusterStatus]{
 		Conditions: func(s v1beta2.GarageClusterStatus) []metav1.Condition { return s.Conditions },
-		Told: events.Rules{
+		EventRules: events.Rules{
 			Types: []string{
 				v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
@@ -45,7 +45,7 @@ var (
 	}
 	nodeKind = kitstatus.Kind[v1beta1.GarageNodeStatus]{
 		Conditions: func(s v1beta1.GarageNodeStatus) []metav1.Condition { return s.Conditions },
-		Told: events.Rules{
+		EventRules: events.Rules{
 			Types:    []string{v1beta1.ConditionReady, v1beta1.ConditionDrainPrepared, v1beta1.ConditionSuspended},
 			Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonPreparationBlocked},
 		},
@@ -71,7 +71,7 @@ type reporter struct {
 func newReporter(
 	env step.Env, recorder *metrics.Recorder, cluster *v1beta2.GarageCluster, blockers *blockerLog,
 ) *reporter {
-	previous := kitstatus.Standing(
+	previous := kitstatus.CurrentMessage(
 		cluster.Status.Conditions, cluster.Generation, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed)
 	return &reporter{env: env, recorder: recorder, blockers: blockers, report: status.Report{
 		Cluster: cluster, ScaleSelector: render.ScaleSelector(cluster), Failure: kitstatus.Failure{Before: previous},
@@ -94,7 +94,7 @@ func (r *reporter) proceed(result step.Result) bool {
 	r.report.Warning = msgfmt.Clauses(r.total.Warnings)
 	r.report.Failure.Text = cmp.Or(result.Failure, r.report.Failure.Text)
 	if result.Skipped {
-		r.report.Failure.Untried()
+		r.report.Failure.KeepPrevious()
 	}
 	return !result.Stops()
 }
@@ -134,7 +134,7 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
-	return outcome.Told(r.total.Outcome, r.report.Failure.Text, func() error {
+	return outcome.Finish(r.total.Outcome, r.report.Failure.Text, func() error {
 		if err := r.writeStatus(ctx); err != nil {
 			return err
 		}
@@ -181,12 +181,12 @@ func (r *reporter) recordMetrics() {
 func (r *reporter) requeueAfter() time.Duration {
 	plan := r.report.Drain
 	switch {
-	case plan == nil || plan.Wake == 0:
+	case plan == nil || plan.RequeueAfter == 0:
 		return r.requeueWithoutDrain()
 	case plan.Journal != nil && !r.total.Acted: // all other operations wait for the drain
-		return plan.Wake
+		return plan.RequeueAfter
 	}
-	return min(plan.Wake, r.requeueWithoutDrain())
+	return min(plan.RequeueAfter, r.requeueWithoutDrain())
 }
 
 func (r *reporter) requeueWithoutDrain() time.Duration {

@@ -63,10 +63,10 @@ func TestEveryGateIsAMetric(t *testing.T) {
 	}
 	record(func(r *status.Report) {
 		r.Layout = &layout.Plan{Gates: blocking(layout.GateVersions)}
-		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, drain.GateWhole)}}
-		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, rollout.GateWhole)}
+		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, drain.GateHealthy)}}
+		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, rollout.GateHealthy)}
 	})
-	all := []string{"drain " + drain.GateBusy, "drain " + drain.GateWhole, "layout " + layout.GateVersions, "rollout " + rollout.GatePods, "rollout " + rollout.GateWhole}
+	all := []string{"drain " + drain.GateBusy, "drain " + drain.GateHealthy, "layout " + layout.GateVersions, "rollout " + rollout.GatePods, "rollout " + rollout.GateHealthy}
 	shows(all...)
 	record(func(*status.Report) {}) // a reconcile that stopped before these steps
 	shows(all...)
@@ -132,7 +132,7 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 		if (ready.Message == "broken") != c.stands || p.report.Failure.Text != "" {
 			t.Errorf("%s: Ready message %q, pending failure %q", name, ready.Message, p.report.Failure.Text)
 		}
-		if p.proceed(step.Skip(outcome.Moved("changed"))); (p.report.Failure.Text == "broken") != c.stands {
+		if p.proceed(step.Skip(outcome.Stale("changed"))); (p.report.Failure.Text == "broken") != c.stands {
 			t.Errorf("%s: failure after a skipped action is %q", name, p.report.Failure.Text)
 		}
 	}
@@ -167,7 +167,7 @@ func TestWarningsAccumulate(t *testing.T) {
 func TestActionOverridesDrainInterval(t *testing.T) {
 	for acted, want := range map[bool]time.Duration{true: step.WhenActed, false: step.WhenSettled} {
 		r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
-		r.setDrain(drain.StepReport{Plan: drain.Plan{Wake: step.WhenSettled, Journal: &drain.Journal{}}})
+		r.setDrain(drain.StepReport{Plan: drain.Plan{RequeueAfter: step.WhenSettled, Journal: &drain.Journal{}}})
 		r.proceed(step.Result{Acted: acted})
 		if got := r.requeueAfter(); got != want {
 			t.Errorf("acted %t: requeued after %s, want %s", acted, got, want)

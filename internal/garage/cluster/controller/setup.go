@@ -39,13 +39,13 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		Named("garagecluster").
 		WithOptions(options).
 		// Ignore the operator's own status updates. Annotation changes can request operations.
-		For(&v1beta2.GarageCluster{}, builder.WithPredicates(manager.News)).
-		Watches(&v1beta1.GarageNode{}, handler.EnqueueRequestsFromMapFunc(byReference), builder.WithPredicates(manager.News))
+		For(&v1beta2.GarageCluster{}, builder.WithPredicates(manager.IgnoreStatusUpdates)).
+		Watches(&v1beta1.GarageNode{}, handler.EnqueueRequestsFromMapFunc(byReference), builder.WithPredicates(manager.IgnoreStatusUpdates))
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
 		switch object.(type) {
 		case *appsv1.StatefulSet, *policyv1.PodDisruptionBudget: // their status only mirrors the Pods
-			options = append(options, builder.WithPredicates(manager.News))
+			options = append(options, builder.WithPredicates(manager.IgnoreStatusUpdates))
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta2.LabelCluster), options...)
 	}

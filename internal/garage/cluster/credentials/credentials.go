@@ -39,7 +39,7 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Cluster and UID identify the GarageCluster. The UID determines which Secrets it owns.
 	Cluster string
 	UID     types.UID
@@ -67,7 +67,7 @@ const (
 	// GenerateRPC generates the RPC secret.
 	GenerateRPC ActionKind = "GenerateRPC"
 	// CopyRPC copies the RPC secret from the referenced Secret.
-	TakeRPC ActionKind = "CopyRPC"
+	CopyRPC ActionKind = "CopyRPC"
 	// GenerateAdmin generates an Admin API token.
 	GenerateAdmin ActionKind = "GenerateAdmin"
 	// Publish stores the current tokens in a Secret named after their hash.
@@ -119,9 +119,9 @@ func StaticName(cluster string, data map[string][]byte) string {
 }
 
 // Decide returns the next Secret to create, a reason to wait, or the credentials to use.
-func Decide(in World) Plan {
+func Decide(in Input) Plan {
 	plan := Plan{RPC: RPCName(in.Cluster, in.RPC != nil)}
-	for _, step := range []func(World, *Plan) bool{planRPC, planTokens} {
+	for _, step := range []func(Input, *Plan) bool{planRPC, planTokens} {
 		if !step(in, &plan) {
 			break
 		}
@@ -132,7 +132,7 @@ func Decide(in World) Plan {
 var rpcForm = regexp.MustCompile(`^[0-9a-fA-F]{64}$`)
 
 // planRPC plans the RPC secret and reports whether it is ready.
-func planRPC(in World, plan *Plan) bool {
+func planRPC(in Input, plan *Plan) bool {
 	stored, ok := owned(in, plan, in.OwnRPC, plan.RPC)
 	if !ok {
 		return false
@@ -148,7 +148,7 @@ func planRPC(in World, plan *Plan) bool {
 	case problem != "":
 		plan.Wait = problem
 	default:
-		plan.Action = &Action{Kind: TakeRPC, Name: plan.RPC, Data: map[string][]byte{render.KeyRPCSecret: []byte(named)}}
+		plan.Action = &Action{Kind: CopyRPC, Name: plan.RPC, Data: map[string][]byte{render.KeyRPCSecret: []byte(named)}}
 	}
 	return false
 }
@@ -171,7 +171,7 @@ var bearer = regexp.MustCompile(`^[A-Za-z0-9_~-]{1,512}$`)
 const bearerForm = "up to 512 letters, digits, -, _ or ~"
 
 // planTokens plans the token Secret and reports whether it is ready.
-func planTokens(in World, plan *Plan) bool {
+func planTokens(in Input, plan *Plan) bool {
 	data, ok := tokens(in, plan)
 	if !ok {
 		return false
@@ -190,7 +190,7 @@ func planTokens(in World, plan *Plan) bool {
 }
 
 // tokens returns the current tokens, or false if they are not available yet.
-func tokens(in World, plan *Plan) (map[string][]byte, bool) {
+func tokens(in Input, plan *Plan) (map[string][]byte, bool) {
 	data := map[string][]byte{}
 	admin := in.Admin
 	if admin == nil {
@@ -222,7 +222,7 @@ func tokens(in World, plan *Plan) (map[string][]byte, bool) {
 
 // owned returns the Secret, or nil if it does not exist. It returns false if the Secret is unreadable or not controlled
 // by the GarageCluster.
-func owned(in World, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
+func owned(in Input, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
 	secret, known := of.Get()
 	switch {
 	case !known:
@@ -265,11 +265,11 @@ const maxSteps = 4
 
 // Ensure creates the missing Secrets of a GarageCluster and returns the final plan, which may have Wait set. It returns
 // an *apply.ForeignError if a required Secret exists but is not controlled by the GarageCluster.
-func Keep(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
+func Ensure(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, error) {
 	for range maxSteps {
 		plan := Decide(observe(ctx, env.Live, cluster, nodesMayRun))
 		if len(plan.Foreign) > 0 {
-			return plan, apply.Taken("Secret", cluster.Namespace, plan.Foreign)
+			return plan, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
 		}
 		if plan.Action == nil {
 			return plan, nil
@@ -284,7 +284,7 @@ func Keep(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nod
 }
 
 // observe reads the Secrets from the API server: they are not cached.
-func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, nodesMayRun bool) World {
+func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, nodesMayRun bool) Input {
 	read := func(name string) fact.Fact[*corev1.Secret] {
 		return fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})
 	}
@@ -297,7 +297,7 @@ func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageClu
 		}
 		return &Reference{Name: ref.Name, Key: key, Secret: read(ref.Name)}
 	}
-	in := World{Cluster: cluster.Name, UID: cluster.UID, NodesMayRun: nodesMayRun, Static: read}
+	in := Input{Cluster: cluster.Name, UID: cluster.UID, NodesMayRun: nodesMayRun, Static: read}
 	if network := cluster.Spec.Network; network != nil {
 		in.RPC = named(network.RPCSecretRef, render.KeyRPCSecret)
 	}
@@ -319,7 +319,7 @@ func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.Garage
 		data = map[string][]byte{render.KeyRPCSecret: []byte(random())}
 	case GenerateAdmin:
 		data = map[string][]byte{render.KeyAdminToken: []byte(random())}
-	case TakeRPC, Publish:
+	case CopyRPC, Publish:
 	}
 	return applier.ApplyAt(ctx, cluster, &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},

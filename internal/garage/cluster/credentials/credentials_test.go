@@ -33,8 +33,8 @@ func ref(s *corev1.Secret, key string) *Reference {
 }
 
 // complete returns an Input in which all Secrets exist.
-func complete() World {
-	return World{
+func complete() Input {
+	return Input{
 		Cluster: "g", UID: uid,
 		OwnRPC:   fact.Known(secret("g-rpc-secret", uid, render.KeyRPCSecret, digits)),
 		OwnAdmin: fact.Known(secret("g-admin-token", uid, render.KeyAdminToken, "token")),
@@ -58,66 +58,66 @@ func TestDecide(t *testing.T) {
 	named := secret("mine", "", render.KeyRPCSecret, digits+"\n", render.KeyAdminToken, "mine-1", render.KeyMetricsToken, "seen", "dotted", "a.b", "short", "0a")
 	both := map[string][]byte{render.KeyAdminToken: []byte("mine-1"), render.KeyMetricsToken: []byte("seen")}
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		want   Plan
 	}{
 		"complete": {
-			change: func(*World) {}, want: Plan{RPC: "g-rpc-secret", Static: static, Token: "token"},
+			change: func(*Input) {}, want: Plan{RPC: "g-rpc-secret", Static: static, Token: "token"},
 		},
 		"RPC secret is generated": {
-			change: func(in *World) { in.OwnRPC = none },
+			change: func(in *Input) { in.OwnRPC = none },
 			want:   Plan{RPC: "g-rpc-secret", Action: &Action{Kind: GenerateRPC, Name: "g-rpc-secret"}},
 		},
 		"RPC secret is not regenerated while nodes may run": {
-			change: func(in *World) { in.OwnRPC, in.NodesMayRun = none, true },
+			change: func(in *Input) { in.OwnRPC, in.NodesMayRun = none, true },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: restore the Secret"},
 		},
 		"RPC Secret unreadable": {
-			change: func(in *World) { in.OwnRPC = unknown },
+			change: func(in *Input) { in.OwnRPC = unknown },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret cannot be read: forbidden"},
 		},
 		"RPC Secret has another owner": {
-			change: func(in *World) { in.OwnRPC = fact.Known(secret("g-rpc-secret", "other", render.KeyRPCSecret, digits)) },
+			change: func(in *Input) { in.OwnRPC = fact.Known(secret("g-rpc-secret", "other", render.KeyRPCSecret, digits)) },
 			want:   Plan{RPC: "g-rpc-secret", Foreign: []string{"g-rpc-secret"}},
 		},
 		"RPC Secret has no owner": {
-			change: func(in *World) { in.OwnRPC = fact.Known(secret("g-rpc-secret", "", render.KeyRPCSecret, digits)) },
+			change: func(in *Input) { in.OwnRPC = fact.Known(secret("g-rpc-secret", "", render.KeyRPCSecret, digits)) },
 			want:   Plan{RPC: "g-rpc-secret", Foreign: []string{"g-rpc-secret"}},
 		},
 		"RPC Secret corrupt": {
-			change: func(in *World) { in.OwnRPC = fact.Known(secret("g-rpc-secret", uid, render.KeyRPCSecret, "x")) },
+			change: func(in *Input) { in.OwnRPC = fact.Known(secret("g-rpc-secret", uid, render.KeyRPCSecret, "x")) },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits: restore the original value"},
 		},
 		"referenced RPC secret is copied": {
-			change: func(in *World) { in.OwnRPC, in.RPC = none, ref(named, render.KeyRPCSecret) },
+			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(named, render.KeyRPCSecret) },
 			want: Plan{RPC: "g-rpc-secret-snapshot", Action: &Action{
-				Kind: TakeRPC, Name: "g-rpc-secret-snapshot", Data: map[string][]byte{render.KeyRPCSecret: []byte(digits)},
+				Kind: CopyRPC, Name: "g-rpc-secret-snapshot", Data: map[string][]byte{render.KeyRPCSecret: []byte(digits)},
 			}},
 		},
 		"referenced RPC secret is not copied while nodes may run": {
-			change: func(in *World) { in.OwnRPC, in.RPC, in.NodesMayRun = none, ref(named, render.KeyRPCSecret), true },
+			change: func(in *Input) { in.OwnRPC, in.RPC, in.NodesMayRun = none, ref(named, render.KeyRPCSecret), true },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: restore the Secret"},
 		},
 		"referenced Secret missing": {
-			change: func(in *World) { in.OwnRPC, in.RPC = none, ref(nil, render.KeyRPCSecret) },
+			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(nil, render.KeyRPCSecret) },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine does not exist"},
 		},
 		"referenced key missing": {
-			change: func(in *World) { in.OwnRPC, in.RPC = none, ref(named, "other") },
+			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(named, "other") },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine has no key other"},
 		},
 		"referenced value invalid": {
-			change: func(in *World) { in.OwnRPC, in.RPC = none, ref(named, "short") },
+			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(named, "short") },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "key short of Secret mine is invalid: want 64 hexadecimal digits"},
 		},
 		"referenced Secret unreadable": {
-			change: func(in *World) {
+			change: func(in *Input) {
 				in.OwnRPC, in.RPC = none, &Reference{Name: "mine", Key: render.KeyRPCSecret, Secret: unknown}
 			},
 			want: Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret mine cannot be read: forbidden"},
 		},
 		"referenced value changed": {
-			change: func(in *World) {
+			change: func(in *Input) {
 				in.RPC = ref(secret("mine", "", render.KeyRPCSecret, strings.Repeat("0b", 32)), render.KeyRPCSecret)
 			},
 			want: Plan{
@@ -126,51 +126,51 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"referenced value unchanged": {
-			change: func(in *World) { in.RPC = ref(named, render.KeyRPCSecret) },
+			change: func(in *Input) { in.RPC = ref(named, render.KeyRPCSecret) },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Static: static, Token: "token"},
 		},
 		"referenced Secret deleted after copying": {
-			change: func(in *World) { in.RPC = ref(nil, render.KeyRPCSecret) },
+			change: func(in *Input) { in.RPC = ref(nil, render.KeyRPCSecret) },
 			want:   Plan{RPC: "g-rpc-secret-snapshot", Static: static, Token: "token"},
 		},
 		"admin token is generated": {
-			change: func(in *World) { in.OwnAdmin = none },
+			change: func(in *Input) { in.OwnAdmin = none },
 			want:   Plan{RPC: "g-rpc-secret", Action: &Action{Kind: GenerateAdmin, Name: "g-admin-token"}},
 		},
 		"admin Secret has another owner": {
-			change: func(in *World) { in.OwnAdmin = fact.Known(secret("g-admin-token", "other")) },
+			change: func(in *Input) { in.OwnAdmin = fact.Known(secret("g-admin-token", "other")) },
 			want:   Plan{RPC: "g-rpc-secret", Foreign: []string{"g-admin-token"}},
 		},
 		"admin Secret unreadable": {
-			change: func(in *World) { in.OwnAdmin = unknown },
+			change: func(in *Input) { in.OwnAdmin = unknown },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-admin-token cannot be read: forbidden"},
 		},
 		"referenced token is published": {
-			change: func(in *World) { in.Admin, in.OwnAdmin = ref(named, render.KeyAdminToken), unknown },
+			change: func(in *Input) { in.Admin, in.OwnAdmin = ref(named, render.KeyAdminToken), unknown },
 			want: Plan{RPC: "g-rpc-secret", Token: "mine-1", Static: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Action: &Action{
 				Kind: Publish, Name: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Data: map[string][]byte{render.KeyAdminToken: []byte("mine-1")},
 			}},
 		},
 		"with a metrics token": {
-			change: func(in *World) {
+			change: func(in *Input) {
 				in.Admin, in.Metrics, in.Static = ref(named, render.KeyAdminToken), ref(named, render.KeyMetricsToken), holding(both)
 			},
 			want: Plan{RPC: "g-rpc-secret", Token: "mine-1", Metrics: true, Static: StaticName("g", both)},
 		},
 		"token with a dot": {
-			change: func(in *World) { in.Admin, in.Metrics = ref(named, "dotted"), ref(named, "nothing") },
+			change: func(in *Input) { in.Admin, in.Metrics = ref(named, "dotted"), ref(named, "nothing") },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want up to 512 letters, digits, -, _ or ~"},
 		},
 		"metrics token missing": {
-			change: func(in *World) { in.Metrics = ref(named, "nothing") },
+			change: func(in *Input) { in.Metrics = ref(named, "nothing") },
 			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret mine has no key nothing"},
 		},
 		"token Secret unreadable": {
-			change: func(in *World) { in.Static = func(string) fact.Fact[*corev1.Secret] { return unknown } },
+			change: func(in *Input) { in.Static = func(string) fact.Fact[*corev1.Secret] { return unknown } },
 			want:   Plan{RPC: "g-rpc-secret", Static: static, Token: "token", Wait: "Secret " + static + " cannot be read: forbidden"},
 		},
 		"token Secret has another owner": {
-			change: func(in *World) {
+			change: func(in *Input) {
 				in.Static = func(name string) fact.Fact[*corev1.Secret] { return fact.Known(secret(name, "other")) }
 			},
 			want: Plan{RPC: "g-rpc-secret", Static: static, Token: "token", Foreign: []string{static}},

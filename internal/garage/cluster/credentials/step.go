@@ -10,7 +10,7 @@ import (
 // Run ensures that the cluster's Secrets exist, and blocks the reconcile while one is missing or invalid.
 // nodesMayRun must be true if any node may already have started with the RPC secret.
 func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, nodesMayRun bool) (Plan, step.Result) {
-	plan, err := Keep(ctx, env, cluster, nodesMayRun)
+	plan, err := Ensure(ctx, env, cluster, nodesMayRun)
 	if err != nil {
 		return Plan{}, step.Fail(cluster, err)
 	}

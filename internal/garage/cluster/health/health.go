@@ -23,7 +23,7 @@ import (
 
 // StablePeriod is the minimum time between the two healthy observations that a disruptive action requires. It exceeds
 // the time for which a member keeps reporting a dead peer as up.
-const Apart = 3 * time.Second
+const StablePeriod = 3 * time.Second
 
 // Member is one node in the health check.
 type Member struct {
@@ -33,11 +33,11 @@ type Member struct {
 	// External reports whether the node is unmanaged. It is not queried, but the other members must see it as up.
 	External bool
 	// Report is the node's view of the cluster. It is unknown if the node is unreachable or replied with another ID.
-	Says fact.Fact[Says]
+	Report fact.Fact[Report]
 }
 
 // Report is one member's view of the cluster.
-type Says struct {
+type Report struct {
 	Health  adminapi.ClusterHealth
 	Status  adminapi.ClusterStatus
 	Layout  adminapi.Layout
@@ -55,12 +55,12 @@ func Why(members []Member, without string) string {
 		if member.External || member.Name == without {
 			continue
 		}
-		report, known := member.Says.Get()
+		report, known := member.Report.Get()
 		if !Counts(members, *member) {
 			continue
 		}
 		if !known {
-			why = append(why, member.Name+" did not report its status: "+member.Says.Why())
+			why = append(why, member.Name+" did not report its status: "+member.Report.Why())
 			continue
 		}
 		if first == nil {
@@ -77,12 +77,12 @@ func Why(members []Member, without string) string {
 // Counts reports whether a member affects cluster health, which it does if it responds or may have a role. An
 // unreachable member without a role may be permanently lost and is ignored.
 func Counts(members []Member, one Member) bool {
-	if _, answers := one.Says.Get(); answers || one.ID == "" {
+	if _, answers := one.Report.Get(); answers || one.ID == "" {
 		return true
 	}
 	var shown []adminapi.Layout
 	for _, member := range members {
-		if report, known := member.Says.Get(); known {
+		if report, known := member.Report.Get(); known {
 			shown = append(shown, report.Layout)
 		}
 	}
@@ -90,9 +90,9 @@ func Counts(members []Member, one Member) bool {
 }
 
 // problems lists the health problems in one member's report, comparing its layout with that of first.
-func problems(members []Member, member Member, report Says, first Member, without string) []string {
+func problems(members []Member, member Member, report Report, first Member, without string) []string {
 	var why []string
-	other, _ := first.Says.Get()
+	other, _ := first.Report.Get()
 	switch {
 	case report.Layout.Version == 0:
 		why = append(why, member.Name+" has no layout")
@@ -119,7 +119,7 @@ func healthy(h adminapi.ClusterHealth) bool {
 }
 
 // unseen returns the display names of the layout's nodes that the report does not list as up.
-func unseen(members []Member, report Says, without string) []string {
+func unseen(members []Member, report Report, without string) []string {
 	wanted := map[adminapi.NodeID]string{}
 	for _, role := range report.Layout.Roles {
 		wanted[role.ID] = fmt.Sprintf("node %.16s", role.ID)
@@ -155,7 +155,7 @@ type run struct {
 
 // Observe records an observation and returns the time since which the cluster has been healthy, or zero if it is
 // unhealthy. processes is a fingerprint of the running Garage processes; a change resets the time.
-func (m *Memory) Look(cluster types.UID, processes string, isHealthy bool, now time.Time) time.Time {
+func (m *Memory) Observe(cluster types.UID, processes string, isHealthy bool, now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !isHealthy {

@@ -15,10 +15,10 @@ import (
 func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
 
 // healthyCluster returns n connected members at layout version 2, applying change to each report.
-func healthyCluster(n int, change func(i int, report *Says)) []Member {
+func healthyCluster(n int, change func(i int, report *Report)) []Member {
 	var members []Member
 	for i := range n {
-		report := Says{
+		report := Report{
 			Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
 			Layout:  adminapi.Layout{Version: 2},
 			History: adminapi.LayoutHistory{CurrentVersion: 2},
@@ -30,25 +30,25 @@ func healthyCluster(n int, change func(i int, report *Says)) []Member {
 		if change != nil {
 			change(i, &report)
 		}
-		members = append(members, Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Says: fact.Known(report)})
+		members = append(members, Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Report: fact.Known(report)})
 	}
 	return members
 }
 
 func silence(members []Member, i int) []Member {
-	members[i].Says = fact.Unknown[Says]("no answer")
+	members[i].Report = fact.Unknown[Report]("no answer")
 	return members
 }
 
 func TestWhy(t *testing.T) {
-	second := func(change func(*Says)) []Member {
-		return healthyCluster(3, func(i int, report *Says) {
+	second := func(change func(*Report)) []Member {
+		return healthyCluster(3, func(i int, report *Report) {
 			if i == 1 {
 				change(report)
 			}
 		})
 	}
-	away := func(report *Says) { report.Status.Nodes[2].Up = false }
+	away := func(report *Report) { report.Status.Nodes[2].Up = false }
 	for name, c := range map[string]struct {
 		members []Member
 		without string
@@ -59,40 +59,40 @@ func TestWhy(t *testing.T) {
 		"only external members": {members: []Member{{Name: "x", External: true}}, want: "cluster health is unknown: no node reported its status"},
 		"member unreachable":    {members: silence(healthyCluster(3, nil), 0), want: "g-0 did not report its status: no answer"},
 		"unreachable members with and without a role": {
-			members: silence(silence(healthyCluster(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[1:] }), 0), 1), want: "g-1 did not report its status: no answer",
+			members: silence(silence(healthyCluster(4, func(_ int, s *Report) { s.Layout.Roles = s.Layout.Roles[1:] }), 0), 1), want: "g-1 did not report its status: no answer",
 		},
 		"ignored member and unreachable member": {members: silence(healthyCluster(3, nil), 1), without: "g-0", want: "g-1 did not report its status: no answer"},
 		"unreachable member without a role": {
-			members: silence(healthyCluster(4, func(_ int, s *Says) { s.Layout.Roles = s.Layout.Roles[:3] }), 3),
+			members: silence(healthyCluster(4, func(_ int, s *Report) { s.Layout.Roles = s.Layout.Roles[:3] }), 3),
 		},
 		"unreachable member without an ID": {
-			members: append(healthyCluster(3, nil), Member{Name: "g-3", Says: fact.Unknown[Says]("no answer")}), want: "g-3 did not report its status: no answer",
+			members: append(healthyCluster(3, nil), Member{Name: "g-3", Report: fact.Unknown[Report]("no answer")}), want: "g-3 did not report its status: no answer",
 		},
 		"unreachable member before the first layout": {
-			members: silence(healthyCluster(2, func(_ int, s *Says) { s.Layout = adminapi.Layout{} }), 0), want: "g-0 did not report its status: no answer; g-1 has no layout",
+			members: silence(healthyCluster(2, func(_ int, s *Report) { s.Layout = adminapi.Layout{} }), 0), want: "g-0 did not report its status: no answer; g-1 has no layout",
 		},
-		"member without layout": {members: second(func(s *Says) { s.Layout = adminapi.Layout{} }), want: "g-1 has no layout"},
+		"member without layout": {members: second(func(s *Report) { s.Layout = adminapi.Layout{} }), want: "g-1 has no layout"},
 		"layout versions differ": {
-			members: second(func(s *Says) { s.Layout.Version = 1 }), want: "g-1 reports layout version 1, but g-0 reports version 2",
+			members: second(func(s *Report) { s.Layout.Version = 1 }), want: "g-1 reports layout version 1, but g-0 reports version 2",
 		},
 		"roles differ": {
-			members: second(func(s *Says) { s.Layout.Roles = s.Layout.Roles[:2] }), want: "g-1 reports different roles in layout version 2 than g-0",
+			members: second(func(s *Report) { s.Layout.Roles = s.Layout.Roles[:2] }), want: "g-1 reports different roles in layout version 2 than g-0",
 		},
 		"layout still syncing": {
-			members: second(func(s *Says) {
+			members: second(func(s *Report) {
 				s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}}
 			}),
 			want: "g-1 reports that layout version 2 is still syncing",
 		},
 		"peer down":                     {members: second(away), want: "g-1 does not see g-2"},
-		"peer unknown":                  {members: second(func(s *Says) { s.Status.Nodes = s.Status.Nodes[:2] }), want: "g-1 does not see g-2"},
-		"degraded":                      {members: second(func(s *Says) { s.Health.Status = adminapi.Degraded }), want: "g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available"},
-		"one storage node is missing":   {members: second(func(s *Says) { s.Health.StorageNodesUp = 2 }), want: "g-1 reports healthy: 2 of 3 storage nodes up, 256 of 256 partitions fully available"},
-		"there are no storage nodes":    {members: second(func(s *Says) { s.Health.StorageNodes, s.Health.StorageNodesUp = 0, 0 }), want: "g-1 reports healthy: 0 of 0 storage nodes up, 256 of 256 partitions fully available"},
-		"partition not fully available": {members: second(func(s *Says) { s.Health.PartitionsAllOK = 255 }), want: "g-1 reports healthy: 3 of 3 storage nodes up, 255 of 256 partitions fully available"},
-		"a partition has no quorum":     {members: second(func(s *Says) { s.Health.PartitionsQuorum = 255 }), want: "g-1 reports healthy: 3 of 3 storage nodes up, 256 of 256 partitions fully available"},
+		"peer unknown":                  {members: second(func(s *Report) { s.Status.Nodes = s.Status.Nodes[:2] }), want: "g-1 does not see g-2"},
+		"degraded":                      {members: second(func(s *Report) { s.Health.Status = adminapi.Degraded }), want: "g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available"},
+		"one storage node is missing":   {members: second(func(s *Report) { s.Health.StorageNodesUp = 2 }), want: "g-1 reports healthy: 2 of 3 storage nodes up, 256 of 256 partitions fully available"},
+		"there are no storage nodes":    {members: second(func(s *Report) { s.Health.StorageNodes, s.Health.StorageNodesUp = 0, 0 }), want: "g-1 reports healthy: 0 of 0 storage nodes up, 256 of 256 partitions fully available"},
+		"partition not fully available": {members: second(func(s *Report) { s.Health.PartitionsAllOK = 255 }), want: "g-1 reports healthy: 3 of 3 storage nodes up, 255 of 256 partitions fully available"},
+		"a partition has no quorum":     {members: second(func(s *Report) { s.Health.PartitionsQuorum = 255 }), want: "g-1 reports healthy: 3 of 3 storage nodes up, 256 of 256 partitions fully available"},
 		"there are no partitions": {
-			members: second(func(s *Says) { s.Health.Partitions, s.Health.PartitionsAllOK, s.Health.PartitionsQuorum = 0, 0, 0 }),
+			members: second(func(s *Report) { s.Health.Partitions, s.Health.PartitionsAllOK, s.Health.PartitionsQuorum = 0, 0, 0 }),
 			want:    "g-1 reports healthy: 3 of 3 storage nodes up, 0 of 0 partitions fully available",
 		},
 		"external member down": {
@@ -104,22 +104,22 @@ func TestWhy(t *testing.T) {
 			want: "g-1 does not see g-2",
 		},
 		"unmanaged node in the layout down": {
-			members: second(func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(8)}) }),
+			members: second(func(s *Report) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(8)}) }),
 			want:    "g-1 reports different roles in layout version 2 than g-0; g-1 does not see node 0909090909090909",
 		},
 		"ignored member down": {
-			members: silence(healthyCluster(3, func(_ int, s *Says) { away(s); s.Health.Status = adminapi.Degraded }), 2), without: "g-2",
+			members: silence(healthyCluster(3, func(_ int, s *Report) { away(s); s.Health.Status = adminapi.Degraded }), 2), without: "g-2",
 		},
 		"ignored member and peer down": {
-			members: silence(second(func(s *Says) { s.Status.Nodes[0].Up = false }), 2), without: "g-2", want: "g-1 does not see g-0",
+			members: silence(second(func(s *Report) { s.Status.Nodes[0].Up = false }), 2), without: "g-2", want: "g-1 does not see g-0",
 		},
 		"unreachable and degraded members": {
-			members: silence(second(func(s *Says) { s.Health.Status = adminapi.Degraded }), 0),
+			members: silence(second(func(s *Report) { s.Health.Status = adminapi.Degraded }), 0),
 			want:    "g-0 did not report its status: no answer; g-1 reports degraded: 3 of 3 storage nodes up, 256 of 256 partitions fully available",
 		},
 		"external and degraded members": {
 			members: func() []Member {
-				members := second(func(s *Says) { s.Health.Status = adminapi.Degraded })
+				members := second(func(s *Report) { s.Health.Status = adminapi.Degraded })
 				members[0].External = true
 				return members
 			}(),
@@ -151,7 +151,7 @@ func TestMemory(t *testing.T) {
 		{"a", "2", true, 8, at(8)},
 		{"b", "1", true, 9, at(2)},
 	} {
-		if got := m.Look(types.UID(step.cluster), step.lives, step.whole, at(step.now)); !got.Equal(step.want) {
+		if got := m.Observe(types.UID(step.cluster), step.lives, step.whole, at(step.now)); !got.Equal(step.want) {
 			t.Errorf("%+v: since %v", step, got)
 		}
 	}

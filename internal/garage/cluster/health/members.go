@@ -19,13 +19,13 @@ func Members(snap observe.Snapshot) []Member {
 		if Ignored(snap, node) {
 			continue
 		}
-		response := snap.Processes.Own(node)
+		response := snap.Processes.Verified(node)
 		member := Member{
 			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.External(),
-			Says: fact.Unknown[Says](response.Why()),
+			Report: fact.Unknown[Report](response.Why()),
 		}
 		if p, known := response.Get(); known {
-			member.Says = fact.Known(Says{Health: p.Health, Status: p.Status, Layout: p.Layout, History: p.History})
+			member.Report = fact.Known(Report{Health: p.Health, Status: p.Status, Layout: p.Layout, History: p.History})
 		}
 		all = append(all, member)
 	}
@@ -36,9 +36,9 @@ func Members(snap observe.Snapshot) []Member {
 // long enough. It returns "" if the cluster is stable.
 func Unstable(snap observe.Snapshot, memory *Memory, now time.Time) string {
 	problem := Why(Members(snap), "")
-	since := memory.Look(snap.Cluster.UID, snap.Processes.Incarnations(), problem == "", now)
-	if problem == "" && now.Sub(since) < Apart {
-		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", Apart)
+	since := memory.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), problem == "", now)
+	if problem == "" && now.Sub(since) < StablePeriod {
+		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", StablePeriod)
 	}
 	return problem
 }
@@ -46,7 +46,7 @@ func Unstable(snap observe.Snapshot, memory *Memory, now time.Time) string {
 // Ignored reports whether operations may proceed without a node that has never reported an ID. That is the case if
 // its Pod is unscheduled, fails for a local reason, or fails with a configuration that is about to be replaced.
 func Ignored(snap observe.Snapshot, node observe.Node) bool {
-	return node.Unplaced() || FailsLocally(snap, node) ||
+	return node.Unscheduled() || FailsLocally(snap, node) ||
 		failsFirstStart(node) && snap.Rendered != nil && !snap.HasDesiredConfig(node)
 }
 

@@ -66,7 +66,7 @@ func (a Admin) Relay(
 	ctx context.Context, nodes Nodes, processes Processes, id adminapi.NodeID,
 ) (*adminapi.Client, adminapi.ClusterStatus, error) {
 	for _, node := range nodes {
-		process, known := processes.Own(node).Get()
+		process, known := processes.Verified(node).Get()
 		if !known || node.Pod == nil || !process.SeesUp(id) {
 			continue
 		}

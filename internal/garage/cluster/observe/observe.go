@@ -29,9 +29,9 @@ type Node struct {
 	Workload   backing.Workload
 	Pod        *corev1.Pod
 	// ScanPods are the disk-scan Pods that a drain created for this node.
-	Listings []corev1.Pod
+	ScanPods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
-	Claims []corev1.PersistentVolumeClaim
+	PVCs []corev1.PersistentVolumeClaim
 }
 
 // Name returns the name of the GarageNode.
@@ -49,7 +49,7 @@ func (n Node) Suspended() string {
 }
 
 // DrainRequested reports whether the GarageNode has the drain annotation.
-func (n Node) Marked() bool {
+func (n Node) DrainRequested() bool {
 	return strings.EqualFold(n.GarageNode.Annotations[v1beta2.AnnotationDrain], "true")
 }
 
@@ -59,7 +59,7 @@ func (n Node) Ready() bool {
 }
 
 // Unscheduled reports whether the node has no recorded ID and no scheduled Pod.
-func (n Node) Unplaced() bool {
+func (n Node) Unscheduled() bool {
 	return Recorded(n.GarageNode) == "" && (n.Pod == nil || n.Pod.Spec.NodeName == "")
 }
 
@@ -87,18 +87,18 @@ func (n Node) started() time.Time {
 }
 
 // PVC returns the node's PVC with the given name, or nil.
-func (n Node) Claim(name string) *corev1.PersistentVolumeClaim {
-	at := slices.IndexFunc(n.Claims, func(claim corev1.PersistentVolumeClaim) bool { return claim.Name == name })
+func (n Node) PVC(name string) *corev1.PersistentVolumeClaim {
+	at := slices.IndexFunc(n.PVCs, func(claim corev1.PersistentVolumeClaim) bool { return claim.Name == name })
 	if at < 0 {
 		return nil
 	}
-	return &n.Claims[at]
+	return &n.PVCs[at]
 }
 
 // ManagedPVCs returns the node's PVCs, except for those that the user supplied with existingClaim.
-func (n Node) OwnClaims() []corev1.PersistentVolumeClaim {
-	names := render.OwnClaims(n.GarageNode)
-	return slices.DeleteFunc(slices.Clone(n.Claims), func(claim corev1.PersistentVolumeClaim) bool { return !slices.Contains(names, claim.Name) })
+func (n Node) ManagedPVCs() []corev1.PersistentVolumeClaim {
+	names := render.ManagedPVCNames(n.GarageNode)
+	return slices.DeleteFunc(slices.Clone(n.PVCs), func(claim corev1.PersistentVolumeClaim) bool { return !slices.Contains(names, claim.Name) })
 }
 
 // Nodes is a list of nodes, sorted by name.
@@ -173,15 +173,15 @@ func assemble(
 	node.Workload, node.Pod = inventory.Locate(object, allPods)
 	for i := range allPods {
 		if metav1.IsControlledBy(&allPods[i], object) {
-			node.Listings = append(node.Listings, allPods[i])
+			node.ScanPods = append(node.ScanPods, allPods[i])
 		}
 	}
 	for i := range pvcs {
 		if pvcs[i].Labels[v1beta2.LabelNode] == object.Name {
-			node.Claims = append(node.Claims, pvcs[i])
+			node.PVCs = append(node.PVCs, pvcs[i])
 		}
 	}
-	slices.SortFunc(node.Claims, func(a, b corev1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(node.PVCs, func(a, b corev1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
 	return node
 }
 

@@ -46,7 +46,7 @@ func (p Processes) Of(name string) fact.Fact[Process] {
 const idMismatch = "the reported node ID does not match status.nodeId"
 
 // Verified returns the node's response, or unknown if the reported node ID differs from the recorded one.
-func (p Processes) Own(node Node) fact.Fact[Process] {
+func (p Processes) Verified(node Node) fact.Fact[Process] {
 	response := p.Of(node.Name())
 	if process, known := response.Get(); known && process.ID != Recorded(node.GarageNode) {
 		return fact.Unknown[Process](idMismatch)
@@ -56,7 +56,7 @@ func (p Processes) Own(node Node) fact.Fact[Process] {
 
 // StillRunning returns a copy in which a response is unknown if nodes shows that its process has since been restarted
 // or replaced.
-func (p Processes) Still(nodes Nodes) Processes {
+func (p Processes) StillRunning(nodes Nodes) Processes {
 	found := Processes{}
 	for name, response := range p {
 		node, _ := nodes.Get(name)
@@ -69,18 +69,18 @@ func (p Processes) Still(nodes Nodes) Processes {
 }
 
 // UnreachableSeconds is how long a node must be down before it is reported as unreachable.
-const AwayTooLong = 600
+const UnreachableSeconds = 600
 
 // Unreachable reports whether at least one member has not seen the node for UnreachableSeconds, and no member has seen
 // it more recently.
-func (p Processes) Away(id adminapi.NodeID, now time.Time) bool {
+func (p Processes) Unreachable(id adminapi.NodeID, now time.Time) bool {
 	away := false
 	for _, response := range p {
 		process, known := response.Get()
 		if !known {
 			continue
 		}
-		switch misses, known := process.Misses(id, now).Get(); {
+		switch misses, known := process.LostContact(id, now).Get(); {
 		case known && !misses:
 			return false
 		case known:
@@ -92,7 +92,7 @@ func (p Processes) Away(id adminapi.NodeID, now time.Time) bool {
 
 // LostContact reports whether this member has not seen the node for UnreachableSeconds. Garage forgets last-seen times
 // on restart, so the result for a node it has never seen is unknown until the process has run that long.
-func (p Process) Misses(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
+func (p Process) LostContact(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
 	for _, seen := range p.Status.Nodes {
 		ago, known := seen.LastSeenSecondsAgo.Get()
 		uptime := now.Sub(p.Started)
@@ -101,8 +101,8 @@ func (p Process) Misses(id adminapi.NodeID, now time.Time) fact.Fact[bool] {
 		case seen.Up:
 			return fact.Known(false)
 		case known:
-			return fact.Known(ago >= AwayTooLong)
-		case p.Started.IsZero() || uptime < AwayTooLong*time.Second:
+			return fact.Known(ago >= UnreachableSeconds)
+		case p.Started.IsZero() || uptime < UnreachableSeconds*time.Second:
 			return fact.Unknown[bool]("the member has not seen the node since its own restart")
 		default:
 			return fact.Known(true)
@@ -121,7 +121,7 @@ type API interface {
 }
 
 // ConnectFunc returns the Admin API of a node whose Pod has an IP address.
-type Ask func(ctx context.Context, node Node) (API, error)
+type ConnectFunc func(ctx context.Context, node Node) (API, error)
 
 // AdminURL returns the base URL of the node's Admin API, or "" if its Pod has no IP address.
 func (n Node) AdminURL(port int32) string {

@@ -29,7 +29,7 @@ func TestResponseIsDiscardedAfterRestart(t *testing.T) {
 		response[name] = fact.Known(Process{PodUID: "pod", Restarts: 1})
 	}
 	response["silent"] = fact.Unknown[Process]("no answer")
-	still := response.Still(Nodes{
+	still := response.StillRunning(Nodes{
 		runningNode("same", "pod", 1), {GarageNode: runningNode("unrun", "", 0).GarageNode}, runningNode("replaced", "other", 1), runningNode("restarted", "pod", 2), runningNode("silent", "pod", 1),
 	})
 	for name, want := range map[string]string{"same": "", "silent": "no answer"} {
@@ -51,7 +51,7 @@ func TestResponseRequiresRecordedID(t *testing.T) {
 		"no answer": fact.Unknown[Process]("no answer"),
 		"the reported node ID does not match status.nodeId": fact.Known(Process{ID: "2"}),
 	} {
-		own := Processes{"a": response}.Own(node)
+		own := Processes{"a": response}.Verified(node)
 		if _, known := own.Get(); known != (why == "") || own.Why() != why {
 			t.Errorf("known %t, %q, want %q", known, own.Why(), why)
 		}
@@ -89,7 +89,7 @@ func TestUnreachable(t *testing.T) {
 		"unknown node":                        {Processes{"b": fact.Known(Process{Started: now.Add(-time.Hour)})}, false},
 		"no responses":                        {Processes{"b": silent}, false},
 	} {
-		if got := c.said.Away("a", now); got != c.want {
+		if got := c.said.Unreachable("a", now); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

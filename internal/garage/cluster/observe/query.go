@@ -43,7 +43,7 @@ func Concurrently[T, R any](items []T, do func(T) R) []R {
 
 // Observe queries all managed nodes concurrently and returns within 15 seconds. A node that has not answered every
 // call by then is unknown. External nodes are skipped because their Admin API is not reachable.
-func Observe(ctx context.Context, connect Ask, nodes Nodes) Processes {
+func Observe(ctx context.Context, connect ConnectFunc, nodes Nodes) Processes {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	managed := slices.DeleteFunc(slices.Clone(nodes), Node.External)
@@ -55,12 +55,12 @@ func Observe(ctx context.Context, connect Ask, nodes Nodes) Processes {
 	return processes
 }
 
-func observeNode(ctx context.Context, connect Ask, node Node) fact.Fact[Process] {
+func observeNode(ctx context.Context, connect ConnectFunc, node Node) fact.Fact[Process] {
 	switch {
 	case node.Pod == nil:
 		return fact.Unknown[Process](fmt.Sprintf("Pod %s does not exist", render.PodName(node.Name())))
 	case node.Address() == "":
-		return fact.Unknown[Process](msgfmt.Because("Pod "+node.Pod.Name+" has no address", pods.Trouble(node.Pod)))
+		return fact.Unknown[Process](msgfmt.Because("Pod "+node.Pod.Name+" has no address", pods.NotReadyReason(node.Pod)))
 	}
 	api, err := connect(ctx, node)
 	if err != nil {

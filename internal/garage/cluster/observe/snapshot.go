@@ -103,7 +103,7 @@ func NeverInLayout(recorded v1beta1.GarageNodeStatus) bool {
 // If the GarageCluster or GarageNode was recreated without a drain, only the cluster annotation on the PVCs shows
 // that the node had a role. The version is then unknown and 1 is returned, which is enough to detect a lost role.
 func RoleVersion(cluster *v1beta2.GarageCluster, node Node) int64 {
-	for _, pvc := range node.OwnClaims() {
+	for _, pvc := range node.ManagedPVCs() {
 		owner := pvc.Annotations[v1beta2.AnnotationClusterUID]
 		predatesNode := pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
 		if owner != "" && (owner != string(cluster.UID) || predatesNode) {

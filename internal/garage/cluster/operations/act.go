@@ -17,7 +17,7 @@ import (
 
 // Run executes the request on all members concurrently and returns their joined errors. The caller must first record
 // the start of the operation in status.
-func Tell(ctx context.Context, clientFor func(node string) (API, error), request Order, members []string) error {
+func Run(ctx context.Context, clientFor func(node string) (API, error), request Request, members []string) error {
 	errs := make([]error, len(members))
 	var wait sync.WaitGroup
 	for i, member := range members {
@@ -35,7 +35,7 @@ func Tell(ctx context.Context, clientFor func(node string) (API, error), request
 	return errors.Join(errs...)
 }
 
-func runOnNode(ctx context.Context, api API, request Order) error {
+func runOnNode(ctx context.Context, api API, request Request) error {
 	switch {
 	case request.Snapshot:
 		return writeSnapshot(ctx, api)
@@ -83,7 +83,7 @@ func launch(ctx context.Context, api API, repair adminapi.Repair) error {
 }
 
 // RemoveAnnotations removes the request's annotations. It returns a conflict error if cluster is out of date.
-func TakeAway(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, request Order) error {
+func RemoveAnnotations(ctx context.Context, c client.Client, cluster *v1beta2.GarageCluster, request Request) error {
 	err := apply.Edit(ctx, c, cluster, func(cluster *v1beta2.GarageCluster) {
 		for _, annotation := range request.Annotations {
 			delete(cluster.Annotations, annotation)

@@ -69,10 +69,10 @@ func (s fakeCluster) workers(node, name string) int {
 }
 
 // run executes a request and checks the error's prefix and suffix. If both are empty, it expects success.
-func (s fakeCluster) run(request Order, members, begins, ends string) {
+func (s fakeCluster) run(request Request, members, begins, ends string) {
 	s.Helper()
 	why := ""
-	if err := Tell(s.Context(), s.of, request, strings.Split(members, "")); err != nil {
+	if err := Run(s.Context(), s.of, request, strings.Split(members, "")); err != nil {
 		why = err.Error()
 	}
 	if begins+ends == "" && why != "" || !strings.HasPrefix(why, begins) || !strings.HasSuffix(why, ends) {
@@ -83,7 +83,7 @@ func (s fakeCluster) run(request Order, members, begins, ends string) {
 func TestRepairs(t *testing.T) {
 	s := start(t)
 	blocks, _ := adminapi.RepairBlocks.Worker()
-	repair := Order{Repair: adminapi.RepairBlocks}
+	repair := Request{Repair: adminapi.RepairBlocks}
 	s.run(repair, "ab", "", "")
 	s.clock.Step(100 * time.Millisecond)
 	if a, b := s.workers("a", blocks), s.workers("b", blocks); a != 1 || b != 1 {
@@ -99,16 +99,16 @@ func TestRepairs(t *testing.T) {
 	if n := s.workers("a", blocks); n != 2 {
 		t.Errorf("got %d repairs after the first finished, want 2", n)
 	}
-	s.run(Order{Repair: adminapi.ScrubStart}, "ac", "a: call LaunchRepairOperation on Garage", "\nc: no address")
+	s.run(Request{Repair: adminapi.ScrubStart}, "ac", "a: call LaunchRepairOperation on Garage", "\nc: no address")
 }
 
 func TestSnapshotAndConnect(t *testing.T) {
 	s := start(t)
-	s.run(Order{Snapshot: true}, "ab", "", "")
-	s.run(Order{Peers: []string{s.ID(1) + "@" + s.RPC(1)}}, "a", "", "")
-	s.run(Order{Peers: []string{s.ID(1) + "@nowhere:1"}}, "a", "a: "+s.ID(1), "Connection refused")
+	s.run(Request{Snapshot: true}, "ab", "", "")
+	s.run(Request{Peers: []string{s.ID(1) + "@" + s.RPC(1)}}, "a", "", "")
+	s.run(Request{Peers: []string{s.ID(1) + "@nowhere:1"}}, "a", "a: "+s.ID(1), "Connection refused")
 	s.Stop(1)
-	for _, request := range []Order{{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}}} {
+	for _, request := range []Request{{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}}} {
 		s.run(request, "b", "b: call ", "connection refused")
 	}
 }
@@ -123,7 +123,7 @@ func (slowSnapshot) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID
 
 func TestLongSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := Tell(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil }, Order{Snapshot: true}, []string{"a"})
+		err := Run(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil }, Request{Snapshot: true}, []string{"a"})
 		if err == nil || !strings.HasPrefix(err.Error(), "a: the snapshot is still running after 30s and continues in the background") {
 			t.Error(err)
 		}
@@ -150,12 +150,12 @@ func TestRemoveAnnotations(t *testing.T) {
 	if err := c.Update(t.Context(), theirs); err != nil {
 		t.Fatal(err)
 	}
-	request := Order{Annotations: []string{"a", "c"}}
-	if err := TakeAway(t.Context(), c, mine, request); !apierrors.IsConflict(err) || len(read().Annotations) != 3 {
+	request := Request{Annotations: []string{"a", "c"}}
+	if err := RemoveAnnotations(t.Context(), c, mine, request); !apierrors.IsConflict(err) || len(read().Annotations) != 3 {
 		t.Errorf("stale object: got %v, want a conflict and no change", err)
 	}
 	mine = read()
-	if err := TakeAway(t.Context(), c, mine, request); err != nil {
+	if err := RemoveAnnotations(t.Context(), c, mine, request); err != nil {
 		t.Fatal(err)
 	}
 	if live := read(); len(live.Annotations) != 1 || live.Annotations["b"] != "2" || mine.ResourceVersion != live.ResourceVersion || len(mine.Annotations) != 1 {

@@ -16,11 +16,11 @@ type Step string
 
 const (
 	// None means that there is nothing to do.
-	Rest Step = ""
+	None Step = ""
 	// Record only writes the status.
 	Record Step = "Record"
 	// Execute writes the status, then runs the operation on the members.
-	CarryOut Step = "Execute"
+	Execute Step = "Execute"
 	// Consume writes the status, then removes the annotation.
 	Consume Step = "Consume"
 )
@@ -29,13 +29,13 @@ const (
 type Plan struct {
 	Step Step
 	// Request is the request that the step belongs to.
-	Order Order
+	Request Request
 	// Last must be written to status.lastOperation before the step. If it is nil, the status stays unchanged.
 	Last *v1beta2.LastOperation
 }
 
 // Decide returns the next step for the operation in progress or, if there is none, for the first requested one.
-func Decide(in World, now time.Time) Plan {
+func Decide(in Input, now time.Time) Plan {
 	request, given := find(in.Annotations, in.Last)
 	last := in.Last
 	switch {
@@ -47,15 +47,15 @@ func Decide(in World, now time.Time) Plan {
 		return in.resume(request)
 	}
 	begun := &v1beta2.LastOperation{Type: request.Type, Value: &request.Value, TriggeredAt: metav1.NewTime(now.Truncate(time.Second))}
-	why := request.Bad
+	why := request.Invalid
 	if why == "" {
 		why = in.rejection(request)
 	}
 	switch {
 	case why != "":
-		return Plan{Step: Consume, Order: request, Last: Ended(begun, why)}
+		return Plan{Step: Consume, Request: request, Last: Ended(begun, why)}
 	case request.Layout == nil:
-		return Plan{Step: CarryOut, Order: request, Last: begun}
+		return Plan{Step: Execute, Request: request, Last: begun}
 	}
 	return planLayoutRequest(request, begun, in.Layout(*request.Layout))
 }
@@ -65,44 +65,44 @@ func open(last *v1beta2.LastOperation) bool {
 	return last != nil && (last.Consumed == nil || !*last.Consumed)
 }
 
-func (in World) resume(request Order) Plan {
+func (in Input) resume(request Request) Plan {
 	switch {
 	case in.Last.Succeeded != nil:
-		return Plan{Step: Consume, Order: request, Last: in.Last}
+		return Plan{Step: Consume, Request: request, Last: in.Last}
 	case request.Layout != nil:
 		layoutRequest := *request.Layout
 		layoutRequest.Hash = in.Last.Hash
 		return planLayoutRequest(request, in.Last, in.Layout(layoutRequest))
 	case request.unsafeToRepeat():
-		return Plan{Step: Consume, Order: request, Last: Ended(in.Last, "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed")}
+		return Plan{Step: Consume, Request: request, Last: Ended(in.Last, "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed")}
 	}
 	if why := in.rejection(request); why != "" {
-		return Plan{Step: Consume, Order: request, Last: Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why)}
+		return Plan{Step: Consume, Request: request, Last: Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why)}
 	}
-	return Plan{Step: CarryOut, Order: request, Last: in.Last}
+	return Plan{Step: Execute, Request: request, Last: in.Last}
 }
 
 // planLayoutRequest maps the verdict on a layout request to a plan.
-func planLayoutRequest(request Order, last *v1beta2.LastOperation, verdict layout.Verdict) Plan {
+func planLayoutRequest(request Request, last *v1beta2.LastOperation, verdict layout.Verdict) Plan {
 	switch {
 	case verdict.Done:
-		return Plan{Step: Consume, Order: request, Last: Ended(last, "")}
+		return Plan{Step: Consume, Request: request, Last: Ended(last, "")}
 	case verdict.Refused != "":
-		return Plan{Step: Consume, Order: request, Last: Ended(last, verdict.Refused)}
+		return Plan{Step: Consume, Request: request, Last: Ended(last, verdict.Refused)}
 	case last.Hash == verdict.Hash:
-		return Plan{Order: request, Last: last} // package layout is executing it
+		return Plan{Request: request, Last: last} // package layout is executing it
 	}
 	last = last.DeepCopy()
 	last.Hash = verdict.Hash
-	return Plan{Step: Record, Order: request, Last: last}
+	return Plan{Step: Record, Request: request, Last: last}
 }
 
 // rejection returns why the request cannot run on the members now, or "".
-func (in World) rejection(request Order) string {
+func (in Input) rejection(request Request) string {
 	var silent []string
 	for _, member := range in.Members {
-		if member.Silent != "" {
-			silent = append(silent, member.Name+": "+member.Silent)
+		if member.Unavailable != "" {
+			silent = append(silent, member.Name+": "+member.Unavailable)
 		}
 	}
 	switch {
@@ -123,7 +123,7 @@ func (in World) rejection(request Order) string {
 // Ended returns a copy of last marked as finished. why is the failure reason, or empty for success.
 func Ended(last *v1beta2.LastOperation, why string) *v1beta2.LastOperation {
 	ended := last.DeepCopy()
-	ended.Succeeded, ended.Error = new(why == ""), msgfmt.UpTo(why, 1024)
+	ended.Succeeded, ended.Error = new(why == ""), msgfmt.Truncate(why, 1024)
 	return ended
 }
 

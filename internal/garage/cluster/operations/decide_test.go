@@ -70,8 +70,8 @@ func TestDecide(t *testing.T) {
 		broken = "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed"
 		oneOf  = "the value must be one of "
 	)
-	silent := []Member{{Name: "a"}, {Name: "b", Silent: "no answer"}}
-	allDown := []Member{{Name: "b", Silent: "no answer"}}
+	silent := []Member{{Name: "a"}, {Name: "b", Unavailable: "no answer"}}
+	allDown := []Member{{Name: "b", Unavailable: "no answer"}}
 	for name, c := range map[string]struct {
 		annotations map[string]string
 		last        *v1beta2.LastOperation
@@ -135,14 +135,14 @@ func TestDecide(t *testing.T) {
 			want: "Record skip-dead-nodes=true, allow-missing-data 5 on h1 begins"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := World{Annotations: map[string]string{}, Last: c.last, Members: c.members, Draining: c.draining, Inconsistent: c.mode}
+			in := Input{Annotations: map[string]string{}, Last: c.last, Members: c.members, Draining: c.draining, Inconsistent: c.mode}
 			if in.Members == nil {
 				in.Members = []Member{{Name: "a"}, {Name: "b"}}
 			}
 			for key, value := range c.annotations {
 				in.Annotations[prefix+key] = value
 			}
-			in.Layout = func(request layout.Order) layout.Verdict {
+			in.Layout = func(request layout.Request) layout.Verdict {
 				if c.last != nil && request.Hash != c.last.Hash {
 					t.Errorf("evaluated with unexpected hash %q", request.Hash)
 				}
@@ -166,11 +166,11 @@ func TestPeers(t *testing.T) {
 		strings.Repeat("a", 64) + "@:1": true, strings.Repeat("a", 64) + "@host:0": true, strings.Repeat("a", 64) + "@host:65536": true, strings.Repeat("a", 64) + "@host:x": true,
 		strings.Repeat(peer+",", maxPeers-1) + peer: false, strings.Repeat(peer+",", maxPeers) + peer: true,
 	} {
-		if request := connect(value, nil); (request.Bad != "") != bad {
-			t.Errorf("%.100q: %s", value, request.Bad)
+		if request := connect(value, nil); (request.Invalid != "") != bad {
+			t.Errorf("%.100q: %s", value, request.Invalid)
 		}
 	}
-	if request := connect(peer+" , x", nil); request.Peers[0] != peer || request.Bad != `"x" is not id@host:port, with 64 lower-case hexadecimal digits before the @` {
+	if request := connect(peer+" , x", nil); request.Peers[0] != peer || request.Invalid != `"x" is not id@host:port, with 64 lower-case hexadecimal digits before the @` {
 		t.Errorf("%+v", request)
 	}
 }
@@ -180,9 +180,9 @@ func TestLayoutRequest(t *testing.T) {
 	const value = "true, allow-missing-data 5"
 	for name, c := range map[string]struct {
 		last *v1beta2.LastOperation
-		want *layout.Order
+		want *layout.Request
 	}{
-		"begun":              {begun("skip-dead-nodes", value, hashed), &layout.Order{Kind: layout.OrderSkip, AllowMissing: 5, Hash: "h1"}},
+		"begun":              {begun("skip-dead-nodes", value, hashed), &layout.Request{Kind: layout.RequestSkip, AllowMissing: 5, Hash: "h1"}},
 		"no operation":       {nil, nil},
 		"no hash":            {begun("skip-dead-nodes", value), nil},
 		"ended":              {begun("skip-dead-nodes", value, hashed, ended("")), nil},
@@ -191,11 +191,11 @@ func TestLayoutRequest(t *testing.T) {
 		"other operation":    {begun("scrub-command", "start", hashed), nil},
 		"annotation removed": {begun("revert-layout", "true", hashed), nil},
 	} {
-		if diff := cmp.Diff(c.want, OfLayout(annotations, c.last)); diff != "" {
+		if diff := cmp.Diff(c.want, LayoutRequest(annotations, c.last)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
-	if OfLayout(nil, begun("revert-layout", "true", hashed)) != nil {
+	if LayoutRequest(nil, begun("revert-layout", "true", hashed)) != nil {
 		t.Error("got a request without an annotation")
 	}
 }
@@ -220,12 +220,12 @@ func TestMayReturn(t *testing.T) {
 		"with a Pod":           {node(pod), gone, "its Pod still exists"},
 		"with its own process": {node(pod), fact.Known(observe.Process{ID: id}), "its Pod still exists"},
 		"with another ID":      {node(pod), fact.Known(observe.Process{ID: "other"}), ""},
-		"with PVCs":            {node(func(n *observe.Node) { n.Claims = make([]corev1.PersistentVolumeClaim, 1) }), gone, "its PVCs still exist"},
+		"with PVCs":            {node(func(n *observe.Node) { n.PVCs = make([]corev1.PersistentVolumeClaim, 1) }), gone, "its PVCs still exist"},
 		"with existingClaim":   {node(func(n *observe.Node) { n.GarageNode.Spec.Storage.Metadata.ExistingClaim = "x" }), gone, "its PVC is managed by the user"},
 		"without storage spec": {node(func(n *observe.Node) { n.GarageNode.Spec.Storage = nil }), gone, ""},
 		"external":             {node(func(n *observe.Node) { n.GarageNode.Spec.External = &v1beta1.ExternalNode{} }), gone, "it is an external node"},
 	} {
-		if got := Returns(c.node, c.said); got != c.want {
+		if got := MayReturn(c.node, c.said); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

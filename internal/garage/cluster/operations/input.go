@@ -11,7 +11,7 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Annotations are the annotations of the GarageCluster.
 	Annotations map[string]string
 	// Last is status.lastOperation, or nil.
@@ -24,14 +24,14 @@ type World struct {
 	// quorum.
 	Inconsistent string
 	// Layout evaluates a layout request.
-	Layout func(layout.Order) layout.Verdict
+	Layout func(layout.Request) layout.Verdict
 }
 
 // Member is a node on which operations run.
 type Member struct {
 	Name string
 	// Unavailable explains why the node cannot run operations. It is empty if the node responds with its recorded ID.
-	Silent string
+	Unavailable string
 }
 
 // API is the part of the Garage Admin API that operations use.
@@ -43,7 +43,7 @@ type API interface {
 }
 
 // MayReturn returns why a node could come back with its recorded ID, or "" if it cannot.
-func Returns(node observe.Node, report fact.Fact[observe.Process]) string {
+func MayReturn(node observe.Node, report fact.Fact[observe.Process]) string {
 	process, answers := report.Get()
 	switch {
 	case node.External():
@@ -52,7 +52,7 @@ func Returns(node observe.Node, report fact.Fact[observe.Process]) string {
 		return "" // its metadata volume was replaced
 	case node.Pod != nil:
 		return "its Pod still exists"
-	case len(node.Claims) > 0:
+	case len(node.PVCs) > 0:
 		return "its PVCs still exist"
 	case node.GarageNode.Spec.Storage != nil && node.GarageNode.Spec.Storage.Metadata.ExistingClaim != "":
 		return "its PVC is managed by the user"

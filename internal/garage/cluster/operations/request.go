@@ -14,15 +14,15 @@ import (
 )
 
 // Request is a parsed operation annotation. A valid one sets exactly one of Layout, Peers, Repair and Snapshot.
-type Order struct {
+type Request struct {
 	// Type is the annotation key without its prefix, and Value is its value.
 	Type, Value string
 	// Annotations are the keys to remove when the operation ends.
 	Annotations []string
 	// Invalid explains why the value is invalid, if it is.
-	Bad string
+	Invalid string
 	// Layout is the layout operation to run.
-	Layout *layout.Order
+	Layout *layout.Request
 	// Peers are nodes to connect to.
 	Peers []string
 	// Repair is the repair or scrub command to run on every node.
@@ -42,10 +42,10 @@ const (
 // kinds lists the operation annotations in execution order.
 var kinds = []struct {
 	annotation string
-	read       func(value string, all map[string]string) Order
+	read       func(value string, all map[string]string) Request
 }{
-	{v1beta2.AnnotationRevertLayout, layoutParser(layout.OrderRevert)},
-	{v1beta2.AnnotationForceLayoutApply, layoutParser(layout.OrderForce)},
+	{v1beta2.AnnotationRevertLayout, layoutParser(layout.RequestRevert)},
+	{v1beta2.AnnotationForceLayoutApply, layoutParser(layout.RequestForce)},
 	{v1beta2.AnnotationSkipDeadNodes, skip},
 	{v1beta2.AnnotationConnectNodes, connect},
 	{v1beta2.AnnotationTriggerRepair, repair},
@@ -54,8 +54,8 @@ var kinds = []struct {
 }
 
 // find returns the request in progress if its annotation still exists, and otherwise the first request.
-func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bool) {
-	var first *Order
+func find(annotations map[string]string, last *v1beta2.LastOperation) (Request, bool) {
+	var first *Request
 	for _, kind := range kinds {
 		value, given := annotations[kind.annotation]
 		if !given {
@@ -64,7 +64,7 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bo
 		request := kind.read(value, annotations)
 		request.Type, request.Annotations = strings.TrimPrefix(kind.annotation, prefix), append(request.Annotations, kind.annotation)
 		if request.Value == "" {
-			request.Value = msgfmt.UpTo(value, maxValue)
+			request.Value = msgfmt.Truncate(value, maxValue)
 		}
 		if open(last) && request.matches(last) {
 			return request, true
@@ -74,55 +74,55 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Order, bo
 		}
 	}
 	if first == nil {
-		return Order{}, false
+		return Request{}, false
 	}
 	return *first, true
 }
 
 // matches reports whether last records this request.
-func (o Order) matches(last *v1beta2.LastOperation) bool {
+func (o Request) matches(last *v1beta2.LastOperation) bool {
 	return o.Type == last.Type && last.Value != nil && o.Value == *last.Value
 }
 
-func (o Order) unsafeToRepeat() bool { return o.Snapshot }
+func (o Request) unsafeToRepeat() bool { return o.Snapshot }
 
 // deletesOrphans reports whether the request is a repair that deletes entries whose parent row is missing.
-func (o Order) deletesOrphans() bool {
+func (o Request) deletesOrphans() bool {
 	return slices.Contains([]adminapi.Repair{adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs}, o.Repair)
 }
 
-func layoutParser(kind layout.OrderKind) func(string, map[string]string) Order {
-	return func(value string, _ map[string]string) Order {
+func layoutParser(kind layout.RequestKind) func(string, map[string]string) Request {
+	return func(value string, _ map[string]string) Request {
 		if value != "true" {
-			return Order{Bad: wantsTrue}
+			return Request{Invalid: wantsTrue}
 		}
-		return Order{Layout: &layout.Order{Kind: kind}}
+		return Request{Layout: &layout.Request{Kind: kind}}
 	}
 }
 
 // skip parses skip-dead-nodes together with allow-missing-data.
-func skip(value string, all map[string]string) Order {
+func skip(value string, all map[string]string) Request {
 	version, allows := all[v1beta2.AnnotationAllowMissingData]
-	request := Order{Layout: &layout.Order{Kind: layout.OrderSkip}}
+	request := Request{Layout: &layout.Request{Kind: layout.RequestSkip}}
 	if allows {
-		request.Value = msgfmt.UpTo(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+version, maxValue)
+		request.Value = msgfmt.Truncate(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+version, maxValue)
 		request.Annotations = []string{v1beta2.AnnotationAllowMissingData}
 		number, err := strconv.ParseUint(version, 10, 63)
 		if err != nil || number == 0 {
-			request.Bad = "the value of allow-missing-data must be a layout version, such as 5"
+			request.Invalid = "the value of allow-missing-data must be a layout version, such as 5"
 		}
 		request.Layout.AllowMissing = number
 	}
 	if value != "true" {
-		request.Bad = wantsTrue
+		request.Invalid = wantsTrue
 	}
 	return request
 }
 
-func connect(value string, _ map[string]string) Order {
-	request := Order{Peers: strings.Split(value, ",")}
+func connect(value string, _ map[string]string) Request {
+	request := Request{Peers: strings.Split(value, ",")}
 	if len(request.Peers) > maxPeers {
-		request.Bad = fmt.Sprintf("%d nodes exceed the limit of %d", len(request.Peers), maxPeers)
+		request.Invalid = fmt.Sprintf("%d nodes exceed the limit of %d", len(request.Peers), maxPeers)
 	}
 	for i, peer := range request.Peers {
 		request.Peers[i] = strings.TrimSpace(peer)
@@ -131,7 +131,7 @@ func connect(value string, _ map[string]string) Order {
 		host, port, err := net.SplitHostPort(address)
 		number, noPort := strconv.ParseUint(port, 10, 16)
 		if wrong != nil || err != nil || noPort != nil || host == "" || number == 0 {
-			request.Bad = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @", request.Peers[i])
+			request.Invalid = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @", request.Peers[i])
 		}
 	}
 	return request
@@ -144,19 +144,19 @@ var repairs = map[string]adminapi.Repair{
 	"Rebalance": adminapi.RepairRebalance, "Aliases": adminapi.RepairAliases,
 }
 
-func repair(value string, _ map[string]string) Order {
+func repair(value string, _ map[string]string) Request {
 	found, known := repairs[value]
 	if !known {
-		return Order{Bad: "the value must be one of Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance, Aliases"}
+		return Request{Invalid: "the value must be one of Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance, Aliases"}
 	}
-	return Order{Repair: found}
+	return Request{Repair: found}
 }
 
-func snapshot(value string, _ map[string]string) Order {
+func snapshot(value string, _ map[string]string) Request {
 	if value != "true" {
-		return Order{Bad: wantsTrue}
+		return Request{Invalid: wantsTrue}
 	}
-	return Order{Snapshot: true}
+	return Request{Snapshot: true}
 }
 
 // scrubs maps the values of scrub-command to repair types.
@@ -164,16 +164,16 @@ var scrubs = map[string]adminapi.Repair{
 	"start": adminapi.ScrubStart, "pause": adminapi.ScrubPause, "resume": adminapi.ScrubResume, "cancel": adminapi.ScrubCancel,
 }
 
-func scrub(value string, _ map[string]string) Order {
+func scrub(value string, _ map[string]string) Request {
 	found, known := scrubs[value]
 	if !known {
-		return Order{Bad: "the value must be one of start, pause, resume, cancel"}
+		return Request{Invalid: "the value must be one of start, pause, resume, cancel"}
 	}
-	return Order{Repair: found}
+	return Request{Repair: found}
 }
 
 // LayoutRequest returns the accepted layout request that is in progress, or nil.
-func OfLayout(annotations map[string]string, last *v1beta2.LastOperation) *layout.Order {
+func LayoutRequest(annotations map[string]string, last *v1beta2.LastOperation) *layout.Request {
 	request, given := find(annotations, last)
 	if !given || !open(last) || last.Succeeded != nil || !request.matches(last) || request.Layout == nil || last.Hash == "" {
 		return nil
@@ -184,10 +184,10 @@ func OfLayout(annotations map[string]string, last *v1beta2.LastOperation) *layou
 }
 
 // Reachable returns the sorted names of the members that can run operations.
-func (in World) Answering() []string {
+func (in Input) Reachable() []string {
 	var names []string
 	for _, member := range in.Members {
-		if member.Silent == "" {
+		if member.Unavailable == "" {
 			names = append(names, member.Name)
 		}
 	}

@@ -19,14 +19,14 @@ type Runner struct {
 	Env     step.Env
 	Journal step.Journal[*v1beta2.LastOperation]
 	// Layout builds the input against which a layout operation is checked.
-	Layout func(context.Context, observe.Snapshot) layout.World
+	Layout func(context.Context, observe.Snapshot) layout.Input
 }
 
 // Run advances at most one operation. It returns the new status.lastOperation, or nil to keep the current one.
 func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOperation, step.Result) {
 	in := r.buildInput(ctx, snap)
 	plan := Decide(in, r.Env.Clock.Now())
-	if plan.Step == Rest {
+	if plan.Step == None {
 		return nil, step.Result{}
 	}
 	last := plan.Last
@@ -36,13 +36,13 @@ func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOp
 	if plan.Step == Record {
 		return last, step.Requeue(step.WhenActed, "an operation was recorded")
 	}
-	if plan.Step == CarryOut {
+	if plan.Step == Execute {
 		if !r.Env.Unchanged(ctx, snap.Cluster) { // the operation may have finished since the cached read
 			return last, step.Requeue(step.WhenActed, "the GarageCluster changed during the reconcile")
 		}
 		clientFor := func(name string) (API, error) { return r.Env.Admin.ByName(ctx, snap.Nodes, name) }
 		failure := ""
-		if err := Tell(ctx, clientFor, plan.Order, in.Answering()); err != nil {
+		if err := Run(ctx, clientFor, plan.Request, in.Reachable()); err != nil {
 			failure = err.Error()
 		}
 		last = Ended(last, failure)
@@ -50,7 +50,7 @@ func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOp
 			return last, step.Abort(err)
 		}
 	}
-	if err := TakeAway(ctx, r.Env.Client, snap.Cluster, plan.Order); err != nil {
+	if err := RemoveAnnotations(ctx, r.Env.Client, snap.Cluster, plan.Request); err != nil {
 		return last, step.Abort(err)
 	}
 	emitResult(r.Env.Events, snap.Cluster, last)
@@ -70,23 +70,23 @@ func emitResult(recorder events.Recorder, cluster *v1beta2.GarageCluster, last *
 	})
 }
 
-func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) World {
-	in := World{
+func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) Input {
+	in := Input{
 		Annotations:  snap.Cluster.Annotations,
 		Last:         snap.Cluster.Status.LastOperation,
 		Inconsistent: consistencyProblem(snap),
-		Layout: func(request layout.Order) layout.Verdict {
+		Layout: func(request layout.Request) layout.Verdict {
 			layoutInput := r.Layout(ctx, snap)
-			layoutInput.Order = &request
-			return layout.Judge(layoutInput)
+			layoutInput.Request = &request
+			return layout.Evaluate(layoutInput)
 		},
 	}
 	for _, node := range snap.Nodes {
-		if node.Marked() || node.Name() == snap.Draining() {
+		if node.DrainRequested() || node.Name() == snap.Draining() {
 			in.Draining = append(in.Draining, node.Name())
 		}
 		if !node.External() {
-			in.Members = append(in.Members, Member{Name: node.Name(), Silent: snap.Processes.Own(node).Why()})
+			in.Members = append(in.Members, Member{Name: node.Name(), Unavailable: snap.Processes.Verified(node).Why()})
 		}
 	}
 	return in

@@ -55,7 +55,7 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 
 // KeepLargerSizes returns a copy of wanted that keeps any larger volume size from the existing GarageNode, because PVCs
 // cannot shrink.
-func NoSmaller(wanted, existing *v1beta1.GarageNode) *v1beta1.GarageNode {
+func KeepLargerSizes(wanted, existing *v1beta1.GarageNode) *v1beta1.GarageNode {
 	out := wanted.DeepCopy()
 	if out.Spec.Storage == nil || existing.Spec.Storage == nil {
 		return out

@@ -60,7 +60,7 @@ func claimOf(pod *corev1.Pod, volume string) string {
 // DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. It is
 // needed because the Garage image has no tools. The Pod mounts the volumes read-only, has no service account token, and
 // reports its result in its termination message.
-func Listing(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, token string) (*corev1.Pod, error) {
+func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, image, token string) (*corev1.Pod, error) {
 	directories, err := DataDirectories(node, pod, nil)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 }
 
 // DiskScanResult returns the output of a finished disk-scan Pod, or why it failed. Both are empty while it runs.
-func Listed(pod *corev1.Pod) (output, failed string) {
+func DiskScanResult(pod *corev1.Pod) (output, failed string) {
 	if scanner := pods.Container(pod, containerDiskScan); scanner != nil && scanner.State.Terminated != nil {
 		end := scanner.State.Terminated
 		if end.ExitCode == 0 {

@@ -41,7 +41,7 @@ func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 // The disk-scan Pod mounts only data volumes, read-only, and does not have the labels of a Garage Pod.
 func TestDiskScanPod(t *testing.T) {
 	node, pod := drainedNode()
-	scanner, err := render.Listing("garage", node, pod, "own", "token")
+	scanner, err := render.DiskScanPod("garage", node, pod, "own", "token")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestDiskScanResult(t *testing.T) {
 		"failed":  {ended(1, "no"), "", "the scan exited with code 1: no"},
 		"evicted": {&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "", "the disk-scan Pod failed: Evicted"},
 	} {
-		if output, failed := render.Listed(c.pod); output != c.says || failed != c.failed {
+		if output, failed := render.DiskScanResult(c.pod); output != c.says || failed != c.failed {
 			t.Errorf("%s: %q, %q", name, output, failed)
 		}
 	}

@@ -200,7 +200,7 @@ func checkNode(t *testing.T, p *render.Plan, cluster *v1beta2.GarageCluster, nod
 	if err == nil && (role.Zone == "" || role.Capacity < 1024 || !slices.Contains(role.Tags, v1beta2.TagClusterUID+string(cluster.UID))) {
 		t.Errorf("%s has the role %v", node.Name, role)
 	}
-	_, err = render.Claims(node)
+	_, err = render.PVCs(node)
 	checkRefusal(t, err)
 	if node.Spec.External != nil {
 		return true // external nodes have no objects

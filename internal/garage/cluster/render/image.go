@@ -51,7 +51,7 @@ func versionOf(image string) (major, minor int, known bool) {
 }
 
 // NewestVersion returns the newest Garage version recorded in the given statuses.
-func Ran(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Version] {
+func NewestVersion(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Version] {
 	newest := fact.Unknown[adminapi.Version]("no version is on record")
 	for _, status := range statuses {
 		for _, text := range []string{status.NewestVersion, status.Version} {
@@ -74,7 +74,7 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 	if major < 2 {
 		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: image + " is older than Garage 2.0 and has an unsupported Admin API; use a newer image"}
 	}
-	if ran, known := Ran(node.Status).Get(); known && (major < ran.Major || major == ran.Major && minor < ran.Minor) {
+	if ran, known := NewestVersion(node.Status).Get(); known && (major < ran.Major || major == ran.Major && minor < ran.Minor) {
 		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: fmt.Sprintf(
 			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}
 	}

@@ -32,7 +32,7 @@ type Node struct {
 	// StatefulSet runs the node's single Pod, with the OnDelete update strategy.
 	StatefulSet *appsv1.StatefulSet
 	// PVCs are the node's desired PVCs.
-	Claims []Claim
+	PVCs []PVC
 }
 
 // Node renders the objects of one GarageNode, which must not be external.
@@ -54,7 +54,7 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
-	out := Node{Name: node.Name, Config: config.encode(), Claims: claimsOf(node.Name, disks)}
+	out := Node{Name: node.Name, Config: config.encode(), PVCs: claimsOf(node.Name, disks)}
 	out.ConfigHash = hashOf(out.Config)
 	out.ConfigMap, out.Shared = p.configMap(node.Name, out.Config, out.ConfigHash)
 	out.StatefulSet = p.statefulSet(node, t, disks)
@@ -120,7 +120,7 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 // DeletesPVCs reports whether the retention policy deletes a node's PVCs with its GarageNode. scaledAway is true if the
 // node is removed by lowering storage.replicas. The StatefulSet itself always retains them: deleting it does not prove
 // that the data is safe, and scaling it to zero is how a node is fenced.
-func DropsClaims(cluster *v1beta2.GarageCluster, scaledAway bool) bool {
+func DeletesPVCs(cluster *v1beta2.GarageCluster, scaledAway bool) bool {
 	policy := cluster.Spec.Storage.PVCRetentionPolicy
 	switch {
 	case policy == nil:
@@ -145,7 +145,7 @@ func (p *Plan) stamp(set *appsv1.StatefulSet, configMap, configHash string) stri
 
 // WithPVCTemplatesOf returns a copy of rendered with the volume claim templates of live. The templates are immutable;
 // expansion resizes the PVCs directly.
-func WithClaimsOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet {
+func WithPVCTemplatesOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet {
 	out := rendered.DeepCopy()
 	out.Spec.VolumeClaimTemplates = nil
 	for _, claim := range live.Spec.VolumeClaimTemplates {

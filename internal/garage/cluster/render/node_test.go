@@ -112,16 +112,16 @@ func TestVolumes(t *testing.T) {
 		{Path: "/data/d", ReadOnly: new(true), NodeVolumeShape: shape(v1beta1.NodeVolumeShape{Size: size("1Gi")})},
 	}
 	out := rendered(t, p, node)
-	want := []render.Claim{
+	want := []render.PVC{
 		{Name: "metadata-demo-storage-0-0", Volume: "metadata", Size: *size("1Gi"), Path: "spec.storage.metadata.size"},
 		{Name: "data-0-demo-storage-0-0", Volume: "data-0", Size: *size("1Ti"), Path: "spec.storage.dataPaths[0].size", Data: true},
 		{Name: "old", Volume: "data-1", Existing: true},
 		{Name: "data-3-demo-storage-0-0", Volume: "data-3", Size: *size("1Gi"), Path: "spec.storage.dataPaths[3].size"},
 	}
-	if diff := cmp.Diff(want, out.Claims); diff != "" {
+	if diff := cmp.Diff(want, out.PVCs); diff != "" {
 		t.Errorf("rendered PVCs (-want +got):\n%s", diff)
 	}
-	alone, err := render.Claims(node)
+	alone, err := render.PVCs(node)
 	if diff := cmp.Diff(want, alone); diff != "" {
 		t.Errorf("PVCs from the spec alone (-want +got): %v\n%s", err, diff)
 	}
@@ -151,7 +151,7 @@ func TestVolumes(t *testing.T) {
 }
 
 func TestExternalNodeHasNoPVCs(t *testing.T) {
-	if none, err := render.Claims(&v1beta1.GarageNode{}); err != nil || none != nil {
+	if none, err := render.PVCs(&v1beta1.GarageNode{}); err != nil || none != nil {
 		t.Errorf("%+v, %v", none, err)
 	}
 }
@@ -177,7 +177,7 @@ func TestPVCTemplatesArePreserved(t *testing.T) {
 	})).StatefulSet
 	live := before.DeepCopy()
 	live.Spec.VolumeClaimTemplates[0].Status.Phase = corev1.ClaimPending
-	got := render.WithClaimsOf(after, live)
+	got := render.WithPVCTemplatesOf(after, live)
 	if diff := cmp.Diff(before.Spec.VolumeClaimTemplates, got.Spec.VolumeClaimTemplates); diff != "" {
 		t.Errorf("claim templates (-live +got):\n%s", diff)
 	}
@@ -229,7 +229,7 @@ func TestHashes(t *testing.T) {
 // PVCs are deleted only if the retention policy requests it.
 func TestDeletesPVCs(t *testing.T) {
 	cluster := quickstart().Cluster
-	if render.DropsClaims(cluster, false) || render.DropsClaims(cluster, true) {
+	if render.DeletesPVCs(cluster, false) || render.DeletesPVCs(cluster, true) {
 		t.Error("PVCs are deleted without a retention policy")
 	}
 	for policy, want := range map[v1beta2.PVCRetentionPolicy][2]bool{
@@ -240,7 +240,7 @@ func TestDeletesPVCs(t *testing.T) {
 	} {
 		cluster.Spec.Storage.PVCRetentionPolicy = &policy
 		for i, scaledAway := range []bool{false, true} {
-			if got := render.DropsClaims(cluster, scaledAway); got != want[i] {
+			if got := render.DeletesPVCs(cluster, scaledAway); got != want[i] {
 				t.Errorf("%+v, scaled away %v: %v", policy, scaledAway, got)
 			}
 		}
@@ -412,7 +412,7 @@ func TestKeepLargerSizes(t *testing.T) {
 		"fractional size":     {storage("1Gi", "1Gi"), storage("1Gi", "1.8Gi"), storage("1Gi", "1932735284")},
 	} {
 		before := c.wanted.DeepCopy()
-		if diff := cmp.Diff(c.want, render.NoSmaller(c.wanted, c.there)); diff != "" {
+		if diff := cmp.Diff(c.want, render.KeepLargerSizes(c.wanted, c.there)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 		if diff := cmp.Diff(before, c.wanted); diff != "" {

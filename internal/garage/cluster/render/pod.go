@@ -39,7 +39,7 @@ func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSp
 		Containers:                    []corev1.Container{p.container(t)},
 	}
 	if spec.Affinity == nil {
-		spec.Affinity = podspec.Apart(SelectNodes(p.cluster.Name))
+		spec.Affinity = podspec.PreferSeparateNodes(SelectNodes(p.cluster.Name))
 	}
 	if spec.SecurityContext == nil {
 		spec.SecurityContext = podspec.Unprivileged(garageUser)

@@ -71,7 +71,7 @@ func all(in render.Input, change func(*v1beta1.GarageNode)) (string, error) {
 			return "", err
 		}
 		objects = append(objects, node, out.ConfigMap, out.StatefulSet)
-		rest = append(rest, string(out.Config), out.ConfigHash, out.PodSpecHash, out.Claims, role)
+		rest = append(rest, string(out.Config), out.ConfigHash, out.PodSpecHash, out.PVCs, role)
 	}
 	objects = append(objects, p.Shared(int32(len(nodes)), true)...)
 	text, err := json.Marshal([]any{objects, rest, p.Endpoints()})
@@ -184,6 +184,6 @@ func TestPodSpecHashIdentifiesTemplate(t *testing.T) {
 }
 
 func ExamplePodName() {
-	fmt.Println(render.PodName(render.NodeName("demo", 2)), render.ClaimName("data-0", render.NodeName("demo", 2)), render.RPCSecretName("demo"))
+	fmt.Println(render.PodName(render.NodeName("demo", 2)), render.PVCName("data-0", render.NodeName("demo", 2)), render.RPCSecretName("demo"))
 	// Output: demo-storage-2-0 data-0-demo-storage-2-0 demo-rpc-secret
 }

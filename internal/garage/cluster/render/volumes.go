@@ -93,7 +93,7 @@ func orSize(first, second *resource.Quantity) *resource.Quantity {
 }
 
 // PVC describes a PersistentVolumeClaim of a node.
-type Claim struct {
+type PVC struct {
 	// Name is the name of the PVC.
 	Name string
 	// Volume is the name of the Pod volume that uses it.
@@ -108,7 +108,7 @@ type Claim struct {
 }
 
 // PVCs returns the desired PVCs of a GarageNode. An external node has none.
-func Claims(node *v1beta1.GarageNode) ([]Claim, error) {
+func PVCs(node *v1beta1.GarageNode) ([]PVC, error) {
 	if node.Spec.Storage == nil {
 		return nil, nil
 	}
@@ -116,15 +116,15 @@ func Claims(node *v1beta1.GarageNode) ([]Claim, error) {
 	return claimsOf(node.Name, disks), err
 }
 
-func claimsOf(node string, disks volumes) []Claim {
-	var out []Claim
+func claimsOf(node string, disks volumes) []PVC {
+	var out []PVC
 	for _, disk := range disks.all() {
 		switch {
 		case disk.shape.ExistingClaim != "":
-			out = append(out, Claim{Name: disk.shape.ExistingClaim, Volume: disk.name, Existing: true})
+			out = append(out, PVC{Name: disk.shape.ExistingClaim, Volume: disk.name, Existing: true})
 		case disk.shape.Size != nil:
-			out = append(out, Claim{
-				Name: ClaimName(disk.name, node), Volume: disk.name, Size: disk.shape.Size.DeepCopy(), Path: sizePath(disk.name),
+			out = append(out, PVC{
+				Name: PVCName(disk.name, node), Volume: disk.name, Size: disk.shape.Size.DeepCopy(), Path: sizePath(disk.name),
 				Data: disk.name != volumeMetadata && !disk.readOnly,
 			})
 		}
@@ -133,7 +133,7 @@ func claimsOf(node string, disks volumes) []Claim {
 }
 
 // ManagedPVCNames returns the names of the PVCs that come from the node's volume claim templates.
-func OwnClaims(node *v1beta1.GarageNode) []string {
+func ManagedPVCNames(node *v1beta1.GarageNode) []string {
 	if node.Spec.Storage == nil {
 		return nil
 	}
@@ -149,8 +149,8 @@ func OwnClaims(node *v1beta1.GarageNode) []string {
 
 // DataPathSize returns the smaller of the requested and the provisioned size of the PVC for the data path at the given
 // index, or nil if it is unknown.
-func Has(claims []corev1.PersistentVolumeClaim, node string, path int) *resource.Quantity {
-	name := ClaimName(fmt.Sprintf("%s-%d", volumeData, path), node)
+func DataPathSize(claims []corev1.PersistentVolumeClaim, node string, path int) *resource.Quantity {
+	name := PVCName(fmt.Sprintf("%s-%d", volumeData, path), node)
 	for i := range claims {
 		has, known := claims[i].Status.Capacity[corev1.ResourceStorage]
 		if !known || claims[i].Name != name {
@@ -165,7 +165,7 @@ func Has(claims []corev1.PersistentVolumeClaim, node string, path int) *resource
 }
 
 // PVCName returns the name of the PVC that a node's StatefulSet creates for a volume.
-func ClaimName(volume, node string) string { return volume + "-" + PodName(node) }
+func PVCName(volume, node string) string { return volume + "-" + PodName(node) }
 
 // templates returns the StatefulSet's volume claim templates.
 func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeClaim {

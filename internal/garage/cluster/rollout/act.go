@@ -22,14 +22,14 @@ import (
 
 // EndpointRemovalDelay is the time between removing a Pod from the S3 Service and deleting it, so that proxies stop
 // routing to it. A terminating Garage process accepts connections for up to ten seconds without serving them.
-const Out = 2 * time.Second
+const EndpointRemovalDelay = 2 * time.Second
 
 // Actor executes rollout plans.
 type Actor struct {
 	// Applier writes to the API server.
 	Applier *apply.Applier
 	// Reread observes the cluster again, bypassing the cache and querying every node.
-	Reread func(ctx context.Context) (World, observe.Nodes)
+	Reread func(ctx context.Context) (Input, observe.Nodes)
 	// Now returns the current time, and Pause sleeps.
 	Now   func() time.Time
 	Pause func(ctx context.Context, d time.Duration) error
@@ -40,7 +40,7 @@ type Actor struct {
 func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendered render.Node, plan Plan) (outcome.Outcome, error) {
 	node, same := a.again(ctx, *plan.Action)
 	if !same {
-		return outcome.Moved(fmt.Sprintf("cluster state changed before action %s on %s", plan.Action.Kind, plan.Action.Node)), nil
+		return outcome.Stale(fmt.Sprintf("cluster state changed before action %s on %s", plan.Action.Kind, plan.Action.Node)), nil
 	}
 	var err error
 	out := outcome.Continue()
@@ -49,7 +49,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendere
 		err = node.Workload.Update(ctx, a.Applier, rendered)
 	case Replace:
 		out, err = a.replace(ctx, cluster, node, rendered, plan)
-	case TakeBack:
+	case Cancel:
 		if err = a.fence(ctx, cluster, node.Pod); err == nil {
 			err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
 		}
@@ -58,7 +58,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendere
 	}
 	switch {
 	case apierrors.IsConflict(err):
-		return outcome.Moved(plan.Action.Node + " was modified concurrently"), nil
+		return outcome.Stale(plan.Action.Node + " was modified concurrently"), nil
 	case err != nil:
 		return outcome.Continue(), fmt.Errorf("rollout action %s on %s: %w", plan.Action.Kind, plan.Action.Node, err)
 	}
@@ -82,14 +82,14 @@ func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 		if err := serving.Act(ctx, a.Applier.Client, node.Pod, false); err != nil {
 			return outcome.Continue(), err
 		}
-		if err := a.Pause(ctx, Out); err != nil {
+		if err := a.Pause(ctx, EndpointRemovalDelay); err != nil {
 			return outcome.Continue(), err
 		}
 	}
 	// Another node may have failed in the meantime, so decide again before deleting the Pod.
 	node, same := a.again(ctx, *plan.Action)
 	if !same || node.Pod == nil || node.Pod.DeletionTimestamp != nil {
-		return outcome.Moved("cluster state changed before the Pod of " + plan.Action.Node + " was deleted"), nil
+		return outcome.Stale("cluster state changed before the Pod of " + plan.Action.Node + " was deleted"), nil
 	}
 	return outcome.Continue(), a.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
 }

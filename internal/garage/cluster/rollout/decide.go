@@ -20,7 +20,7 @@ const (
 	// Correct updates the workload without a restart: the Pod is up to date, or the node has never had an ID.
 	Correct Kind = "Correct"
 	// Cancel abandons a step whose Pod still exists, and fences the Pod against a delete that is already in flight.
-	TakeBack Kind = "Cancel"
+	Cancel Kind = "Cancel"
 	// Release removes the rollout finalizer from the node's PVCs, which ends the step.
 	Release Kind = "Release"
 )
@@ -43,13 +43,13 @@ type Plan struct {
 	// Gates are the gates that block the Pod replacement, in evaluation order.
 	Gates []gates.Gate
 	// WaitingFor explains why the step cannot proceed when no gate blocks it, such as a new Pod that is not ready.
-	Back string
+	WaitingFor string
 	// CatchingUp reports whether the step waits only for the node to receive the writes that it missed.
-	Lags bool
+	CatchingUp bool
 	// EndsStep reports whether the action ends the step, after which the caller clears the journal.
-	Over bool
+	EndsStep bool
 	// YieldsTo names the node for which the step ends early, if any.
-	Ahead string
+	YieldsTo string
 	// Wake is the delay after which a gate may open with no other change, or 0 if there is none.
 	Wake time.Duration
 }
@@ -58,7 +58,7 @@ type Plan struct {
 const MaxRetired = 32
 
 // Decide returns the next rollout action, or the reason why the rollout must wait.
-func Decide(in World, now time.Time) Plan {
+func Decide(in Input, now time.Time) Plan {
 	plan := Plan{}
 	for _, node := range in.Nodes {
 		if node.behind() {
@@ -83,15 +83,15 @@ func Decide(in World, now time.Time) Plan {
 // drifted reports whether the workload needs an update that restarts nothing. Updating a workload without a Pod creates
 // the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs.
 func (n Node) drifted() bool {
-	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered && (n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.Claims == ""))
+	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered && (n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.PVCProblem == ""))
 }
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
 // (the others would wait for it) or was downgraded, and then the first by name. Suspended nodes and nodes that fail
 // with a proven revision come last.
-func (in World) candidate() (Node, bool) {
+func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
-	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool { return n.Suspended != "" || n.Blameless }); len(free) > 0 {
+	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool { return n.Suspended != "" || n.RevisionProven }); len(free) > 0 {
 		waiting = free
 	}
 	older := func(node Node) bool { return in.downgradeReason(node) != "" }
@@ -104,14 +104,14 @@ func (in World) candidate() (Node, bool) {
 }
 
 // newJournal returns the journal for a new step, or nil if the step needs none.
-func (in World) newJournal(node Node) *v1beta2.StorageRollout {
+func (in Input) newJournal(node Node) *v1beta2.StorageRollout {
 	if node.fresh() {
 		return nil // the node has no identity or data to protect
 	}
 	journal := &v1beta2.StorageRollout{
 		GarageNodeName: node.Name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod,
 		DesiredConfigHash: node.Rendered.Config, DesiredPodSpecHash: node.Rendered.PodSpec,
-		PersistentVolumeClaims: node.Kept, RecoveryRequest: in.Recover,
+		PersistentVolumeClaims: node.PVCs, RecoveryRequest: in.Recover,
 	}
 	if node.Workload != nil {
 		journal.WorkloadUID = node.Workload.UID
@@ -126,9 +126,9 @@ func (in World) newJournal(node Node) *v1beta2.StorageRollout {
 const NoPod = "none"
 
 // replace plans the replacement of the node's Pod, unless a gate blocks it.
-func (in World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
+func (in Input) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
 	if node.Workload == nil {
-		plan.Back = "its workload does not exist yet, or has lost its labels"
+		plan.WaitingFor = "its workload does not exist yet, or has lost its labels"
 		return plan
 	}
 	v := in.viewFor(node, now)
@@ -142,31 +142,31 @@ func (in World) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, n
 }
 
 // continueStep plans the next action of the journalled step.
-func (in World) continueStep(plan Plan, now time.Time) Plan {
+func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	journal := in.Journal.DeepCopy()
 	plan.Journal, plan.Next = journal, journal.GarageNodeName
 	at := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.UID == journal.GarageNodeUID })
 	if at < 0 {
-		plan.Action, plan.Over = &Action{Kind: Release, Node: journal.GarageNodeName}, true // the GarageNode was deleted
+		plan.Action, plan.EndsStep = &Action{Kind: Release, Node: journal.GarageNodeName}, true // the GarageNode was deleted
 		return plan
 	}
 	node := in.Nodes[at]
 	journal.DesiredConfigHash, journal.DesiredPodSpecHash = node.Rendered.Config, node.Rendered.PodSpec
 	if why := retire(journal, node); why != "" {
-		plan.Journal, plan.Back = in.Journal, why
+		plan.Journal, plan.WaitingFor = in.Journal, why
 		return plan
 	}
 	switch {
 	case node.Workload == nil:
-		plan.Back = "its workload does not exist, or has lost its labels"
+		plan.WaitingFor = "its workload does not exist, or has lost its labels"
 	case node.Pod == nil && !node.Workload.Rendered && node.Suspended != "":
-		plan.Back = node.Suspended
+		plan.WaitingFor = node.Suspended
 	case node.Pod == nil && !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Replace, Node: node.Name}
 	case node.Pod == nil:
-		plan.Back = "its new Pod has not been created yet"
-	case node.Pod.Leaving:
-		plan.Back = "its Pod is stopping"
+		plan.WaitingFor = "its new Pod has not been created yet"
+	case node.Pod.Terminating:
+		plan.WaitingFor = "its Pod is stopping"
 	case node.Pod.UID == journal.PreviousPodUID:
 		return in.planForOldPod(plan, node, now)
 	default:
@@ -189,66 +189,66 @@ func retire(journal *v1beta2.StorageRollout, node Node) string {
 }
 
 // planForOldPod plans the step while the Pod to be replaced still exists.
-func (in World) planForOldPod(plan Plan, node Node, now time.Time) Plan {
+func (in Input) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 	switch {
 	case node.Suspended != "": // keep the Pod and let the other nodes proceed
-		plan.Action, plan.Over = &Action{Kind: TakeBack, Node: node.Name}, true
+		plan.Action, plan.EndsStep = &Action{Kind: Cancel, Node: node.Name}, true
 	case node.behind(), node.down(): // replacing a down Pod is harmless, and the user may have requested it
-		return in.yieldIfBlocked(in.replace(plan, node, plan.Journal, now), node, TakeBack)
+		return in.yieldIfBlocked(in.replace(plan, node, plan.Journal, now), node, Cancel)
 	case !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Correct, Node: node.Name}
 	default:
-		plan.Action, plan.Over = &Action{Kind: TakeBack, Node: node.Name}, true
+		plan.Action, plan.EndsStep = &Action{Kind: Cancel, Node: node.Name}, true
 	}
 	return plan
 }
 
 // planForNewPod plans the step once a replacement Pod exists.
-func (in World) planForNewPod(plan Plan, node Node, now time.Time) Plan {
+func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
 	if node.behind() || in.recoveryRequested(node) {
 		journal := plan.Journal.DeepCopy()
 		journal.PreviousPodUID, journal.RecoveryRequest = node.Pod.UID, in.Recover
 		return in.yieldIfBlocked(in.replace(plan, node, journal, now), node, Release)
 	}
-	plan.Back = in.waitReason(node, plan.Journal)
-	if early := in.yieldTarget(node) != "" || in.noLayoutReported(); plan.Back == "" && !early {
-		plan.Back, plan.Lags = in.Missed, in.Missed != ""
+	plan.WaitingFor = in.waitReason(node, plan.Journal)
+	if early := in.yieldTarget(node) != "" || in.noLayoutReported(); plan.WaitingFor == "" && !early {
+		plan.WaitingFor, plan.CatchingUp = in.Missed, in.Missed != ""
 	}
-	if plan.Back == "" {
-		plan.Action, plan.Over = &Action{Kind: Release, Node: node.Name}, true
+	if plan.WaitingFor == "" {
+		plan.Action, plan.EndsStep = &Action{Kind: Release, Node: node.Name}, true
 	}
 	return plan
 }
 
 // yieldIfBlocked leaves the journal unchanged when a gate blocks the plan. If the gate waits for a node that itself
 // waits for its rollout step, the current step ends with the action end to avoid a deadlock.
-func (in World) yieldIfBlocked(plan Plan, node Node, end Kind) Plan {
+func (in Input) yieldIfBlocked(plan Plan, node Node, end Kind) Plan {
 	if plan.Action != nil {
 		return plan
 	}
 	plan.Journal = in.Journal
 	if ahead := in.yieldTarget(node); ahead != "" && !node.down() {
-		plan.Action, plan.Over, plan.Ahead = &Action{Kind: end, Node: node.Name}, true, ahead
+		plan.Action, plan.EndsStep, plan.YieldsTo = &Action{Kind: end, Node: node.Name}, true, ahead
 	}
 	return plan
 }
 
 // recoveryRequested reports whether the user has made a new request to recreate the Pod of a node that is down.
-func (in World) recoveryRequested(node Node) bool {
+func (in Input) recoveryRequested(node Node) bool {
 	return in.Recover != "" && in.Recover != in.Journal.RecoveryRequest && node.down()
 }
 
 // waitReason returns why the new Pod does not complete the step yet, or "" if it does.
-func (in World) waitReason(node Node, journal *v1beta2.StorageRollout) string {
+func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) string {
 	pod := node.Pod
 	switch {
 	case slices.Contains(journal.RetiredWorkloadUIDs, string(pod.Owner)):
 		return "its Pod belongs to a deleted workload"
-	case node.Held != "":
-		return node.Held
+	case node.IdentityConflict != "":
+		return node.IdentityConflict
 	case !pod.Ready:
 		return msgfmt.Because("its new Pod is not ready", pod.Why)
-	case !node.Answers, !node.Current:
+	case !node.Reachable, !node.Current:
 		return "its new Pod has not reported its node ID"
 	case in.downgradeReason(node) != "":
 		return in.downgradeReason(node)
@@ -263,10 +263,10 @@ func (in World) waitReason(node Node, journal *v1beta2.StorageRollout) string {
 }
 
 // noLayoutReported reports whether at least one member responds and none of them has a layout.
-func (in World) noLayoutReported() bool {
+func (in Input) noLayoutReported() bool {
 	answers := 0
 	for _, member := range in.Members {
-		report, known := member.Says.Get()
+		report, known := member.Report.Get()
 		if report.Layout.Version > 0 {
 			return false
 		}
@@ -278,7 +278,7 @@ func (in World) noLayoutReported() bool {
 }
 
 // yieldTarget returns the name of another node that is unready and waiting for its rollout step, or "".
-func (in World) yieldTarget(node Node) string {
+func (in Input) yieldTarget(node Node) string {
 	for _, other := range in.Nodes {
 		if other.Name != node.Name && other.ID != "" && other.unready() && other.behind() && other.Suspended == "" {
 			return other.Name

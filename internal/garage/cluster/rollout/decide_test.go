@@ -24,9 +24,9 @@ var (
 func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
 
 // three returns a healthy, up-to-date cluster with nodes a, b and c.
-func three() *World {
-	in := &World{WholeSince: now.Add(-health.Apart)}
-	report := health.Says{
+func three() *Input {
+	in := &Input{HealthySince: now.Add(-health.StablePeriod)}
+	report := health.Report{
 		Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
 		Layout:  adminapi.Layout{Version: 1},
 		History: adminapi.LayoutHistory{CurrentVersion: 1, MinAck: 1},
@@ -37,20 +37,20 @@ func three() *World {
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		in.Nodes = append(in.Nodes, Node{
-			Name: name, UID: types.UID("node-" + name), ID: id(i), Rendered: after, Current: true, Answers: true, Seen: true,
+			Name: name, UID: types.UID("node-" + name), ID: id(i), Rendered: after, Current: true, Reachable: true, Seen: true,
 			Workload: &Workload{UID: types.UID("set-" + name), Revision: after, Rendered: true},
 			Pod:      &Pod{UID: types.UID("pod-" + name), Owner: types.UID("set-" + name), Revision: after, Ready: true},
-			Kept:     []v1beta2.KeptClaim{{Name: "data-" + name, UID: types.UID("claim-" + name)}},
+			PVCs:     []v1beta2.KeptClaim{{Name: "data-" + name, UID: types.UID("claim-" + name)}},
 		})
-		in.Members = append(in.Members, health.Member{Name: name, ID: id(i), Says: fact.Known(report)})
+		in.Members = append(in.Members, health.Member{Name: name, ID: id(i), Report: fact.Known(report)})
 	}
 	return in
 }
 
-func (in *World) node(name string) *Node { return &in.Nodes[strings.Index("abc", name)] }
+func (in *Input) node(name string) *Node { return &in.Nodes[strings.Index("abc", name)] }
 
 // outdate puts the nodes on the previous revision.
-func (in *World) outdate(names ...string) {
+func (in *Input) outdate(names ...string) {
 	for _, name := range names {
 		node := in.node(name)
 		node.Workload.Revision, node.Workload.Rendered, node.Pod.Revision = before, false, before
@@ -58,41 +58,41 @@ func (in *World) outdate(names ...string) {
 }
 
 // fail makes a node unready and unreachable.
-func (in *World) fail(name string) {
+func (in *Input) fail(name string) {
 	node := in.node(name)
-	node.Answers, node.Seen, node.Current = false, false, false
+	node.Reachable, node.Seen, node.Current = false, false, false
 	if node.Pod != nil {
 		node.Pod.Ready = false
 	}
-	in.Members[strings.Index("abc", name)].Says = fact.Unknown[health.Says]("no answer")
+	in.Members[strings.Index("abc", name)].Report = fact.Unknown[health.Report]("no answer")
 }
 
-func (in *World) suspend(name string) { in.node(name).Suspended = "suspended" }
+func (in *Input) suspend(name string) { in.node(name).Suspended = "suspended" }
 
 // add appends node d, which has no ID.
-func (in *World) add(node Node) {
+func (in *Input) add(node Node) {
 	node.Name, node.Rendered, node.Workload = "d", after, &Workload{Revision: after, Rendered: true}
 	in.Nodes = append(in.Nodes, node)
 }
 
-func (in *World) clearLayout(names ...string) {
+func (in *Input) clearLayout(names ...string) {
 	for _, name := range names {
-		in.Members[strings.Index("abc", name)].Says = fact.Known(health.Says{})
+		in.Members[strings.Index("abc", name)].Report = fact.Known(health.Report{})
 	}
 }
 
 // hang makes a node unresponsive while its Pod stays ready.
-func (in *World) hang(name string) {
+func (in *Input) hang(name string) {
 	in.fail(name)
-	in.node(name).Pod.Ready, in.WholeSince = true, time.Time{}
+	in.node(name).Pod.Ready, in.HealthySince = true, time.Time{}
 }
 
 // begun journals a step for the node.
-func (in *World) begun(name string) {
+func (in *Input) begun(name string) {
 	node := in.node(name)
 	in.Journal = &v1beta2.StorageRollout{
 		GarageNodeName: name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod, WorkloadUID: node.Workload.UID,
-		DesiredConfigHash: after.Config, DesiredPodSpecHash: after.PodSpec, PersistentVolumeClaims: node.Kept,
+		DesiredConfigHash: after.Config, DesiredPodSpecHash: after.PodSpec, PersistentVolumeClaims: node.PVCs,
 	}
 	if node.Pod != nil {
 		in.Journal.PreviousPodUID = node.Pod.UID
@@ -100,171 +100,171 @@ func (in *World) begun(name string) {
 }
 
 // replaced journals a step for the node and gives it a new Pod.
-func (in *World) replaced(name string) {
+func (in *Input) replaced(name string) {
 	in.begun(name)
 	in.node(name).Pod.UID = "new"
 }
 
 func TestDecide(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		// want is "<kind> <node>" (plus "over" if the step ends), the blocking gates, or the wait reason.
 		want string
 		// journal is the expected previousPodUID, or empty for no journal.
 		journal string
 	}{
-		"up to date":                     {func(*World) {}, "", ""},
-		"first outdated node by name":    {func(in *World) { in.outdate("b", "c") }, "Replace b", "pod-b"},
-		"workload drift":                 {func(in *World) { in.node("b").Workload.Rendered = false }, "Correct b", ""},
-		"workload drift on first node":   {func(in *World) { in.node("a").Workload.Rendered = false }, "Correct a", ""},
-		"drift corrected before rollout": {func(in *World) { in.outdate("a"); in.node("b").Workload.Rendered = false }, "Correct b", ""},
-		"workload scaled to zero":        {func(in *World) { in.fail("b"); in.node("b").Pod, in.node("b").Workload.Rendered = nil, false }, "Correct b", ""},
-		"scaled to zero with missing PVC": {func(in *World) {
+		"up to date":                     {func(*Input) {}, "", ""},
+		"first outdated node by name":    {func(in *Input) { in.outdate("b", "c") }, "Replace b", "pod-b"},
+		"workload drift":                 {func(in *Input) { in.node("b").Workload.Rendered = false }, "Correct b", ""},
+		"workload drift on first node":   {func(in *Input) { in.node("a").Workload.Rendered = false }, "Correct a", ""},
+		"drift corrected before rollout": {func(in *Input) { in.outdate("a"); in.node("b").Workload.Rendered = false }, "Correct b", ""},
+		"workload scaled to zero":        {func(in *Input) { in.fail("b"); in.node("b").Pod, in.node("b").Workload.Rendered = nil, false }, "Correct b", ""},
+		"scaled to zero with missing PVC": {func(in *Input) {
 			in.fail("b")
-			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").Claims = nil, false, "gone"
+			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").PVCProblem = nil, false, "gone"
 		}, "", ""},
-		"workload missing":   {func(in *World) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", ""},
-		"no workload or Pod": {func(in *World) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
+		"workload missing":   {func(in *Input) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", ""},
+		"no workload or Pod": {func(in *Input) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
 
-		"pending layout change":        {func(in *World) { in.outdate("b"); in.arbitrate(layoutPending) }, GateLayout, ""},
-		"foreign staged changes":       {func(in *World) { in.outdate("b"); in.arbitrate(foreignStaging) }, GateLayout, ""},
-		"own PVC at risk":              {func(in *World) { in.outdate("b"); in.node("b").Claims = "gone" }, GateClaims, ""},
-		"peer PVC at risk":             {func(in *World) { in.outdate("b"); in.node("a").Claims = "gone" }, "Replace b", "pod-b"},
-		"peer identity conflict":       {func(in *World) { in.outdate("b"); in.node("c").Held = "another" }, GateIdentified, ""},
-		"peer ID unconfirmed":          {func(in *World) { in.outdate("b"); in.node("c").Current = false }, GateIdentified, ""},
-		"own ID unconfirmed":           {func(in *World) { in.outdate("b"); in.node("b").Current = false }, GateIdentified, ""},
-		"peer Pod missing":             {func(in *World) { in.outdate("b"); in.node("c").Pod = nil }, GatePods, ""},
-		"ignored new node without Pod": {func(in *World) { in.outdate("b"); in.add(Node{Aside: true}) }, "Replace b", "pod-b"},
-		"failing node with proven revision is last": {func(in *World) {
+		"pending layout change":        {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, GateLayout, ""},
+		"foreign staged changes":       {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, GateLayout, ""},
+		"own PVC at risk":              {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = "gone" }, GatePVCs, ""},
+		"peer PVC at risk":             {func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = "gone" }, "Replace b", "pod-b"},
+		"peer identity conflict":       {func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, GateIdentified, ""},
+		"peer ID unconfirmed":          {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, GateIdentified, ""},
+		"own ID unconfirmed":           {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, GateIdentified, ""},
+		"peer Pod missing":             {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, GatePods, ""},
+		"ignored new node without Pod": {func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true}) }, "Replace b", "pod-b"},
+		"failing node with proven revision is last": {func(in *Input) {
 			in.outdate("b")
-			in.add(Node{Aside: true, Blameless: true, Workload: &Workload{Revision: before}, Pod: &Pod{Revision: before}})
+			in.add(Node{Ignored: true, RevisionProven: true, Workload: &Workload{Revision: before}, Pod: &Pod{Revision: before}})
 		}, "Replace b", "pod-b"},
-		"ignored new node with Pod": {func(in *World) { in.outdate("b"); in.add(Node{Aside: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b"},
-		"scheduled new node blocks": {func(in *World) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, ""},
-		"no layout, known node down": {func(in *World) {
+		"ignored new node with Pod": {func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b"},
+		"scheduled new node blocks": {func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, ""},
+		"no layout, known node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
 			in.arbitrate(layoutPending)
 			in.fail("a")
-		}, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateWhole, ""},
-		"no layout, new node down": {func(in *World) {
+		}, GateLayout + " " + GateIdentified + " " + GatePods + " " + GateHealthy, ""},
+		"no layout, new node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
 			in.arbitrate(layoutPending)
 			in.fail("a")
 			in.node("a").ID, in.Members[0].ID = "", ""
 		}, "Replace b", "pod-b"},
-		"no layout, PVC at risk":      {func(in *World) { in.outdate("b"); in.clearLayout("a", "b", "c"); in.node("b").Claims = "gone" }, GateClaims, ""},
-		"peer Pod terminating":        {func(in *World) { in.outdate("b"); in.node("c").Pod.Leaving = true }, GatePods, ""},
-		"peer Pod unready":            {func(in *World) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods, ""},
-		"peer health unknown":         {func(in *World) { in.outdate("b"); in.Members[2].Says = fact.Unknown[health.Says]("no answer") }, GateWhole, ""},
-		"node ready but unresponsive": {func(in *World) { in.outdate("b"); in.hang("b") }, GateIdentified + " " + GateWhole, ""},
-		"own health unknown":          {func(in *World) { in.outdate("b"); in.Members[1].Says = fact.Unknown[health.Says]("no answer") }, GateWhole, ""},
-		"one healthy observation":     {func(in *World) { in.outdate("b"); in.WholeSince = time.Time{} }, GateWhole, ""},
-		"healthy too briefly":         {func(in *World) { in.outdate("b"); in.WholeSince = now.Add(time.Millisecond - health.Apart) }, GateWhole, ""},
-		"up-to-date peer down":        {func(in *World) { in.outdate("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
+		"no layout, PVC at risk":      {func(in *Input) { in.outdate("b"); in.clearLayout("a", "b", "c"); in.node("b").PVCProblem = "gone" }, GatePVCs, ""},
+		"peer Pod terminating":        {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, GatePods, ""},
+		"peer Pod unready":            {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods, ""},
+		"peer health unknown":         {func(in *Input) { in.outdate("b"); in.Members[2].Report = fact.Unknown[health.Report]("no answer") }, GateHealthy, ""},
+		"node ready but unresponsive": {func(in *Input) { in.outdate("b"); in.hang("b") }, GateIdentified + " " + GateHealthy, ""},
+		"own health unknown":          {func(in *Input) { in.outdate("b"); in.Members[1].Report = fact.Unknown[health.Report]("no answer") }, GateHealthy, ""},
+		"one healthy observation":     {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, GateHealthy, ""},
+		"healthy too briefly":         {func(in *Input) { in.outdate("b"); in.HealthySince = now.Add(time.Millisecond - health.StablePeriod) }, GateHealthy, ""},
+		"up-to-date peer down":        {func(in *Input) { in.outdate("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateHealthy, ""},
 
-		"down node first":               {func(in *World) { in.outdate("a", "b", "c"); in.fail("c") }, "Replace c", "pod-c"},
-		"several nodes down":            {func(in *World) { in.outdate("a", "b", "c"); in.fail("b"); in.fail("c"); in.arbitrate(layoutPending) }, "Replace b", "pod-b"},
-		"down node with PVC at risk":    {func(in *World) { in.outdate("c"); in.fail("c"); in.node("c").Claims = "gone" }, GateClaims, ""},
-		"node seen by peer is not down": {func(in *World) { in.outdate("c"); in.fail("c"); in.node("c").Seen = true; in.arbitrate(layoutPending) }, GateLayout, ""},
-		"reachable node is not down": {func(in *World) {
+		"down node first":               {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c") }, "Replace c", "pod-c"},
+		"several nodes down":            {func(in *Input) { in.outdate("a", "b", "c"); in.fail("b"); in.fail("c"); in.arbitrate(layoutPending) }, "Replace b", "pod-b"},
+		"down node with PVC at risk":    {func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = "gone" }, GatePVCs, ""},
+		"node seen by peer is not down": {func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Seen = true; in.arbitrate(layoutPending) }, GateLayout, ""},
+		"reachable node is not down": {func(in *Input) {
 			in.outdate("c")
 			in.fail("c")
-			in.node("c").Answers = true
+			in.node("c").Reachable = true
 			in.arbitrate(layoutPending)
 		}, GateLayout, ""},
-		"ready node is not down":           {func(in *World) { in.outdate("a", "c"); in.fail("c"); in.node("c").Pod.Ready = true }, GateIdentified + " " + GateWhole, ""},
-		"down node replaced during drain":  {func(in *World) { in.outdate("a", "b", "c"); in.fail("c"); in.arbitrate(drainRunning) }, "Replace c", "pod-c"},
-		"drain blocks serving node":        {func(in *World) { in.outdate("b"); in.arbitrate(drainRunning) }, GateLayout, ""},
-		"node without Pod is down":         {func(in *World) { in.outdate("c"); in.fail("c"); in.node("c").Pod = nil }, "Replace c", NoPod},
-		"unready node first":               {func(in *World) { in.outdate("a", "b"); in.node("b").Pod.Ready = false }, "Replace b", "pod-b"},
-		"unready node skips stable period": {func(in *World) { in.outdate("a"); in.node("a").Pod.Ready = false; in.WholeSince = time.Time{} }, "Replace a", "pod-a"},
-		"unready node ignores own health":  {func(in *World) { in.outdate("a"); in.fail("a"); in.node("a").Seen = true }, "Replace a", "pod-a"},
-		"unready node waits for peers":     {func(in *World) { in.outdate("a"); in.node("a").Pod.Ready = false; in.fail("b") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
-		"new node first": {func(in *World) {
+		"ready node is not down":           {func(in *Input) { in.outdate("a", "c"); in.fail("c"); in.node("c").Pod.Ready = true }, GateIdentified + " " + GateHealthy, ""},
+		"down node replaced during drain":  {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c"); in.arbitrate(drainRunning) }, "Replace c", "pod-c"},
+		"drain blocks serving node":        {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, GateLayout, ""},
+		"node without Pod is down":         {func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Pod = nil }, "Replace c", NoPod},
+		"unready node first":               {func(in *Input) { in.outdate("a", "b"); in.node("b").Pod.Ready = false }, "Replace b", "pod-b"},
+		"unready node skips stable period": {func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.HealthySince = time.Time{} }, "Replace a", "pod-a"},
+		"unready node ignores own health":  {func(in *Input) { in.outdate("a"); in.fail("a"); in.node("a").Seen = true }, "Replace a", "pod-a"},
+		"unready node waits for peers":     {func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.fail("b") }, GateIdentified + " " + GatePods + " " + GateHealthy, ""},
+		"new node first": {func(in *Input) {
 			in.outdate("a", "b", "c")
 			in.fail("a")
 			in.fail("b")
 			in.node("b").ID = ""
-			in.node("b").Claims = "gone"
+			in.node("b").PVCProblem = "gone"
 		}, "Replace b", ""},
-		"new node without Pod":      {func(in *World) { in.outdate("b"); in.fail("b"); in.node("b").ID = ""; in.node("b").Pod = nil }, "Correct b", ""},
-		"reachable node without ID": {func(in *World) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, GateIdentified, ""},
+		"new node without Pod":      {func(in *Input) { in.outdate("b"); in.fail("b"); in.node("b").ID = ""; in.node("b").Pod = nil }, "Correct b", ""},
+		"reachable node without ID": {func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, GateIdentified, ""},
 
-		"suspended node":                  {func(in *World) { in.outdate("b"); in.suspend("b") }, GateSuspended, ""},
-		"suspended peer skipped":          {func(in *World) { in.outdate("a", "b"); in.suspend("a") }, "Replace b", "pod-b"},
-		"suspended peer down":             {func(in *World) { in.outdate("a", "b"); in.suspend("a"); in.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, ""},
-		"suspended and down":              {func(in *World) { in.outdate("b"); in.suspend("b"); in.fail("b") }, GateSuspended, ""},
-		"suspended new node":              {func(in *World) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, GateSuspended, ""},
-		"suspended with drift":            {func(in *World) { in.node("b").Workload.Rendered = false; in.suspend("b") }, "", ""},
-		"suspended before Pod deletion":   {func(in *World) { in.outdate("a", "b"); in.begun("b"); in.suspend("b") }, "Cancel b over", "pod-b"},
-		"suspended after spec revert":     {func(in *World) { in.begun("b"); in.node("b").Workload.Rendered = false; in.suspend("b") }, "Cancel b over", "pod-b"},
-		"suspended after replacement":     {func(in *World) { in.replaced("b"); in.suspend("b") }, "Release b over", "pod-b"},
-		"suspended with outdated new Pod": {func(in *World) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, GateSuspended, "pod-b"},
-		"suspended, no Pod, old template": {func(in *World) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil; in.suspend("b") }, "suspended", "pod-b"},
-		"suspended, no Pod, new template": {func(in *World) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil; in.suspend("b") }, "its new Pod has not been created yet", "pod-b"},
-		"no yield to suspended peer":      {func(in *World) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.suspend("c") }, "c did not report its status: no answer", "pod-b"},
+		"suspended node":                  {func(in *Input) { in.outdate("b"); in.suspend("b") }, GateSuspended, ""},
+		"suspended peer skipped":          {func(in *Input) { in.outdate("a", "b"); in.suspend("a") }, "Replace b", "pod-b"},
+		"suspended peer down":             {func(in *Input) { in.outdate("a", "b"); in.suspend("a"); in.fail("a") }, GateIdentified + " " + GatePods + " " + GateHealthy, ""},
+		"suspended and down":              {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, GateSuspended, ""},
+		"suspended new node":              {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, GateSuspended, ""},
+		"suspended with drift":            {func(in *Input) { in.node("b").Workload.Rendered = false; in.suspend("b") }, "", ""},
+		"suspended before Pod deletion":   {func(in *Input) { in.outdate("a", "b"); in.begun("b"); in.suspend("b") }, "Cancel b over", "pod-b"},
+		"suspended after spec revert":     {func(in *Input) { in.begun("b"); in.node("b").Workload.Rendered = false; in.suspend("b") }, "Cancel b over", "pod-b"},
+		"suspended after replacement":     {func(in *Input) { in.replaced("b"); in.suspend("b") }, "Release b over", "pod-b"},
+		"suspended with outdated new Pod": {func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, GateSuspended, "pod-b"},
+		"suspended, no Pod, old template": {func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil; in.suspend("b") }, "suspended", "pod-b"},
+		"suspended, no Pod, new template": {func(in *Input) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil; in.suspend("b") }, "its new Pod has not been created yet", "pod-b"},
+		"no yield to suspended peer":      {func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.suspend("c") }, "c did not report its status: no answer", "pod-b"},
 
-		"journalled step resumes":             {func(in *World) { in.outdate("a", "b"); in.begun("b") }, "Replace b", "pod-b"},
-		"resumed step checks gates":           {func(in *World) { in.outdate("b"); in.begun("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
-		"layout change waits for step":        {func(in *World) { in.outdate("b"); in.begun("b"); in.arbitrate(layoutPending) }, "Replace b", "pod-b"},
-		"foreign staging blocks step":         {func(in *World) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, GateLayout, "pod-b"},
-		"old Pod terminating":                 {func(in *World) { in.outdate("b"); in.begun("b"); in.node("b").Pod.Leaving = true }, "its Pod is stopping", "pod-b"},
-		"old Pod deleted":                     {func(in *World) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil }, "its new Pod has not been created yet", "pod-b"},
-		"Pod deleted before template write":   {func(in *World) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil }, "Replace b", "pod-b"},
-		"workload deleted during step":        {func(in *World) { in.begun("b"); in.node("b").Workload = nil }, "its workload does not exist", "pod-b"},
-		"GarageNode deleted during step":      {func(in *World) { in.begun("b"); in.node("b").UID = "other" }, "Release b over", "pod-b"},
-		"spec reverted":                       {func(in *World) { in.begun("b") }, "Cancel b over", "pod-b"},
-		"spec reverted after template write":  {func(in *World) { in.begun("b"); in.node("b").Workload.Rendered = false }, "Correct b", "pod-b"},
-		"drain waits for step":                {func(in *World) { in.begun("b"); in.fail("b"); in.arbitrate(drainRunning) }, "Replace b", "pod-b"},
-		"spec reverted, node down":            {func(in *World) { in.begun("b"); in.fail("b") }, "Replace b", "pod-b"},
-		"new Pod healthy":                     {func(in *World) { in.replaced("b") }, "Release b over", "pod-b"},
-		"new Pod unready":                     {func(in *World) { in.replaced("b"); in.node("b").Pod.Ready, in.node("b").Pod.Why = false, "no image" }, "its new Pod is not ready: no image", "pod-b"},
-		"new Pod unreachable":                 {func(in *World) { in.replaced("b"); in.node("b").Answers = false }, "its new Pod has not reported its node ID", "pod-b"},
-		"new Pod ID unconfirmed":              {func(in *World) { in.replaced("b"); in.node("b").Current = false }, "its new Pod has not reported its node ID", "pod-b"},
-		"new Pod identity conflict":           {func(in *World) { in.replaced("b"); in.node("b").Held = "its metadata volume has changed" }, "its metadata volume has changed", "pod-b"},
-		"unhealthy after replacement":         {func(in *World) { in.replaced("b"); in.fail("c") }, "c did not report its status: no answer", "pod-b"},
-		"catch-up pending":                    {func(in *World) { in.replaced("b"); in.Missed = "a is syncing tables" }, "a is syncing tables", "pod-b"},
-		"outdated new Pod skips catch-up":     {func(in *World) { in.replaced("b"); in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "new"},
-		"yielding skips catch-up":             {func(in *World) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.Missed = "a is sending" }, "Release b over", "pod-b"},
-		"no layout skips catch-up":            {func(in *World) { in.replaced("b"); in.clearLayout("a", "b", "c"); in.Missed = "a is sending" }, "Release b over", "pod-b"},
-		"catch-up ignored outside step":       {func(in *World) { in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "pod-b"},
-		"step ends without layout":            {func(in *World) { in.replaced("b"); in.clearLayout("a", "b", "c") }, "Release b over", "pod-b"},
-		"some nodes lack layout":              {func(in *World) { in.replaced("b"); in.clearLayout("a", "b") }, "a has no layout", "pod-b"},
-		"yields to outdated down peer":        {func(in *World) { in.replaced("b"); in.outdate("c"); in.fail("c") }, "Release b over", "pod-b"},
-		"step ends with outdated peers":       {func(in *World) { in.outdate("c"); in.replaced("b") }, "Release b over", "pod-b"},
-		"workload edited during step":         {func(in *World) { in.replaced("b"); in.node("b").Workload.Rendered = false }, "its workload differs from the desired state", "pod-b"},
-		"corrected spec, node down":           {func(in *World) { in.replaced("b"); in.outdate("b"); in.fail("b") }, "Replace b", "new"},
-		"corrected spec, node up":             {func(in *World) { in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
-		"corrected spec, peer down":           {func(in *World) { in.replaced("b"); in.outdate("b"); in.fail("a") }, GateIdentified + " " + GatePods + " " + GateWhole, "pod-b"},
-		"corrected spec, layout pending":      {func(in *World) { in.replaced("b"); in.outdate("b"); in.arbitrate(layoutPending) }, "Replace b", "new"},
-		"corrected spec, node unresponsive":   {func(in *World) { in.replaced("b"); in.outdate("b"); in.hang("b") }, "Replace b", "new"},
-		"resumed step, node unresponsive":     {func(in *World) { in.begun("b"); in.outdate("b"); in.hang("b") }, "Replace b", "pod-b"},
-		"node and peer unresponsive":          {func(in *World) { in.replaced("b"); in.outdate("b"); in.hang("b"); in.hang("c") }, GateIdentified + " " + GateWhole, "pod-b"},
-		"blocked step yields":                 {func(in *World) { in.replaced("b"); in.outdate("a", "b"); in.fail("a") }, "Release b over", "pod-b"},
-		"blocked step yields before deletion": {func(in *World) { in.begun("b"); in.outdate("a", "b"); in.fail("a") }, "Cancel b over", "pod-b"},
-		"down node does not yield":            {func(in *World) { in.replaced("b"); in.outdate("a", "b"); in.fail("a"); in.fail("b") }, "Replace b", "new"},
-		"recovery requested":                  {func(in *World) { in.replaced("b"); in.fail("b"); in.Recover = "1" }, "Replace b", "new"},
-		"recovery already handled":            {func(in *World) { in.replaced("b"); in.fail("b"); in.Recover = "1"; in.Journal.RecoveryRequest = "1" }, "its new Pod is not ready", "pod-b"},
-		"recovery ignored for healthy node":   {func(in *World) { in.replaced("b"); in.Recover = "1" }, "Release b over", "pod-b"},
-		"workload recreated": {func(in *World) {
+		"journalled step resumes":             {func(in *Input) { in.outdate("a", "b"); in.begun("b") }, "Replace b", "pod-b"},
+		"resumed step checks gates":           {func(in *Input) { in.outdate("b"); in.begun("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b"},
+		"layout change waits for step":        {func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(layoutPending) }, "Replace b", "pod-b"},
+		"foreign staging blocks step":         {func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, GateLayout, "pod-b"},
+		"old Pod terminating":                 {func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod.Terminating = true }, "its Pod is stopping", "pod-b"},
+		"old Pod deleted":                     {func(in *Input) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil }, "its new Pod has not been created yet", "pod-b"},
+		"Pod deleted before template write":   {func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil }, "Replace b", "pod-b"},
+		"workload deleted during step":        {func(in *Input) { in.begun("b"); in.node("b").Workload = nil }, "its workload does not exist", "pod-b"},
+		"GarageNode deleted during step":      {func(in *Input) { in.begun("b"); in.node("b").UID = "other" }, "Release b over", "pod-b"},
+		"spec reverted":                       {func(in *Input) { in.begun("b") }, "Cancel b over", "pod-b"},
+		"spec reverted after template write":  {func(in *Input) { in.begun("b"); in.node("b").Workload.Rendered = false }, "Correct b", "pod-b"},
+		"drain waits for step":                {func(in *Input) { in.begun("b"); in.fail("b"); in.arbitrate(drainRunning) }, "Replace b", "pod-b"},
+		"spec reverted, node down":            {func(in *Input) { in.begun("b"); in.fail("b") }, "Replace b", "pod-b"},
+		"new Pod healthy":                     {func(in *Input) { in.replaced("b") }, "Release b over", "pod-b"},
+		"new Pod unready":                     {func(in *Input) { in.replaced("b"); in.node("b").Pod.Ready, in.node("b").Pod.Why = false, "no image" }, "its new Pod is not ready: no image", "pod-b"},
+		"new Pod unreachable":                 {func(in *Input) { in.replaced("b"); in.node("b").Reachable = false }, "its new Pod has not reported its node ID", "pod-b"},
+		"new Pod ID unconfirmed":              {func(in *Input) { in.replaced("b"); in.node("b").Current = false }, "its new Pod has not reported its node ID", "pod-b"},
+		"new Pod identity conflict":           {func(in *Input) { in.replaced("b"); in.node("b").IdentityConflict = "its metadata volume has changed" }, "its metadata volume has changed", "pod-b"},
+		"unhealthy after replacement":         {func(in *Input) { in.replaced("b"); in.fail("c") }, "c did not report its status: no answer", "pod-b"},
+		"catch-up pending":                    {func(in *Input) { in.replaced("b"); in.Missed = "a is syncing tables" }, "a is syncing tables", "pod-b"},
+		"outdated new Pod skips catch-up":     {func(in *Input) { in.replaced("b"); in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "new"},
+		"yielding skips catch-up":             {func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.Missed = "a is sending" }, "Release b over", "pod-b"},
+		"no layout skips catch-up":            {func(in *Input) { in.replaced("b"); in.clearLayout("a", "b", "c"); in.Missed = "a is sending" }, "Release b over", "pod-b"},
+		"catch-up ignored outside step":       {func(in *Input) { in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "pod-b"},
+		"step ends without layout":            {func(in *Input) { in.replaced("b"); in.clearLayout("a", "b", "c") }, "Release b over", "pod-b"},
+		"some nodes lack layout":              {func(in *Input) { in.replaced("b"); in.clearLayout("a", "b") }, "a has no layout", "pod-b"},
+		"yields to outdated down peer":        {func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c") }, "Release b over", "pod-b"},
+		"step ends with outdated peers":       {func(in *Input) { in.outdate("c"); in.replaced("b") }, "Release b over", "pod-b"},
+		"workload edited during step":         {func(in *Input) { in.replaced("b"); in.node("b").Workload.Rendered = false }, "its workload differs from the desired state", "pod-b"},
+		"corrected spec, node down":           {func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("b") }, "Replace b", "new"},
+		"corrected spec, node up":             {func(in *Input) { in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
+		"corrected spec, peer down":           {func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("a") }, GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b"},
+		"corrected spec, layout pending":      {func(in *Input) { in.replaced("b"); in.outdate("b"); in.arbitrate(layoutPending) }, "Replace b", "new"},
+		"corrected spec, node unresponsive":   {func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b") }, "Replace b", "new"},
+		"resumed step, node unresponsive":     {func(in *Input) { in.begun("b"); in.outdate("b"); in.hang("b") }, "Replace b", "pod-b"},
+		"node and peer unresponsive":          {func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b"); in.hang("c") }, GateIdentified + " " + GateHealthy, "pod-b"},
+		"blocked step yields":                 {func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a") }, "Release b over", "pod-b"},
+		"blocked step yields before deletion": {func(in *Input) { in.begun("b"); in.outdate("a", "b"); in.fail("a") }, "Cancel b over", "pod-b"},
+		"down node does not yield":            {func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a"); in.fail("b") }, "Replace b", "new"},
+		"recovery requested":                  {func(in *Input) { in.replaced("b"); in.fail("b"); in.Recover = "1" }, "Replace b", "new"},
+		"recovery already handled":            {func(in *Input) { in.replaced("b"); in.fail("b"); in.Recover = "1"; in.Journal.RecoveryRequest = "1" }, "its new Pod is not ready", "pod-b"},
+		"recovery ignored for healthy node":   {func(in *Input) { in.replaced("b"); in.Recover = "1" }, "Release b over", "pod-b"},
+		"workload recreated": {func(in *Input) {
 			in.replaced("b")
 			in.node("b").Workload.UID, in.node("b").Pod.Owner = "other", "other"
 		}, "Release b over", "pod-b"},
-		"Pod of retired workload": {func(in *World) { in.replaced("b"); in.node("b").Workload.UID = "other" }, "its Pod belongs to a deleted workload", "pod-b"},
-		"downgrade blocks step": {func(in *World) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b") },
+		"Pod of retired workload": {func(in *Input) { in.replaced("b"); in.node("b").Workload.UID = "other" }, "its Pod belongs to a deleted workload", "pod-b"},
+		"downgrade blocks step": {func(in *Input) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b") },
 			"it runs Garage 2.3.0, after 2.4.1 (a runs 2.4.1, c runs 2.4.1): Garage cannot be downgraded", "pod-b"},
-		"downgraded node does not yield": {func(in *World) {
+		"downgraded node does not yield": {func(in *Input) {
 			in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1")
 			in.replaced("b")
 			in.outdate("c")
 			in.fail("c")
 		}, "it runs Garage 2.3.0, after 2.4.1", "pod-b"},
-		"downgrade corrected":   {func(in *World) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
-		"minor upgrade":         {func(in *World) { in.runs("2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0"); in.replaced("b") }, "Release b over", "pod-b"},
-		"downgraded node first": {func(in *World) { in.outdate("a", "b"); in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1") }, "Replace b", "pod-b"},
-		"workload recreated too often": {func(in *World) {
+		"downgrade corrected":   {func(in *Input) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
+		"minor upgrade":         {func(in *Input) { in.runs("2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0"); in.replaced("b") }, "Release b over", "pod-b"},
+		"downgraded node first": {func(in *Input) { in.outdate("a", "b"); in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1") }, "Replace b", "pod-b"},
+		"workload recreated too often": {func(in *Input) {
 			in.replaced("b")
 			in.node("b").Workload.UID = "other"
 			for i := range MaxRetired {
@@ -276,18 +276,18 @@ func TestDecide(t *testing.T) {
 			in := three()
 			c.change(in)
 			plan := Decide(*in, now)
-			got := plan.Back
+			got := plan.WaitingFor
 			for _, gate := range plan.Gates {
 				got = strings.TrimSpace(got + " " + gate.Name)
 			}
 			if plan.Action != nil {
-				got = strings.TrimSpace(fmt.Sprintf("%s %s %s", plan.Action.Kind, plan.Action.Node, map[bool]string{true: "over"}[plan.Over]))
+				got = strings.TrimSpace(fmt.Sprintf("%s %s %s", plan.Action.Kind, plan.Action.Node, map[bool]string{true: "over"}[plan.EndsStep]))
 			}
 			if got != c.want && (c.want == "" || !strings.HasPrefix(got, c.want)) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
-			if lags := c.want != "" && c.want == in.Missed; plan.Lags != lags {
-				t.Errorf("catching up = %t, want %t", plan.Lags, lags)
+			if lags := c.want != "" && c.want == in.Missed; plan.CatchingUp != lags {
+				t.Errorf("catching up = %t, want %t", plan.CatchingUp, lags)
 			}
 			journal := ""
 			if plan.Journal != nil {
@@ -301,7 +301,7 @@ func TestDecide(t *testing.T) {
 }
 
 // runs sets the running and recorded versions of the nodes; "-" means unknown.
-func (in *World) runs(now, record string) {
+func (in *Input) runs(now, record string) {
 	of := func(words string, i int) fact.Fact[adminapi.Version] {
 		return adminapi.ParseVersion(strings.Fields(words)[i])
 	}
@@ -332,7 +332,7 @@ func TestDowngradeReason(t *testing.T) {
 		if got := in.downgradeReason(in.Nodes[0]); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
-		in.Nodes[0].Answers = false
+		in.Nodes[0].Reachable = false
 		if got := in.downgradeReason(in.Nodes[0]); got != "" {
 			t.Errorf("%s, node unreachable: got %q, want no reason", name, got)
 		}
@@ -375,14 +375,14 @@ func TestJournal(t *testing.T) {
 // A timed requeue is requested only while the cluster is healthy but not yet stable.
 func TestWake(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		want   time.Duration
 	}{
-		"up to date":           {func(*World) {}, 0},
-		"not yet observed":     {func(in *World) { in.outdate("a"); in.WholeSince = time.Time{} }, health.Apart},
-		"healthy for a second": {func(in *World) { in.outdate("a"); in.WholeSince = now.Add(-time.Second) }, health.Apart - time.Second},
-		"already stable":       {func(in *World) { in.outdate("a"); in.arbitrate(layoutPending); in.WholeSince = now.Add(-time.Hour) }, 0},
-		"unhealthy":            {func(in *World) { in.outdate("a"); in.fail("b"); in.WholeSince = time.Time{} }, 0},
+		"up to date":           {func(*Input) {}, 0},
+		"not yet observed":     {func(in *Input) { in.outdate("a"); in.HealthySince = time.Time{} }, health.StablePeriod},
+		"healthy for a second": {func(in *Input) { in.outdate("a"); in.HealthySince = now.Add(-time.Second) }, health.StablePeriod - time.Second},
+		"already stable":       {func(in *Input) { in.outdate("a"); in.arbitrate(layoutPending); in.HealthySince = now.Add(-time.Hour) }, 0},
+		"unhealthy":            {func(in *Input) { in.outdate("a"); in.fail("b"); in.HealthySince = time.Time{} }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := three()
@@ -396,14 +396,14 @@ func TestWake(t *testing.T) {
 
 func TestNoLayoutReported(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		want   bool
 	}{
-		"all have a layout":            {func(*World) {}, false},
-		"none has a layout":            {func(in *World) { in.clearLayout("a", "b", "c") }, true},
-		"one has a layout":             {func(in *World) { in.clearLayout("a", "b") }, false},
-		"only reachable node has none": {func(in *World) { in.clearLayout("a"); in.fail("b"); in.fail("c") }, true},
-		"all unreachable":              {func(in *World) { in.fail("a"); in.fail("b"); in.fail("c") }, false},
+		"all have a layout":            {func(*Input) {}, false},
+		"none has a layout":            {func(in *Input) { in.clearLayout("a", "b", "c") }, true},
+		"one has a layout":             {func(in *Input) { in.clearLayout("a", "b") }, false},
+		"only reachable node has none": {func(in *Input) { in.clearLayout("a"); in.fail("b"); in.fail("c") }, true},
+		"all unreachable":              {func(in *Input) { in.fail("a"); in.fail("b"); in.fail("c") }, false},
 	} {
 		in := three()
 		c.change(in)
@@ -415,15 +415,15 @@ func TestNoLayoutReported(t *testing.T) {
 
 func TestYieldTarget(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		want   string
 	}{
-		"all healthy":                  {func(*World) {}, ""},
-		"peer down and up to date":     {func(in *World) { in.fail("b") }, ""},
-		"peer ready and outdated":      {func(in *World) { in.outdate("b") }, ""},
-		"peer down and outdated":       {func(in *World) { in.outdate("b"); in.fail("b") }, "b"},
-		"peer without ID":              {func(in *World) { in.outdate("b"); in.fail("b"); in.node("b").ID = "" }, ""},
-		"only the node itself is down": {func(in *World) { in.outdate("a"); in.fail("a") }, ""},
+		"all healthy":                  {func(*Input) {}, ""},
+		"peer down and up to date":     {func(in *Input) { in.fail("b") }, ""},
+		"peer ready and outdated":      {func(in *Input) { in.outdate("b") }, ""},
+		"peer down and outdated":       {func(in *Input) { in.outdate("b"); in.fail("b") }, "b"},
+		"peer without ID":              {func(in *Input) { in.outdate("b"); in.fail("b"); in.node("b").ID = "" }, ""},
+		"only the node itself is down": {func(in *Input) { in.outdate("a"); in.fail("a") }, ""},
 	} {
 		in := three()
 		c.change(in)
@@ -440,7 +440,7 @@ var (
 )
 
 // arbitrate applies the arbiter's verdict for the given state and the current journal.
-func (in *World) arbitrate(state arbiter.State) {
+func (in *Input) arbitrate(state arbiter.State) {
 	if in.Journal != nil {
 		state.Replacing = in.Journal.GarageNodeName
 	}

@@ -13,15 +13,15 @@ import (
 const (
 	GateSuspended  = "NotSuspended"
 	GateLayout     = "LayoutSettled"
-	GateClaims     = "PVCsRetained"
+	GatePVCs       = "PVCsRetained"
 	GateIdentified = "NodesIdentified"
 	GatePods       = "PodsReady"
-	GateWhole      = "ClusterHealthy"
+	GateHealthy    = "ClusterHealthy"
 )
 
 // view is the input for evaluating the gates of one node.
 type view struct {
-	World
+	Input
 	node Node
 	now  time.Time
 	// unhealthy explains why the cluster is unhealthy, if it is.
@@ -32,8 +32,8 @@ type view struct {
 	without string
 }
 
-func (in World) viewFor(node Node, now time.Time) view {
-	v := view{World: in, node: node, now: now, unhealthy: health.Why(in.Members, "")}
+func (in Input) viewFor(node Node, now time.Time) view {
+	v := view{Input: in, node: node, now: now, unhealthy: health.Why(in.Members, "")}
 	if node.unready() || in.Journal != nil && v.unhealthy != "" {
 		v.without = node.Name
 	}
@@ -46,17 +46,17 @@ func (in World) viewFor(node Node, now time.Time) view {
 func (v view) checks() []gates.Check[view] {
 	switch {
 	case v.node.fresh():
-		return []gates.Check[view]{{Name: GateSuspended, Holds: suspended}}
+		return []gates.Check[view]{{Name: GateSuspended, Blocks: suspended}}
 	case v.node.down(), v.noLayoutConfirmed():
-		return []gates.Check[view]{{Name: GateSuspended, Holds: suspended}, {Name: GateClaims, Holds: pvcsRetained}}
+		return []gates.Check[view]{{Name: GateSuspended, Blocks: suspended}, {Name: GatePVCs, Blocks: pvcsRetained}}
 	}
 	return []gates.Check[view]{
-		{Name: GateSuspended, Holds: suspended},
-		{Name: GateLayout, Holds: otherOperation},
-		{Name: GateClaims, Holds: pvcsRetained},
-		{Name: GateIdentified, Holds: identified},
-		{Name: GatePods, Holds: podsReady},
-		{Name: GateWhole, Holds: healthyTwice},
+		{Name: GateSuspended, Blocks: suspended},
+		{Name: GateLayout, Blocks: otherOperation},
+		{Name: GatePVCs, Blocks: pvcsRetained},
+		{Name: GateIdentified, Blocks: identified},
+		{Name: GatePods, Blocks: podsReady},
+		{Name: GateHealthy, Blocks: healthyTwice},
 	}
 }
 
@@ -64,7 +64,7 @@ func (v view) checks() []gates.Check[view] {
 // the first layout may be waiting for this rollout.
 func (v view) noLayoutConfirmed() bool {
 	for _, member := range v.Members {
-		if report, known := member.Says.Get(); !known && member.ID != "" || report.Layout.Version > 0 {
+		if report, known := member.Report.Get(); !known && member.ID != "" || report.Layout.Version > 0 {
 			return false
 		}
 	}
@@ -78,16 +78,16 @@ func suspended(v view) (string, bool) { return v.node.Suspended, v.node.Suspende
 func otherOperation(v view) (string, bool) { return v.Blocked, v.Blocked != "" }
 
 // pvcsRetained blocks if the node's PVCs would not outlive its Pod.
-func pvcsRetained(v view) (string, bool) { return v.node.Claims, v.node.Claims != "" }
+func pvcsRetained(v view) (string, bool) { return v.node.PVCProblem, v.node.PVCProblem != "" }
 
 // identified blocks while any node has an identity conflict or has not confirmed its node ID.
 func identified(v view) (string, bool) {
 	var why []string
 	for _, node := range v.Nodes {
 		switch {
-		case node.Held != "":
-			why = append(why, node.Name+": "+node.Held)
-		case node.Name == v.without, node.Aside:
+		case node.IdentityConflict != "":
+			why = append(why, node.Name+": "+node.IdentityConflict)
+		case node.Name == v.without, node.Ignored:
 		case !node.Current:
 			why = append(why, node.Name+": its current Pod has not confirmed the recorded node ID")
 		}
@@ -100,10 +100,10 @@ func podsReady(v view) (string, bool) {
 	var why []string
 	for _, node := range v.Nodes {
 		switch {
-		case node.Name == v.without, node.Aside:
+		case node.Name == v.without, node.Ignored:
 		case node.Pod == nil:
 			why = append(why, node.Name+" has no Pod")
-		case node.Pod.Leaving:
+		case node.Pod.Terminating:
 			why = append(why, "the Pod of "+node.Name+" is stopping")
 		case !node.Pod.Ready:
 			why = append(why, msgfmt.Because("the Pod of "+node.Name+" is not ready", node.Pod.Why))
@@ -122,8 +122,8 @@ func healthyTwice(v view) (string, bool) {
 	if why != "" {
 		return why, true
 	}
-	if v.without == "" && (v.WholeSince.IsZero() || v.now.Sub(v.WholeSince) < health.Apart) {
-		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", health.Apart), true
+	if v.without == "" && (v.HealthySince.IsZero() || v.now.Sub(v.HealthySince) < health.StablePeriod) {
+		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", health.StablePeriod), true
 	}
 	return "", false
 }
@@ -133,8 +133,8 @@ func (v view) timeUntilStable() time.Duration {
 	switch {
 	case v.unhealthy != "":
 		return 0
-	case v.WholeSince.IsZero():
-		return health.Apart
+	case v.HealthySince.IsZero():
+		return health.StablePeriod
 	}
-	return max(v.WholeSince.Add(health.Apart).Sub(v.now), 0)
+	return max(v.HealthySince.Add(health.StablePeriod).Sub(v.now), 0)
 }

@@ -12,14 +12,14 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Nodes are the managed (not external) nodes, sorted by name.
 	Nodes []Node
 	// Members are all nodes of the GarageCluster, in the form that the health check needs.
 	Members []health.Member
 	// HealthySince is when the current run of healthy observations of the same processes began. It is zero while the
 	// cluster is unhealthy or has not been observed yet.
-	WholeSince time.Time
+	HealthySince time.Time
 	// Blocked is the arbiter's explanation of why another topology operation goes first, if one does.
 	Blocked string
 	// Missed explains why the restarted node has not caught up on missed writes. It is empty once it has.
@@ -48,27 +48,27 @@ type Node struct {
 	// Ignored reports whether the gates skip this node. It has never had a node ID, and its Pod is either unscheduled
 	// or fails to start with a revision that is outdated or works on another node. A Pod that fails with an untried
 	// revision is not ignored, because the revision may be the cause.
-	Aside bool
+	Ignored bool
 	// RevisionProven reports whether the revision that this Pod fails to start with works on another node. The other
 	// nodes then need not wait for this one.
-	Blameless bool
+	RevisionProven bool
 	// Suspended explains why the user has suspended changes to the node. It is empty if not suspended.
 	Suspended string
 	// IdentityConflict explains why the node failed the identity check, if it did.
-	Held string
+	IdentityConflict string
 	// Current reports whether the current Pod has confirmed the recorded node ID.
 	Current bool
 	// Reachable reports whether the node's Admin API responds.
-	Answers bool
+	Reachable bool
 	// Seen reports whether another reachable member sees this node as up.
 	Seen bool
 	// Runs is the Garage version that the process reports. Ran is the newest version recorded before its Pod was
 	// replaced.
 	Runs, Ran fact.Fact[adminapi.Version]
 	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.
-	Claims string
+	PVCProblem string
 	// PVCs are the node's PVCs, which a step protects with a finalizer.
-	Kept []v1beta2.KeptClaim
+	PVCs []v1beta2.KeptClaim
 }
 
 // Workload is the object that creates a node's Pod.
@@ -89,7 +89,7 @@ type Pod struct {
 	// Ready reports whether the Pod is ready and not terminating.
 	Ready bool
 	// Terminating reports whether the Pod is being deleted.
-	Leaving bool
+	Terminating bool
 	// Why explains why the Pod is not ready, if known.
 	Why string
 }
@@ -97,10 +97,10 @@ type Pod struct {
 func (n Node) unready() bool { return n.Pod == nil || !n.Pod.Ready }
 
 // down reports whether the node serves neither clients nor peers, so that replacing its Pod costs no availability.
-func (n Node) down() bool { return n.unready() && !n.Answers && !n.Seen }
+func (n Node) down() bool { return n.unready() && !n.Reachable && !n.Seen }
 
 // fresh reports whether the node has never had a Garage node ID.
-func (n Node) fresh() bool { return n.ID == "" && !n.Answers }
+func (n Node) fresh() bool { return n.ID == "" && !n.Reachable }
 
 // behind reports whether the Pod, or the template if there is no Pod, differs from the desired revision.
 func (n Node) behind() bool {

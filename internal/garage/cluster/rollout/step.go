@@ -29,11 +29,11 @@ type Step struct {
 	Env     step.Env
 	Journal step.Journal[Plan]
 	// Rebuild builds the input for the re-read before an action.
-	Rebuild step.Builder[World]
+	Rebuild step.Builder[Input]
 }
 
 // Run journals and takes at most one action on one node.
-func (s Step) Run(ctx context.Context, snap observe.Snapshot, in World) (Plan, step.Result) {
+func (s Step) Run(ctx context.Context, snap observe.Snapshot, in Input) (Plan, step.Result) {
 	plan := Decide(in, s.Env.Clock.Now())
 	if plan.Action == nil {
 		return plan, step.Result{}
@@ -43,7 +43,7 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot, in World) (Plan, s
 	}
 	actor := Actor{
 		Applier: s.Env.Applier, Now: s.Env.Clock.Now, Pause: observe.Pause,
-		Reread: func(ctx context.Context) (World, observe.Nodes) {
+		Reread: func(ctx context.Context) (Input, observe.Nodes) {
 			in, nodes, _ := step.Reread(ctx, s.Env, snap, s.Rebuild) // on error, the empty input allows no action
 			return in, nodes
 		},
@@ -54,7 +54,7 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot, in World) (Plan, s
 	case out.Stops():
 		return plan, step.Skip(out)
 	}
-	if plan.Over {
+	if plan.EndsStep {
 		plan.Journal = nil
 	}
 	emitAction(s.Env.Events, snap, plan)
@@ -71,7 +71,7 @@ func TimeNeeded(snap observe.Snapshot, observation time.Duration) time.Duration 
 	if !pending {
 		return writes
 	}
-	return 2*observation + Out + writes
+	return 2*observation + EndpointRemovalDelay + writes
 }
 
 func emitAction(recorder events.Recorder, snap observe.Snapshot, plan Plan) {
@@ -82,20 +82,20 @@ func emitAction(recorder events.Recorder, snap observe.Snapshot, plan Plan) {
 		related = node.Pod
 	}
 	note := map[Kind]string{
-		Replace:  "Replacing the Pod of " + name,
-		TakeBack: "Cancelled the Pod replacement of " + name,
-		Release:  "Finished replacing the Pod of " + name,
-		Correct:  "Updated the Pod template of " + name + " without a restart",
+		Replace: "Replacing the Pod of " + name,
+		Cancel:  "Cancelled the Pod replacement of " + name,
+		Release: "Finished replacing the Pod of " + name,
+		Correct: "Updated the Pod template of " + name + " without a restart",
 	}[plan.Action.Kind]
-	if plan.Ahead != "" {
-		note = "Postponed " + name + ": " + plan.Ahead + " is not ready, so its Pod is replaced first"
+	if plan.YieldsTo != "" {
+		note = "Postponed " + name + ": " + plan.YieldsTo + " is not ready, so its Pod is replaced first"
 	}
 	recorder.Action(snap.Cluster, related, "RolloutStep", string(plan.Action.Kind), note)
 }
 
 // BuildInput returns the input of Decide, except for the arbiter's verdict and state from earlier reconciles.
-func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) (World, error) {
-	in := World{
+func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) (Input, error) {
+	in := Input{
 		Members: health.Members(snap),
 		Journal: snap.RolloutJournal(),
 		Recover: fitStatusField(snap.Cluster.Annotations[v1beta2.AnnotationRecoverStorageRollout]),
@@ -106,9 +106,9 @@ func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identi
 		}
 		built, err := buildNode(ctx, env, snap, node)
 		if err != nil {
-			return World{}, err
+			return Input{}, err
 		}
-		built.Held, built.Current = identities.Held[node.Name()], identities.Current[node.Name()]
+		built.IdentityConflict, built.Current = identities.Conflicts[node.Name()], identities.Current[node.Name()]
 		in.Nodes = append(in.Nodes, built)
 	}
 	return in, nil
@@ -128,16 +128,16 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	process, responds := snap.Processes.Of(node.Name()).Get()
 	built := Node{
 		Name: node.Name(), UID: node.GarageNode.UID, ID: observe.Recorded(node.GarageNode),
-		Rendered:  desiredRevision(desired),
-		Answers:   responds,
-		Suspended: node.Suspended(),
-		Seen:      snap.Processes.SeenByPeer(node),
-		Runs:      process.Info.Version,
-		Ran:       adminapi.ParseVersion(node.GarageNode.Status.NewestVersion),
-		Aside:     health.Ignored(snap, node),
-		Blameless: health.FailsLocally(snap, node),
+		Rendered:       desiredRevision(desired),
+		Reachable:      responds,
+		Suspended:      node.Suspended(),
+		Seen:           snap.Processes.SeenByPeer(node),
+		Runs:           process.Info.Version,
+		Ran:            adminapi.ParseVersion(node.GarageNode.Status.NewestVersion),
+		Ignored:        health.Ignored(snap, node),
+		RevisionProven: health.FailsLocally(snap, node),
 	}
-	built.Kept, built.Claims = checkVolumes(node, desired)
+	built.PVCs, built.PVCProblem = checkVolumes(node, desired)
 	if in := node.Workload; in != nil {
 		matches, err := in.Matches(env.Applier, desired)
 		if err != nil {
@@ -152,13 +152,13 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	}
 	built.Pod = &Pod{
 		UID: pod.UID, Revision: annotatedRevision(pod.Annotations), Ready: node.Ready(),
-		Leaving: pod.DeletionTimestamp != nil, Why: pods.Trouble(pod),
+		Terminating: pod.DeletionTimestamp != nil, Why: pods.NotReadyReason(pod),
 	}
 	if owner := metav1.GetControllerOf(pod); owner != nil {
 		built.Pod.Owner = owner.UID
 	}
-	if built.Claims == "" && (snap.RolloutJournal() != nil || built.Pod.Revision != built.Rendered) {
-		built.Claims = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, desired)
+	if built.PVCProblem == "" && (snap.RolloutJournal() != nil || built.Pod.Revision != built.Rendered) {
+		built.PVCProblem = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, desired)
 	}
 	return built, nil
 }
@@ -178,8 +178,8 @@ const pvcTerminating = "PVC %s is being deleted, so replacing the Pod would lose
 
 // checkVolumes returns the node's operator-created PVCs, and explains why a volume would not survive the Pod.
 func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptClaim, problem string) {
-	for _, volume := range desired.Claims {
-		switch pvc := node.Claim(volume.Name); {
+	for _, volume := range desired.PVCs {
+		switch pvc := node.PVC(volume.Name); {
 		case volume.Existing:
 		case pvc == nil:
 			problem = "PVC " + volume.Name + " is missing or has lost its labels, so a new Pod could get an empty one"
@@ -200,7 +200,7 @@ func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptCl
 
 // checkUserPVCs explains why an existingClaim PVC may not survive the Pod, or returns "".
 func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, desired render.Node) string {
-	for _, volume := range desired.Claims {
+	for _, volume := range desired.PVCs {
 		if !volume.Existing {
 			continue
 		}

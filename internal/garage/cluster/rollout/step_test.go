@@ -45,11 +45,11 @@ func TestTerminatingUserPVCBlocksReplacement(t *testing.T) {
 		"gone":        "",
 		"unread":      "cannot check whether PVC unread is being deleted: no answer",
 	} {
-		rendered := render.Node{PodSpecHash: "new", Claims: []render.Claim{{Name: "stays", Existing: true}, {Name: name, Existing: true}}}
+		rendered := render.Node{PodSpecHash: "new", PVCs: []render.PVC{{Name: "stays", Existing: true}, {Name: name, Existing: true}}}
 		snap.Rendered = map[string]render.Node{"a": rendered}
 		one, err := buildNode(t.Context(), step.Env{Live: reader}, snap, node)
-		if err != nil || one.Claims != want {
-			t.Errorf("%s: %q, %v; want %q", name, one.Claims, err, want)
+		if err != nil || one.PVCProblem != want {
+			t.Errorf("%s: %q, %v; want %q", name, one.PVCProblem, err, want)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 // downgradeReason returns a reason if the node reports an earlier Garage minor version than it ran before or, without a
 // record, than another node runs. It uses the reported version, because an image tag may not contain one. A node that
 // has simply not been upgraded yet does not count.
-func (in World) downgradeReason(node Node) string {
-	if !node.Answers {
+func (in Input) downgradeReason(node Node) string {
+	if !node.Reachable {
 		return "" // other checks report an unreachable node
 	}
 	least, recorded := node.Ran.Get()

@@ -40,7 +40,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	}
 	next.ScaleSelector = r.ScaleSelector
 	if view, seen := r.view(); seen {
-		next.BuildInfo.Version = msgfmt.UpTo(view.Info.GarageVersion, 128)
+		next.BuildInfo.Version = msgfmt.Truncate(view.Info.GarageVersion, 128)
 		next.LayoutHistory = history(view.History)
 		next.Health = r.health()
 		next.ClusterID = r.clusterID(next.ClusterID)
@@ -48,7 +48,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	}
 	if r.Layout != nil {
 		next.LayoutChange = layout.JournalToStatus(r.Layout.Journal)
-		next.LayoutDiagnosis = msgfmt.UpTo(r.diagnosis(msgfmt.Within(r.Layout.Foreign, maxStaged)), 4096)
+		next.LayoutDiagnosis = msgfmt.Truncate(r.diagnosis(msgfmt.Within(r.Layout.Foreign, maxStaged)), 4096)
 		if r.Layout.Version > 0 {
 			next.LayoutVersion = new(int64(min(r.Layout.Version, math.MaxInt64)))
 		}
@@ -81,9 +81,9 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 
 // snapshots returns the current credential Secret and the earlier ones that still exist.
 func (r Report) snapshots(previous []string) []string {
-	all := slices.DeleteFunc(slices.Clone(previous), func(name string) bool { return slices.Contains(r.Forgotten, name) })
-	if r.Static != "" && !slices.Contains(all, r.Static) {
-		all = append(all, r.Static)
+	all := slices.DeleteFunc(slices.Clone(previous), func(name string) bool { return slices.Contains(r.DeletedSnapshots, name) })
+	if r.CurrentSnapshot != "" && !slices.Contains(all, r.CurrentSnapshot) {
+		all = append(all, r.CurrentSnapshot)
 	}
 	return all[max(0, len(all)-maxSnapshots):]
 }
@@ -225,8 +225,8 @@ func (r Report) diagnosis(staged string) string {
 		return "Changing the layout: " + plan.Action.For
 	case plan.Version == 0:
 		return "The nodes do not share a layout version yet."
-	case len(r.Growth.Growing)+len(r.Growth.Stuck) > 0:
-		return "Volumes are smaller than requested: " + msgfmt.Clauses(slices.Concat(r.Growth.Stuck, r.Growth.Growing))
+	case len(r.Expansion.Growing)+len(r.Expansion.Stuck) > 0:
+		return "Volumes are smaller than requested: " + msgfmt.Clauses(slices.Concat(r.Expansion.Stuck, r.Expansion.Growing))
 	}
 	return joinSentences(fmt.Sprintf("Layout version %d matches the spec.", plan.Version), r.suspendedNodes())
 }

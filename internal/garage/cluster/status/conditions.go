@@ -44,8 +44,8 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 	if r.Warning != "" {
 		message = joinSentences(message, r.Warning)
 	}
-	if len(r.Growth.Stuck) > 0 {
-		message = joinSentences(message, msgfmt.Clauses(r.Growth.Stuck))
+	if len(r.Expansion.Stuck) > 0 {
+		message = joinSentences(message, msgfmt.Clauses(r.Expansion.Stuck))
 	}
 	return condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady, message)
 }
@@ -90,10 +90,10 @@ func (r Report) terminatingPVCs() string {
 	var claims []string
 	first := ""
 	for _, node := range r.nodes() {
-		if node.GarageNode.DeletionTimestamp != nil || node.Marked() {
+		if node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() {
 			continue
 		}
-		for _, claim := range node.OwnClaims() {
+		for _, claim := range node.ManagedPVCs() {
 			if claim.DeletionTimestamp == nil {
 				continue
 			}
@@ -124,8 +124,8 @@ func (r Report) topology() metav1.Condition {
 		return notReady(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
 	case len(r.Workload.Add)+len(r.Workload.Later) > 0:
 		return notReady(v1beta2.ReasonAddingMembers, joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.lostNodeHint()))
-	case len(r.Growth.Growing) > 0:
-		return notReady(v1beta2.ReasonWaitingForLayoutSync, "Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Growth.Growing))
+	case len(r.Expansion.Growing) > 0:
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, "Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
 	case r.Layout.Wanted || len(r.Layout.Gates) > 0 || r.Layout.Version == 0:
 		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.lostNodeHint()))
 	case r.layoutSyncing():
@@ -141,7 +141,7 @@ func (r Report) lostNodeHint() string {
 	var lost []string
 	before := ""
 	for id, tracker := range view.History.Trackers {
-		if tracker.Sync >= view.History.CurrentVersion || adminapi.HasRole(view.Layout.Roles, id) || !r.Processes.Away(id, r.Asked) {
+		if tracker.Sync >= view.History.CurrentVersion || adminapi.HasRole(view.Layout.Roles, id) || !r.Processes.Unreachable(id, r.ObservedAt) {
 			continue
 		}
 		lost = append(lost, fmt.Sprintf("node %.16s", id))
@@ -196,8 +196,8 @@ func (r Report) unreachable() metav1.Condition {
 	for _, node := range r.nodes() {
 		id := r.recorded(node.Name())
 		for _, process := range r.sortedKnown() {
-			young := node.Pod != nil && r.Asked.Sub(node.Pod.CreationTimestamp.Time) < observe.AwayTooLong*time.Second // may still be connecting
-			if misses, known := process.Misses(id, r.Asked).Get(); known && misses && !young && !slices.Contains(away, node.Name()) {
+			young := node.Pod != nil && r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second // may still be connecting
+			if misses, known := process.LostContact(id, r.ObservedAt).Get(); known && misses && !young && !slices.Contains(away, node.Name()) {
 				away = append(away, node.Name())
 			}
 		}

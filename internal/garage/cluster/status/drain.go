@@ -26,7 +26,7 @@ type Drain struct {
 }
 
 // IsDraining reports whether the node is the source of a drain that has started and is not cancelled.
-func (d *Drain) Takes(node string) bool {
+func (d *Drain) IsDraining(node string) bool {
 	return d != nil && d.Journal != nil && !d.Journal.Cancelled && d.Journal.Name == node
 }
 
@@ -82,7 +82,7 @@ func (r Report) abandonCommand() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
 	view, seen := r.view()
 	_, answers := r.known()[r.Drain.Source]
-	if !exists || !seen || answers || node.External() || view.Layout.Version == 0 || !r.Processes.Away(r.recorded(node.Name()), r.Asked) ||
+	if !exists || !seen || answers || node.External() || view.Layout.Version == 0 || !r.Processes.Unreachable(r.recorded(node.Name()), r.ObservedAt) ||
 		adminapi.HasRole(view.Layout.Roles, r.recorded(node.Name())) {
 		return ""
 	}
@@ -95,7 +95,7 @@ func (r Report) cancelHint() string {
 	switch {
 	case !r.Drain.isProving() || !exists || node.GarageNode.DeletionTimestamp != nil:
 		return ""
-	case node.Marked():
+	case node.DrainRequested():
 		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationDrain)
 	}
 	if ordinal, auto := render.Ordinal(node.GarageNode); auto {
@@ -191,7 +191,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 	case r.Drain == nil:
 		return nil
 	case r.Drain.Source != node.Name():
-		if node.Marked() && observe.NeverInLayout(next) {
+		if node.DrainRequested() && observe.NeverInLayout(next) {
 			return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "The node has never had a layout role and can be deleted.")
 		}
 		return nil

@@ -31,7 +31,7 @@ func TestDrainConditions(t *testing.T) {
 	}
 	refused := func(gate string) func(*Report) {
 		return func(r *Report) {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: drain.GateWhole, Why: "x"}, {Name: gate, Why: "y"}}}}
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: drain.GateHealthy, Why: "x"}, {Name: gate, Why: "y"}}}}
 		}
 	}
 	topology := map[string]string{
@@ -61,7 +61,7 @@ func TestDrainConditions(t *testing.T) {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
 					Step: drain.PhaseMovingMetadata, Gates: blocked, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
-					Figures: drain.Figures{Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x")},
+					Progress: drain.Progress{Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x")},
 				}}
 			},
 			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, earliest completion " + now.UTC().Format(time.DateTime) +
@@ -79,7 +79,7 @@ func TestDrainConditions(t *testing.T) {
 				marked := (*r.Nodes)[2].GarageNode
 				marked.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Figures: drain.Figures{Rows: fact.Known(uint64(0))},
+					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Progress: drain.Progress{Rows: fact.Known(uint64(0))},
 				}}
 			},
 			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. To cancel, run kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
@@ -106,7 +106,7 @@ func TestDrainConditions(t *testing.T) {
 				t.Errorf("%s: %s is\n%s, want\n%s", label, kind, pair[0], pair[1])
 			}
 		}
-		if drains := r.Drain.Takes(name(2)); (*cluster.DrainingNodes == 1) != drains {
+		if drains := r.Drain.IsDraining(name(2)); (*cluster.DrainingNodes == 1) != drains {
 			t.Errorf("%s: %d nodes are drained", label, *cluster.DrainingNodes)
 		}
 		if (node.DrainProof.NodeID == string(id(2))) != c.proof {

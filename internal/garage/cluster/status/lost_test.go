@@ -48,7 +48,7 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 func TestNeverSeenPeerBecomesUnreachable(t *testing.T) {
 	for runs, want := range map[time.Duration]metav1.ConditionStatus{599 * time.Second: metav1.ConditionFalse, 600 * time.Second: metav1.ConditionTrue} {
 		r := healthyReport()
-		r.Asked = now
+		r.ObservedAt = now
 		makeUnreachable(r, 2)
 		for i := range 2 {
 			editProcess(r, i, func(p *observe.Process) { p.Started, p.Status.Nodes[2].Up = now.Add(-runs), false })

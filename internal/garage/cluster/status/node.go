@@ -33,16 +33,16 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	if seen && id != "" {
 		next.Connected = new(r.connected(node.Name(), id))
 		next.LayoutVersion = new(int64(min(view.Layout.Version, math.MaxInt64)))
-		r.fillRole(&next, view.Layout, id, r.Identity.Held[node.Name()] != "")
+		r.fillRole(&next, view.Layout, id, r.Identity.Conflicts[node.Name()] != "")
 		r.fillPeerView(&next, view.Status, id)
 	}
 	if process, known := r.known()[node.Name()]; known {
-		next.Version = msgfmt.UpTo(process.Info.GarageVersion, 128)
+		next.Version = msgfmt.Truncate(process.Info.GarageVersion, 128)
 		next.DataPartition = space(next.DataPartition, process.Info.Data)
 		next.MetadataPartition = space(next.MetadataPartition, process.Info.Metadata)
 	}
 	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() { // a replacement Pod's version may still be rolled back
-		if ran, known := render.Ran(node.GarageNode.Status, next).Get(); known {
+		if ran, known := render.NewestVersion(node.GarageNode.Status, next).Get(); known {
 			next.NewestVersion = ran.String()
 		}
 	}
@@ -83,7 +83,7 @@ func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.No
 func (r Report) noRoleMessage(node observe.Node, next v1beta1.GarageNodeStatus) string {
 	view, seen := r.view()
 	switch {
-	case r.Drain.Takes(node.Name()):
+	case r.Drain.IsDraining(node.Name()):
 		return "The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."
 	case seen && next.RoleVersion > 0 && next.RoleVersion <= toInt64(view.Layout.Version):
 		return "The node no longer has a layout role."
@@ -126,7 +126,7 @@ func (r Report) assignsRole(id adminapi.NodeID) bool {
 // managedPVCs returns the node's own PVCs that carry the operator's finalizer.
 func managedPVCs(node observe.Node) []v1beta1.ManagedPVC {
 	var out []v1beta1.ManagedPVC
-	for _, claim := range node.OwnClaims() {
+	for _, claim := range node.ManagedPVCs() {
 		if slices.Contains(claim.Finalizers, v1beta2.FinalizerClaim) {
 			out = append(out, v1beta1.ManagedPVC{Name: claim.Name, UID: claim.UID})
 		}
@@ -137,14 +137,14 @@ func managedPVCs(node observe.Node) []v1beta1.ManagedPVC {
 // prepared builds the DrainPrepared condition, which shows a drain's progress or why a deletion is blocked. It keeps
 // the previous condition if this reconcile evaluated neither.
 func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
-	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Held[node.Name()] != ""
+	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Blocked[node.Name()] != ""
 	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained
 	}
-	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); r.Removal.Held == nil && reported != nil {
+	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); r.Removal.Blocked == nil && reported != nil {
 		return []metav1.Condition{*reported}
 	}
-	why := r.Removal.Held[node.Name()]
+	why := r.Removal.Blocked[node.Name()]
 	if why == "" {
 		return nil
 	}
@@ -157,9 +157,9 @@ func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) st
 	switch {
 	case node.GarageNode.DeletionTimestamp != nil: // the reason that blocks the deletion is more useful
 		return ""
-	case annotation != "" && !node.Marked() && !strings.EqualFold(annotation, "false"):
+	case annotation != "" && !node.DrainRequested() && !strings.EqualFold(annotation, "false"):
 		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.", v1beta2.AnnotationDrain, annotation)
-	case node.Marked() && next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
+	case node.DrainRequested() && next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
 		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
 			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace, v1beta2.AnnotationAllowMissingData)
 	}
@@ -178,7 +178,7 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 	if i < 0 {
 		return
 	}
-	next.Zone, next.Tags = msgfmt.UpTo(at.Roles[i].Zone, 253), slices.Clone(at.Roles[i].Tags[:min(len(at.Roles[i].Tags), 128)])
+	next.Zone, next.Tags = msgfmt.Truncate(at.Roles[i].Zone, 253), slices.Clone(at.Roles[i].Tags[:min(len(at.Roles[i].Tags), 128)])
 	if partitions, known := at.Roles[i].StoredPartitions.Get(); known {
 		next.Partitions = new(int32(min(partitions, math.MaxInt32)))
 	}
@@ -191,13 +191,13 @@ func (r Report) fillPeerView(next *v1beta1.GarageNodeStatus, seen adminapi.Clust
 			continue
 		}
 		if address, known := node.Addr.Get(); known {
-			next.Address = msgfmt.UpTo(address, 262)
+			next.Address = msgfmt.Truncate(address, 262)
 		}
 		if name, known := node.Hostname.Get(); known {
-			next.Hostname = msgfmt.UpTo(name, 253)
+			next.Hostname = msgfmt.Truncate(name, 253)
 		}
 		if version, known := node.GarageVersion.Get(); known {
-			next.Version = msgfmt.UpTo(version, 128)
+			next.Version = msgfmt.Truncate(version, 128)
 		}
 	}
 }
@@ -223,7 +223,7 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
-	blocked := r.Identity.Held[node.Name()]
+	blocked := r.Identity.Conflicts[node.Name()]
 	why := r.Processes.Of(node.Name()).Why()
 	switch {
 	case blocked != "":

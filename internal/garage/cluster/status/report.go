@@ -24,12 +24,12 @@ type Report struct {
 	// Nodes are the GarageNodes and their objects, or nil if they could not be read.
 	Nodes *observe.Nodes
 	// Processes are the nodes' Admin API responses, and ObservedAt is when they were queried.
-	Processes observe.Processes
-	Asked     time.Time
-	Identity  identity.Plan
-	Workload  workload.Plan
-	Removal   removal.Plan
-	Growth    expansion.Plan
+	Processes  observe.Processes
+	ObservedAt time.Time
+	Identity   identity.Plan
+	Workload   workload.Plan
+	Removal    removal.Plan
+	Expansion  expansion.Plan
 	// Layout is nil if the reconcile did not reach the layout step.
 	Layout *layout.Plan
 	// Rollout is nil if the reconcile did not reach the rollout step.
@@ -46,8 +46,8 @@ type Report struct {
 	ScaleSelector string
 	// CurrentSnapshot names the current credential Secret, or is "" until it exists. DeletedSnapshots names earlier
 	// ones that no longer exist.
-	Static    string
-	Forgotten []string
+	CurrentSnapshot  string
+	DeletedSnapshots []string
 	// Failure describes the error that stopped the reconcile, if any.
 	Failure kitstatus.Failure
 	// Stranded names unused PVCs that may hold the only replica of some data.
@@ -60,7 +60,7 @@ type Report struct {
 func (r Report) known() map[string]observe.Process {
 	found := map[string]observe.Process{}
 	for name, reported := range r.Processes {
-		if process, known := reported.Get(); known && r.Identity.Held[name] == "" && r.recorded(name) == process.ID {
+		if process, known := reported.Get(); known && r.Identity.Conflicts[name] == "" && r.recorded(name) == process.ID {
 			found[name] = process
 		}
 	}

@@ -39,13 +39,13 @@ func TestRetainedPVCImpliesEarlierRole(t *testing.T) {
 		if c.older {
 			node.GarageNode.CreationTimestamp = metav1.NewTime(made.Add(time.Second))
 		}
-		for _, claim := range render.OwnClaims(node.GarageNode) {
-			node.Claims = append(node.Claims, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		for _, claim := range render.ManagedPVCNames(node.GarageNode) {
+			node.PVCs = append(node.PVCs, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 				Name: claim, Annotations: map[string]string{v1beta2.AnnotationClusterUID: c.owner}, CreationTimestamp: made,
 			}})
 		}
 		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "u"}}
-		if got := observe.RoleVersion(cluster, node); got != c.want || len(node.Claims) != 2 {
+		if got := observe.RoleVersion(cluster, node); got != c.want || len(node.PVCs) != 2 {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 		next := Report{Cluster: cluster, Nodes: &observe.Nodes{node}}.Node(node, time.Time{})

@@ -59,14 +59,14 @@ func (r Report) replacing() string {
 	name := plan.Journal.GarageNodeName
 	after := slices.DeleteFunc(slices.Clone(plan.Behind), func(behind string) bool { return behind == name })
 	// Each node needs two healthy observations, however quickly it restarts.
-	message := fmt.Sprintf("%s is being replaced (%d of %d, each must catch up and stay healthy for %s)%s", name, len(r.nodes())-len(after), len(r.nodes()), health.Apart, r.images(name))
+	message := fmt.Sprintf("%s is being replaced (%d of %d, each must catch up and stay healthy for %s)%s", name, len(r.nodes())-len(after), len(r.nodes()), health.StablePeriod, r.images(name))
 	switch {
 	case plan.Action != nil:
 		return message
 	case len(plan.Gates) > 0:
 		return message + ". Waiting for " + r.gates() + ". The rollout then continues automatically."
-	case plan.Back != "":
-		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.Back, r.recoveryHint(name))
+	case plan.WaitingFor != "":
+		return fmt.Sprintf("%s. The rollout waits for this node: %s. %s", message, plan.WaitingFor, r.recoveryHint(name))
 	}
 	return message
 }

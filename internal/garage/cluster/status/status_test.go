@@ -46,7 +46,7 @@ func healthyReport() Report {
 		Layout:    &layout.Plan{Version: 2, Settled: true},
 		Rollout:   &rollout.Plan{},
 	}
-	r.Identity.Current, r.Identity.Held = map[string]bool{}, map[string]string{}
+	r.Identity.Current, r.Identity.Conflicts = map[string]bool{}, map[string]string{}
 	reported := observe.Process{
 		Info:    adminapi.NodeInfo{GarageVersion: "v2.4.1", Data: fact.Known(adminapi.Space{Available: 75, Total: 100})},
 		Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, KnownNodes: 3, ConnectedNodes: 3, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
@@ -129,9 +129,9 @@ func deletePVCs(r *Report) {
 		node.GarageNode = node.GarageNode.DeepCopy()
 		node.GarageNode.Spec.Storage = &v1beta1.NodeStorage{}
 		node.GarageNode.Spec.Storage.Metadata.Size = new(resource.MustParse("1Gi"))
-		node.Claims = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "metadata-" + node.Name() + "-0"}}}
+		node.PVCs = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "metadata-" + node.Name() + "-0"}}}
 		if i > 0 {
-			node.Claims[0].DeletionTimestamp = &gone
+			node.PVCs[0].DeletionTimestamp = &gone
 		}
 	}
 	(*r.Nodes)[2].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
@@ -233,7 +233,7 @@ func TestConditions(t *testing.T) {
 		"rollout blocked": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1"}, Next: "g-storage-0", Gates: []gates.Gate{
-					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateWhole, Why: "g-storage-2 did not report its status: no answer"}}}
+					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateHealthy, Why: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
 				ready:  "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
@@ -275,13 +275,13 @@ func TestConditions(t *testing.T) {
 		"no shared layout and a missing PVC": {
 			change: func(r *Report) {
 				r.Layout.Version = 0
-				r.Growth.Stuck = []string{"g-storage-1: PVC x is not there"}
+				r.Expansion.Stuck = []string{"g-storage-1: PVC x is not there"}
 			},
 			want: map[string]string{diagnosis: "The nodes do not share a layout version yet."},
 		},
 		"a new Pod does not come up": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Back: "its new Pod is not ready: container garage, ImagePullBackOff"}
+				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "its new Pod is not ready: container garage, ImagePullBackOff"}
 				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
 				(*r.Nodes)[0].Pod = &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "garage", State: waiting}}}}
 			},
@@ -289,7 +289,7 @@ func TestConditions(t *testing.T) {
 		},
 		"joining node does not come up": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Back: "it is not ready"}
+				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready"}
 				r.Cluster.Status.LayoutVersion = new(int64(1))
 			},
 			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: it is not ready. If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec; or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns"},
@@ -297,13 +297,13 @@ func TestConditions(t *testing.T) {
 		"Pod does not come up during a drain": {
 			change: func(r *Report) {
 				r.Drain = &Drain{Plan: drain.Plan{Journal: &drain.Journal{Name: "g-storage-3"}}}
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Back: "it is not ready"}
+				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready"}
 			},
 			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: it is not ready. If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix its GarageNode, because the cluster spec is locked during a drain"},
 		},
 		"replacement blocked by a gate": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Gates: []gates.Gate{{Name: rollout.GateClaims, Why: "claim c is being deleted"}}}
+				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Gates: []gates.Gate{{Name: rollout.GatePVCs, Why: "claim c is being deleted"}}}
 			},
 			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). Waiting for PVCsRetained (claim c is being deleted). The rollout then continues automatically."},
 		},
@@ -329,7 +329,7 @@ func TestConditions(t *testing.T) {
 				"then delete it. Increase spec.storage.replicas if too few nodes would remain."},
 		},
 		"stuck expansion keeps Ready true": {
-			change: func(r *Report) { r.Growth.Stuck = []string{"g-storage-1: PVC x does not grow"} },
+			change: func(r *Report) { r.Expansion.Stuck = []string{"g-storage-1: PVC x does not grow"} },
 			want: map[string]string{
 				ready:     "True ClusterReady: All 3 nodes are connected and have their roles. g-storage-1: PVC x does not grow",
 				topology:  "True Converged: Layout version 2 includes every node.",
@@ -337,7 +337,7 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"PVCs expanding": {
-			change: func(r *Report) { r.Growth.Growing = []string{"g-storage-1: PVC x grows"} },
+			change: func(r *Report) { r.Expansion.Growing = []string{"g-storage-1: PVC x grows"} },
 			want: map[string]string{
 				topology:  "False WaitingForLayoutSync: Waiting for volume expansion before increasing layout capacity: g-storage-1: PVC x grows",
 				diagnosis: "Volumes are smaller than requested: g-storage-1: PVC x grows",
@@ -376,7 +376,7 @@ func TestConditions(t *testing.T) {
 			},
 		},
 		"a node has another disk": {
-			change: func(r *Report) { r.Identity.Held[name(0)] = "its disk is another one" },
+			change: func(r *Report) { r.Identity.Conflicts[name(0)] = "its disk is another one" },
 			want:   map[string]string{first: "False ReconcileFailed: its disk is another one"},
 		},
 		"node never responded": {
@@ -711,17 +711,17 @@ func TestRoleVersion(t *testing.T) {
 func TestBlockedDeletionConditionIsKept(t *testing.T) {
 	r := healthyReport()
 	node := (*r.Nodes)[0]
-	r.Removal = removal.Plan{Held: map[string]string{node.Name(): "it has its role"}}
+	r.Removal = removal.Plan{Blocked: map[string]string{node.Name(): "it has its role"}}
 	node.GarageNode.Status = r.Node(node, now)
 	const want = "False PreparationBlocked: it has its role"
 	if got := formatCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	r.Removal.Held = nil
+	r.Removal.Blocked = nil
 	if got := formatCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	r.Removal.Held = map[string]string{}
+	r.Removal.Blocked = map[string]string{}
 	if got := meta.FindStatusCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != nil {
 		t.Errorf("deletion is no longer blocked, but the condition is %v", got)
 	}
@@ -737,7 +737,7 @@ func TestNodeRecordsItsPVCs(t *testing.T) {
 	}
 	node.GarageNode.Status.TeardownSince = new(metav1.NewTime(now))
 	for _, name := range []string{"data-n-0", "metadata-n-0", "other"} {
-		node.Claims = append(node.Claims, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		node.PVCs = append(node.PVCs, corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 			Name: name, UID: types.UID("uid-" + name), Finalizers: []string{v1beta2.FinalizerClaim},
 		}})
 	}
@@ -746,7 +746,7 @@ func TestNodeRecordsItsPVCs(t *testing.T) {
 	if diff := cmp.Diff([]v1beta1.ManagedPVC{{Name: "data-n-0", UID: "uid-data-n-0"}}, is.ManagedPVCs); diff != "" || is.TeardownSince == nil {
 		t.Errorf("%s, marked %v", diff, is.TeardownSince)
 	}
-	node.Claims[0].Finalizers, node.Workload = nil, statefulset.Workload{Set: &appsv1.StatefulSet{}}
+	node.PVCs[0].Finalizers, node.Workload = nil, statefulset.Workload{Set: &appsv1.StatefulSet{}}
 	if is := r.Node(node, now); is.ManagedPVCs != nil || is.TeardownSince != nil {
 		t.Errorf("%v, marked %v", is.ManagedPVCs, is.TeardownSince)
 	}
@@ -776,11 +776,11 @@ func TestForeignRoleIsNotRecorded(t *testing.T) {
 			p.Layout.Roles[0].Tags, p.Layout.Roles[0].Zone = []string{"theirs"}, "theirs"
 		})
 	}
-	r.Identity.Held[node.Name()] = "it is another one's"
+	r.Identity.Conflicts[node.Name()] = "it is another one's"
 	if is := r.Node(node, now); is.Zone != "z" || !slices.Equal(is.Tags, []string{"t"}) {
 		t.Errorf("zone %s, tags %v", is.Zone, is.Tags)
 	}
-	delete(r.Identity.Held, node.Name())
+	delete(r.Identity.Conflicts, node.Name())
 	if is := r.Node(node, now); is.Zone != "theirs" {
 		t.Errorf("zone %s", is.Zone)
 	}

@@ -84,7 +84,7 @@ func Abort(err error) Result { return Result{Outcome: outcome.Failed(err)} }
 // Fail ends the reconcile with an error, which is reported in the status unless it is a transient API server error.
 func Fail(cluster *v1beta2.GarageCluster, err error) Result {
 	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
-	message, out := apply.Stopped(err, *owner, WhenUnsettled)
+	message, out := apply.ClassifyError(err, *owner, WhenUnsettled)
 	if garageErr, ok := errors.AsType[*adminapi.Error](err); ok {
 		message = garageErr.Error() // includes timeouts, because a slow member may stay slow
 	}
@@ -123,7 +123,7 @@ func Reread[Input any](
 	if snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, snap.Cluster); err != nil {
 		return zero, nil, err
 	}
-	snap.Processes = processes.Still(snap.Nodes)
+	snap.Processes = processes.StillRunning(snap.Nodes)
 	input, err := build(ctx, snap)
 	if err != nil {
 		return zero, nil, err

@@ -38,47 +38,47 @@ type Inputs struct {
 }
 
 // Layout returns the input of the layout decision.
-func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.World {
+func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input {
 	volumes := b.Volumes.Replan(snap)
 	constraints := layout.Constraints{
 		Blockers:   arbiter.Decide(journals(snap)).Layout,
-		Unverified: identity.Check(ctx, b.Env, snap).Held,
+		Unverified: identity.Check(ctx, b.Env, snap).Conflicts,
 		Expanding:  len(volumes.Growing) > 0,
-		Undersized: volumes.Cramped,
+		Undersized: volumes.Undersized,
 		Shares:     b.Volumes.Plan.Share,
-		Request:    operations.OfLayout(snap.Cluster.Annotations, snap.Cluster.Status.LastOperation),
+		Request:    operations.LayoutRequest(snap.Cluster.Annotations, snap.Cluster.Status.LastOperation),
 		MayReturn:  map[string]string{},
 	}
 	for _, node := range snap.Nodes {
-		constraints.MayReturn[node.Name()] = operations.Returns(node, snap.Processes.Of(node.Name()))
+		constraints.MayReturn[node.Name()] = operations.MayReturn(node, snap.Processes.Of(node.Name()))
 	}
 	in := layout.BuildInput(snap, constraints)
 	// Track block movement even when no change is pending, so that a later change does not wait needlessly.
-	in.Unmoved = resync.Check(ctx, b.Env, snap, &b.Memory.Resync, layout.Decide(in))
+	in.PendingResync = resync.Check(ctx, b.Env, snap, &b.Memory.Resync, layout.Decide(in))
 	return in
 }
 
 // Rollout returns the input of the rollout decision. layoutPlan must be derived from the same snapshot.
-func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.World, error) {
+func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.Input, error) {
 	in, err := rollout.BuildInput(ctx, b.Env, snap, identity.Check(ctx, b.Env, snap))
 	if err != nil {
-		return rollout.World{}, err
+		return rollout.Input{}, err
 	}
 	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
-	in.WholeSince = b.Memory.Health.Look(snap.Cluster.UID, incarnations, healthy, b.Env.Clock.Now())
-	in.Missed = catchup.Missing(b.Memory.CatchUp.Look(snap.Cluster.UID, incarnations, healthy))
+	in.HealthySince = b.Memory.Health.Observe(snap.Cluster.UID, incarnations, healthy, b.Env.Clock.Now())
+	in.Missed = catchup.Missing(b.Memory.CatchUp.Observe(snap.Cluster.UID, incarnations, healthy))
 	in.Blocked = arbiter.Decide(b.demand(snap, layoutPlan)).Rollout
 	return in, nil
 }
 
 // Drain returns the input of the drain decision. layoutPlan must be derived from the same snapshot.
-func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (drain.World, error) {
+func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (drain.Input, error) {
 	in := drain.Requests(snap, layoutPlan.Lost, b.Volumes.Plan.Share)
-	if in.Order == nil && in.Lost == nil && in.Journal == nil {
+	if in.Request == nil && in.Lost == nil && in.Journal == nil {
 		return in, nil // avoid the additional Admin API calls
 	}
 	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in)
-	in.Lacks = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
+	in.Unhealthy = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
 	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
 	return drain.WithSources(ctx, b.Env, snap, in, b.ScanImage), nil
 }
@@ -122,7 +122,7 @@ func (b Inputs) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
 		Rejected:      plan.Refused != "",
 		AwaitsBlocks:  plan.WaitsForBlocks(),
 		MixedVersions: snap.MixedVersions() != "",
-		BlocksMoving:  plan.Unmoved,
+		BlocksMoving:  plan.PendingResync,
 	}
 	return state
 }

@@ -67,7 +67,7 @@ func (s Step) applyConfig(ctx context.Context, snap observe.Snapshot, node obser
 // applyNode updates a GarageNode, which restarts nothing by itself, or creates it if the plan allows.
 func (s Step) applyNode(ctx context.Context, snap observe.Snapshot, desired *v1beta1.GarageNode, plan Plan) error {
 	if current, exists := snap.Nodes.Get(desired.Name); exists {
-		_, err := s.Env.Applier.Apply(ctx, snap.Cluster, render.NoSmaller(desired, current.GarageNode))
+		_, err := s.Env.Applier.Apply(ctx, snap.Cluster, render.KeepLargerSizes(desired, current.GarageNode))
 		return err
 	}
 	if !slices.Contains(plan.Add, desired.Name) {
@@ -103,8 +103,8 @@ func (s Step) eject(ctx context.Context, cluster *v1beta2.GarageCluster, node *v
 func (s Step) createWorkload(ctx context.Context, snap observe.Snapshot, node observe.Node) error {
 	desired := snap.Rendered[node.Name()]
 	if err := errors.Join(
-		rejectForeignPVCs(ctx, s.Env.Live, node, desired.Claims),
-		rejectSharedPVCs(ctx, s.Env.Client, node, desired.Claims),
+		rejectForeignPVCs(ctx, s.Env.Live, node, desired.PVCs),
+		rejectSharedPVCs(ctx, s.Env.Client, node, desired.PVCs),
 	); err != nil {
 		return err
 	}

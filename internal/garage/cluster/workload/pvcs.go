@@ -19,7 +19,7 @@ import (
 
 // rejectForeignPVCs returns an error for each existing PVC that the workload would adopt by name although it lacks the
 // labels of this cluster and node.
-func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Node, claims []render.Claim) error {
+func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Node, claims []render.PVC) error {
 	var errs []error
 	for _, claim := range claims {
 		if claim.Existing {
@@ -40,13 +40,13 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 
 // rejectSharedPVCs returns an error for each existingClaim PVC that another node or a running Pod uses. Garage does not
 // detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
-func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.Node, claims []render.Claim) error {
+func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.Node, claims []render.PVC) error {
 	var (
 		others v1beta1.GarageNodeList
 		pods   corev1.PodList
 		errs   []error
 	)
-	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.Claim) bool { return !claim.Existing })
+	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.PVC) bool { return !claim.Existing })
 	if len(claims) == 0 {
 		return nil
 	}
@@ -79,8 +79,8 @@ func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, pods [
 }
 
 func usesPVC(node *v1beta1.GarageNode, claim string) bool {
-	claims, _ := render.Claims(node) // Render reports invalid volumes
-	return slices.ContainsFunc(claims, func(one render.Claim) bool { return one.Name == claim })
+	claims, _ := render.PVCs(node) // Render reports invalid volumes
+	return slices.ContainsFunc(claims, func(one render.PVC) bool { return one.Name == claim })
 }
 
 func mayWrite(pod *corev1.Pod, claim string) bool {

@@ -56,7 +56,7 @@ func TestSharedPVCIsRejected(t *testing.T) {
 		if name == "other node never ran" {
 			node.Status.NodeID = "a"
 		}
-		err := rejectSharedPVCs(t.Context(), existing, observe.Node{GarageNode: node}, []render.Claim{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
+		err := rejectSharedPVCs(t.Context(), existing, observe.Node{GarageNode: node}, []render.PVC{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
 		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), "PVC disk of GarageNode a is also used by "+c.want+":") {
 			t.Errorf("%s: %v", name, err)
 		}

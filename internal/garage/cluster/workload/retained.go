@@ -65,7 +65,7 @@ func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes
 func unmounted(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
 	mounted := map[string]bool{}
 	for _, node := range specs {
-		claims, _ := render.Claims(node) // Render reports invalid volumes
+		claims, _ := render.PVCs(node) // Render reports invalid volumes
 		for _, claim := range claims {
 			mounted[claim.Name] = true
 		}

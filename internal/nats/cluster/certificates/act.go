@@ -45,7 +45,7 @@ func Ensure(ctx context.Context, applier *apply.Applier, recorder events.Recorde
 		}
 		plan := Decide(in, now)
 		if len(plan.Foreign) > 0 {
-			return plan.Result, apply.Taken("Secret", cluster.Namespace, plan.Foreign)
+			return plan.Result, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
 		}
 		if plan.Action == nil {
 			return plan.Result, nil

@@ -98,14 +98,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 		rc.reload,
 		rc.advanceRollout,
 	}
-	out := outcome.InTurn(stepsCtx, steps...)
+	out := outcome.RunSteps(stepsCtx, steps...)
 	if discarded := rc.discardForceStep(ctx, out); discarded.Stops() {
 		return outcome.Result(discarded)
 	}
 	if rc.released {
 		return reconcile.Result{}, nil // owned objects are garbage collected; PVCs remain
 	}
-	return outcome.Told(out, rc.report.Failure.Text, func() error { return rc.writeStatus(ctx) }, rc.requeueAfter)
+	return outcome.Finish(out, rc.report.Failure.Text, func() error { return rc.writeStatus(ctx) }, rc.requeueAfter)
 }
 
 func (r *Reconciler) applier() *apply.Applier {

@@ -41,11 +41,11 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		Named("natscluster").
 		WithOptions(options).
 		// Ignore the controller's own status updates. Annotation changes matter because they carry requests.
-		For(&v1beta1.NatsCluster{}, builder.WithPredicates(manager.News))
+		For(&v1beta1.NatsCluster{}, builder.WithPredicates(manager.IgnoreStatusUpdates))
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
 		if _, is := object.(*policyv1.PodDisruptionBudget); is { // its status follows that of the Pods
-			options = append(options, builder.WithPredicates(manager.News))
+			options = append(options, builder.WithPredicates(manager.IgnoreStatusUpdates))
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta1.LabelCluster), options...)
 	}

@@ -46,7 +46,7 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 		Reconciler: r, cluster: cluster,
 		report: status.Report{
 			Cluster: cluster,
-			Failure: kitstatus.Failure{Before: kitstatus.Standing(cluster.Status.Conditions, cluster.Generation, v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)},
+			Failure: kitstatus.Failure{Before: kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation, v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)},
 		},
 	}
 }

@@ -57,7 +57,7 @@ func (rc *reconciliation) advanceRollout(ctx context.Context) outcome.Outcome {
 	case err != nil:
 		return rc.failed(err)
 	case out.Stops():
-		rc.report.Failure.Untried()
+		rc.report.Failure.KeepPrevious()
 		if plan.Forced {
 			rc.Events.Warning(rc.cluster, nil, "ForceStepFailed", "ForceStep", fmt.Sprintf(
 				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.", plan.Step.Server, v1beta1.AnnotationForceStep))

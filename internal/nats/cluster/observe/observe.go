@@ -299,7 +299,7 @@ func (s Server) NotServing() string {
 	case s.MissingSecret != "":
 		return fmt.Sprintf("Pod %s is not Ready: Secret %s does not exist", pod.Name, s.MissingSecret)
 	case !s.ready():
-		return msgfmt.Because(fmt.Sprintf("Pod %s is not Ready", pod.Name), pods.Trouble(pod))
+		return msgfmt.Because(fmt.Sprintf("Pod %s is not Ready", pod.Name), pods.NotReadyReason(pod))
 	}
 	return ""
 }
@@ -343,7 +343,7 @@ func (s Server) Stuck() bool {
 // cannotStart reports whether the nats container is waiting because of a persistent failure.
 func (s Server) cannotStart() bool {
 	status := s.container()
-	return status != nil && pods.GivenUp(*status)
+	return status != nil && pods.CannotStart(*status)
 }
 
 // ContainerStart returns the start time of the nats container if it is ready, and zero otherwise. A ready container has

@@ -136,7 +136,7 @@ const maxReason = 512
 func toRestart(rendered *corev1.ConfigMap, reason string) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
 	annotate(out, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyRestart))
-	annotate(out, v1beta1.AnnotationRestartReason, msgfmt.UpTo(reason, maxReason))
+	annotate(out, v1beta1.AnnotationRestartReason, msgfmt.Truncate(reason, maxReason))
 	return out
 }
 

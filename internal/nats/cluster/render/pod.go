@@ -35,7 +35,7 @@ func podSpec(p plan, server string) corev1.PodSpec {
 		AutomountServiceAccountToken:  new(false),
 		TerminationGracePeriodSeconds: ptr.To[int64](gracePeriod),
 		SecurityContext:               podspec.Unprivileged(natsUser),
-		Affinity:                      podspec.Apart(selectServers(p.cluster.Name)),
+		Affinity:                      podspec.PreferSeparateNodes(selectServers(p.cluster.Name)),
 		Containers:                    []corev1.Container{natsContainer(p)},
 	}
 	if p.exporter.enabled {

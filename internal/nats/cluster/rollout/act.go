@@ -32,7 +32,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out rende
 	in := a.Reread(ctx)
 	again := Decide(in, metav1.Time{})
 	if again.Step == nil || *again.Step != step {
-		return outcome.Moved(fmt.Sprintf("the cluster state changed before %s of %s", step.Kind, step.Server)), nil
+		return outcome.Stale(fmt.Sprintf("the cluster state changed before %s of %s", step.Kind, step.Server)), nil
 	}
 	servers, _ := in.Servers.Get() // known, or Decide would return no step
 	var err error
@@ -44,7 +44,7 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out rende
 	}
 	switch {
 	case apierrors.IsConflict(err):
-		return outcome.Moved(fmt.Sprintf("%s was modified concurrently", step.Server)), nil
+		return outcome.Stale(fmt.Sprintf("%s was modified concurrently", step.Server)), nil
 	case err != nil:
 		return outcome.Continue(), fmt.Errorf("%s of %s: %w", step.Kind, step.Server, err)
 	}

@@ -252,10 +252,10 @@ func since(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
 
 // checks lists the gates in reporting order.
 var checks = []gates.Check[view]{
-	{Name: string(v1beta1.GateSettled), Holds: notSettled},
-	{Name: string(v1beta1.GateReady), Holds: notReady},
-	{Name: string(v1beta1.GateTargetRevision), Holds: notReported},
-	{Name: string(v1beta1.GateEvacuated), Holds: notEvacuated},
+	{Name: string(v1beta1.GateSettled), Blocks: notSettled},
+	{Name: string(v1beta1.GateReady), Blocks: notReady},
+	{Name: string(v1beta1.GateTargetRevision), Blocks: notReported},
+	{Name: string(v1beta1.GateEvacuated), Blocks: notEvacuated},
 }
 
 // notEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for

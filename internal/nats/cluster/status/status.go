@@ -100,7 +100,7 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 		}
 		entry.Ready = new(servers.Get(name).NotReady() == "")
 		if reported, ok := r.Settled.Servers[name]; ok {
-			entry.Version, entry.ConfigRevision = msgfmt.UpTo(reported.Version, 64), msgfmt.UpTo(reported.ConfigRevision, 63)
+			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64), msgfmt.Truncate(reported.ConfigRevision, 63)
 		}
 		entries = append(entries, entry)
 	}
@@ -145,7 +145,7 @@ func configStatus(r Report) v1beta1.ConfigStatus {
 		RestartReason: r.Cluster.Status.Config.RestartReason,
 	}
 	if r.RestartReason != "" {
-		config.RestartReason = msgfmt.UpTo(r.RestartReason, 1024)
+		config.RestartReason = msgfmt.Truncate(r.RestartReason, 1024)
 	}
 	return config
 }

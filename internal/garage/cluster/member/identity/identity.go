@@ -40,7 +40,7 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// ClusterTag is the tag that marks the layout roles of this GarageCluster.
 	ClusterTag string
 	// ClusterTagPrefix is the prefix shared by the tags of all GarageClusters.
@@ -64,7 +64,7 @@ type Node struct {
 	// Pinned is the ID that spec.nodeId requires. If it is empty, any ID is accepted.
 	Pinned adminapi.NodeID
 	// Report is the identity that the node's Pod reports.
-	Said fact.Fact[Said]
+	Report fact.Fact[Report]
 	// Former are the tags of earlier GarageClusters with the same name, as recorded on the GarageNode and its PVCs.
 	Former []string
 	// External reports whether the node is unmanaged. External nodes are not queried.
@@ -72,7 +72,7 @@ type Node struct {
 }
 
 // Report is one Garage process's reply about its identity.
-type Said struct {
+type Report struct {
 	ID  adminapi.NodeID
 	Pod types.UID
 	// Roles are the roles in the node's copy of the layout, if it has one.
@@ -91,22 +91,22 @@ type Plan struct {
 	// Records are the status updates to write, sorted by node name.
 	Records []Record
 	// Conflicts maps the name of each node that must stay out of the layout to the reason.
-	Held map[string]string
+	Conflicts map[string]string
 	// Current is the set of nodes whose current Pod has confirmed the recorded ID.
 	Current map[string]bool
 }
 
 // Decide compares each node's reported ID with its recorded ID.
-func Decide(in World) Plan {
-	plan := Plan{Held: map[string]string{}, Current: map[string]bool{}}
+func Decide(in Input) Plan {
+	plan := Plan{Conflicts: map[string]string{}, Current: map[string]bool{}}
 	namesByID, ours := in.namesByID(), sync.OnceValue(in.findReferenceLayout) // lazy: not needed while every node has a role
 	for _, node := range in.Nodes {
-		report, known := node.Said.Get()
+		report, known := node.Report.Get()
 		if !known && node.Recorded == "" {
 			continue
 		}
 		if why := in.conflict(node, report, known, namesByID, ours); why != "" {
-			plan.Held[node.Name] = why
+			plan.Conflicts[node.Name] = why
 			continue
 		}
 		if !known {
@@ -122,7 +122,7 @@ func Decide(in World) Plan {
 }
 
 // namesByID maps each node ID to the nodes that record or report it.
-func (in World) namesByID() map[adminapi.NodeID][]string {
+func (in Input) namesByID() map[adminapi.NodeID][]string {
 	found := map[adminapi.NodeID][]string{}
 	claim := func(id adminapi.NodeID, name string) {
 		if id != "" && !slices.Contains(found[id], name) {
@@ -131,7 +131,7 @@ func (in World) namesByID() map[adminapi.NodeID][]string {
 	}
 	for _, node := range in.Nodes {
 		claim(node.Recorded, node.Name)
-		if report, known := node.Said.Get(); known {
+		if report, known := node.Report.Get(); known {
 			claim(report.ID, node.Name)
 		}
 	}
@@ -139,7 +139,7 @@ func (in World) namesByID() map[adminapi.NodeID][]string {
 }
 
 // conflict returns why the node must not be assigned a role, or "".
-func (in World) conflict(node Node, report Said, known bool, namesByID map[adminapi.NodeID][]string, ours func() referenceLayout) string {
+func (in Input) conflict(node Node, report Report, known bool, namesByID map[adminapi.NodeID][]string, ours func() referenceLayout) string {
 	id := node.Recorded
 	if known {
 		id = report.ID
@@ -172,7 +172,7 @@ type referenceLayout struct {
 }
 
 // joinConflict returns why an unrecorded node that already has a layout must not connect to the cluster, or "".
-func (in World) joinConflict(node Node, report Said, reference func() referenceLayout) string {
+func (in Input) joinConflict(node Node, report Report, reference func() referenceLayout) string {
 	if node.Recorded != "" || len(report.Roles) == 0 {
 		return ""
 	}
@@ -186,16 +186,16 @@ func (in World) joinConflict(node Node, report Said, reference func() referenceL
 }
 
 // unrelated reports whether the cluster's layout contains neither the node nor any node from the node's own layout.
-func unrelated(report Said, reference []adminapi.NodeRole) bool {
+func unrelated(report Report, reference []adminapi.NodeRole) bool {
 	known := func(role adminapi.NodeRole) bool { return adminapi.HasRole(reference, role.ID) }
 	return !adminapi.HasRole(reference, report.ID) && !slices.ContainsFunc(report.Roles, known)
 }
 
-func (in World) findReferenceLayout() referenceLayout {
+func (in Input) findReferenceLayout() referenceLayout {
 	var own, best []adminapi.NodeRole
 	most := -1
 	for _, node := range in.Nodes {
-		report, _ := node.Said.Get()
+		report, _ := node.Report.Get()
 		switch {
 		case len(report.Roles) == 0:
 		case node.confirmed():
@@ -213,18 +213,18 @@ func (in World) findReferenceLayout() referenceLayout {
 }
 
 // recordedUnreachable reports whether managed nodes have recorded IDs but none of them confirms its ID.
-func (in World) recordedUnreachable() bool {
+func (in Input) recordedUnreachable() bool {
 	recorded := func(node Node) bool { return node.Recorded != "" && !node.External }
 	return slices.ContainsFunc(in.Nodes, recorded) && !slices.ContainsFunc(in.Nodes, Node.confirmed)
 }
 
 // confirmed reports whether the node's process reports the recorded ID.
 func (n Node) confirmed() bool {
-	report, _ := n.Said.Get()
+	report, _ := n.Report.Get()
 	return n.Recorded != "" && report.ID == n.Recorded
 }
 
-func (in World) countManaged() (count int) {
+func (in Input) countManaged() (count int) {
 	for _, node := range in.Nodes {
 		if !node.External {
 			count++
@@ -234,9 +234,9 @@ func (in World) countManaged() (count int) {
 }
 
 // countWithRole counts the responding nodes that have one of the given roles.
-func (in World) countWithRole(roles []adminapi.NodeRole) (count int) {
+func (in Input) countWithRole(roles []adminapi.NodeRole) (count int) {
 	for _, node := range in.Nodes {
-		if report, known := node.Said.Get(); known && adminapi.HasRole(roles, report.ID) {
+		if report, known := node.Report.Get(); known && adminapi.HasRole(roles, report.ID) {
 			count++
 		}
 	}
@@ -244,7 +244,7 @@ func (in World) countWithRole(roles []adminapi.NodeRole) (count int) {
 }
 
 // foreign returns a reason if every reported role for id belongs to another GarageCluster.
-func (in World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
+func (in Input) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
 	for _, role := range roles {
 		if role.ID != id {
 			continue
@@ -257,7 +257,7 @@ func (in World) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole
 }
 
 // ownerConflict returns a reason if another GarageCluster assigned the role and may still own it.
-func (in World) ownerConflict(role adminapi.NodeRole, node Node, roles []adminapi.NodeRole) string {
+func (in Input) ownerConflict(role adminapi.NodeRole, node Node, roles []adminapi.NodeRole) string {
 	for _, tag := range role.Tags {
 		if !strings.HasPrefix(tag, in.ClusterTagPrefix) || tag == in.ClusterTag || slices.Contains(node.Former, tag) {
 			continue
@@ -274,7 +274,7 @@ func (in World) ownerConflict(role adminapi.NodeRole, node Node, roles []adminap
 }
 
 // ownerDeleted reports whether the GarageCluster with the given tag was in this namespace and is known to be deleted.
-func (in World) ownerDeleted(role adminapi.NodeRole, tag string) bool {
+func (in Input) ownerDeleted(role adminapi.NodeRole, tag string) bool {
 	if !slices.ContainsFunc(role.Tags, func(tag string) bool { return strings.HasSuffix(tag, in.Namespace) }) {
 		return false
 	}
@@ -284,7 +284,7 @@ func (in World) ownerDeleted(role adminapi.NodeRole, tag string) bool {
 
 // inherited counts the nodes with the given tag that run in this cluster, and their total. This GarageCluster may be a
 // replacement on volumes that do not record their previous owner.
-func (in World) inherited(tag string, roles []adminapi.NodeRole) (here, all int) {
+func (in Input) inherited(tag string, roles []adminapi.NodeRole) (here, all int) {
 	had := map[adminapi.NodeID]bool{}
 	for _, role := range roles {
 		if slices.Contains(role.Tags, tag) {
@@ -292,7 +292,7 @@ func (in World) inherited(tag string, roles []adminapi.NodeRole) (here, all int)
 		}
 	}
 	for _, node := range in.Nodes {
-		if report, _ := node.Said.Get(); had[report.ID] {
+		if report, _ := node.Report.Get(); had[report.ID] {
 			here++
 		}
 	}
@@ -305,7 +305,7 @@ type Actor struct {
 	Client client.Client
 	Live   client.Reader
 	// Ask returns an Admin API client for a Pod.
-	Ask observe.Ask
+	Ask observe.ConnectFunc
 }
 
 var errPodChanged = errors.New("the Pod changed while its node ID was being confirmed")

@@ -35,7 +35,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.R
 
 // Check compares the reported node IDs with the recorded ones. It writes nothing.
 func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
-	in := World{
+	in := Input{
 		ClusterTag:       v1beta2.TagClusterUID + string(snap.Cluster.UID),
 		ClusterTagPrefix: v1beta2.TagClusterUID,
 		Namespace:        "/" + snap.Cluster.Namespace,
@@ -46,13 +46,13 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 		built := Node{
 			Name: node.Name(), External: node.External(), Former: formerClusterTags(node),
 			Recorded: observe.Recorded(node.GarageNode), RecordedPod: node.GarageNode.Status.ObservedPodUID,
-			Said: fact.Unknown[Said](response.Why()),
+			Report: fact.Unknown[Report](response.Why()),
 		}
 		if !node.External() {
 			built.Pinned = adminapi.NodeID(strings.ToLower(node.GarageNode.Spec.NodeID))
 		}
 		if process, known := response.Get(); known {
-			built.Said = fact.Known(Said{ID: process.ID, Pod: process.PodUID, Roles: process.Layout.Roles})
+			built.Report = fact.Known(Report{ID: process.ID, Pod: process.PodUID, Roles: process.Layout.Roles})
 		}
 		in.Nodes = append(in.Nodes, built)
 	}
@@ -75,7 +75,7 @@ func formerClusterTags(node observe.Node) []string {
 	tags := slices.DeleteFunc(slices.Clone(node.GarageNode.Status.Tags), func(tag string) bool {
 		return !strings.HasPrefix(tag, v1beta2.TagClusterUID)
 	})
-	for _, pvc := range node.OwnClaims() {
+	for _, pvc := range node.ManagedPVCs() {
 		if uid := pvc.Annotations[v1beta2.AnnotationClusterUID]; uid != "" {
 			tags = append(tags, v1beta2.TagClusterUID+uid)
 		}

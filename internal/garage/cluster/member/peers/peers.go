@@ -26,7 +26,7 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Nodes are the GarageCluster's nodes, sorted by name.
 	Nodes []Node
 	// Static are additional peers from the spec, as "<id>@<host>:<port>".
@@ -50,7 +50,7 @@ type API interface {
 }
 
 // Request instructs one member to connect to peers.
-type Order struct {
+type Request struct {
 	// Node is the member's name.
 	Node string
 	// To are the peers, as "<id>@<host>:<port>".
@@ -59,14 +59,14 @@ type Order struct {
 
 // Decide returns the missing connections of each member. It checks both directions, because Garage reports a peer as up
 // only if it has an outgoing connection to it.
-func Decide(in World) []Order {
-	var requests []Order
+func Decide(in Input) []Request {
+	var requests []Request
 	for _, node := range in.Nodes {
 		sees, known := node.Sees.Get()
 		if !known || node.Address == "" {
 			continue
 		}
-		request := Order{Node: node.Name}
+		request := Request{Node: node.Name}
 		for _, other := range in.Nodes {
 			if other.ID != node.ID && other.Address != "" && !up(sees, other.ID) {
 				request.To = append(request.To, string(other.ID)+"@"+other.Address)
@@ -91,7 +91,7 @@ func up(sees adminapi.ClusterStatus, id adminapi.NodeID) bool {
 
 // Act sends the requests and returns the joined errors. The requests run concurrently, because Garage takes ten seconds
 // to give up on an unreachable peer.
-func Act(ctx context.Context, clientFor func(node string) (API, error), requests []Order) error {
+func Act(ctx context.Context, clientFor func(node string) (API, error), requests []Request) error {
 	errs := make([]error, len(requests))
 	var wait sync.WaitGroup
 	for i, request := range requests {
@@ -101,7 +101,7 @@ func Act(ctx context.Context, clientFor func(node string) (API, error), requests
 	return errors.Join(errs...)
 }
 
-func connect(ctx context.Context, clientFor func(node string) (API, error), request Order) error {
+func connect(ctx context.Context, clientFor func(node string) (API, error), request Request) error {
 	api, err := clientFor(request.Node)
 	if err != nil {
 		return err

@@ -30,38 +30,38 @@ func at(c string) string { return string(id(c)) + "@10.0.0." + c + ":3901" }
 
 func TestDecide(t *testing.T) {
 	for name, c := range map[string]struct {
-		world World
-		want  []Order
+		world Input
+		want  []Request
 	}{
-		"fully connected": {world: World{Nodes: []Node{node("1", "1", "2"), node("2", "1", "2")}}},
+		"fully connected": {world: Input{Nodes: []Node{node("1", "1", "2"), node("2", "1", "2")}}},
 		"no connections": {
-			world: World{Nodes: []Node{node("1", "1"), node("2"), node("3", "3")}},
-			want:  []Order{{"1", []string{at("2"), at("3")}}, {"2", []string{at("1"), at("3")}}, {"3", []string{at("1"), at("2")}}},
+			world: Input{Nodes: []Node{node("1", "1"), node("2"), node("3", "3")}},
+			want:  []Request{{"1", []string{at("2"), at("3")}}, {"2", []string{at("1"), at("3")}}, {"3", []string{at("1"), at("2")}}},
 		},
 		"one-way connection": {
-			world: World{Nodes: []Node{node("1", "1", "2"), node("2", "2")}},
-			want:  []Order{{"2", []string{at("1")}}},
+			world: Input{Nodes: []Node{node("1", "1", "2"), node("2", "2")}},
+			want:  []Request{{"2", []string{at("1")}}},
 		},
 		"down peer is reconnected": {
-			world: World{Nodes: []Node{
+			world: Input{Nodes: []Node{
 				{Name: "1", ID: id("1"), Address: "10.0.0.1:3901", Sees: fact.Known(adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: id("2")}}})},
 				node("2", "1", "2"),
 			}},
-			want: []Order{{"1", []string{at("2")}}},
+			want: []Request{{"1", []string{at("2")}}},
 		},
 		"unreachable node gets no request": {
-			world: World{Nodes: []Node{{Name: "1", ID: id("1"), Address: "10.0.0.1:3901"}, node("2", "2")}},
-			want:  []Order{{"2", []string{at("1")}}},
+			world: Input{Nodes: []Node{{Name: "1", ID: id("1"), Address: "10.0.0.1:3901"}, node("2", "2")}},
+			want:  []Request{{"2", []string{at("1")}}},
 		},
 		"node without address stays isolated": {
-			world: World{Nodes: []Node{{Name: "1", ID: id("1"), Sees: sees("1")}, node("2", "2")}},
+			world: Input{Nodes: []Node{{Name: "1", ID: id("1"), Sees: sees("1")}, node("2", "2")}},
 		},
 		"static peers": {
-			world: World{Nodes: []Node{node("1", "1", "8")}, Static: []string{at("8"), at("9")}},
-			want:  []Order{{"1", []string{at("9")}}},
+			world: Input{Nodes: []Node{node("1", "1", "8")}, Static: []string{at("8"), at("9")}},
+			want:  []Request{{"1", []string{at("9")}}},
 		},
 		"static peer ID in upper case": {
-			world: World{Nodes: []Node{{Name: "1", ID: id("1"), Address: "h:1", Sees: sees("a")}}, Static: []string{strings.Repeat("A", 64) + "@h:2"}},
+			world: Input{Nodes: []Node{{Name: "1", ID: id("1"), Address: "h:1", Sees: sees("a")}}, Static: []string{strings.Repeat("A", 64) + "@h:2"}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestActContinuesAfterErrors(t *testing.T) {
 			return api, nil
 		}
 		return nil, errors.New("no address")
-	}, []Order{{"0", nil}, {"1", []string{"a", "b"}}, {"2", []string{"id@a:3901"}}, {"3", []string{"a"}}})
+	}, []Request{{"0", nil}, {"1", []string{"a", "b"}}, {"2", []string{"id@a:3901"}}, {"3", []string{"a"}}})
 	if len(asked) != 4 || err == nil || err.Error() != "no address\n1 cannot connect to b: refused\n2 cannot connect to a:3901: no answer" {
 		t.Errorf("asked %d, %v", len(asked), err)
 	}

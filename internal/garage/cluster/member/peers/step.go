@@ -17,7 +17,7 @@ const defaultRPCPort = 3901
 
 // Run connects members that do not see each other. A failed connection is a warning and does not stop the reconcile.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan) step.Result {
-	var in World
+	var in Input
 	if network := snap.Cluster.Spec.Network; network != nil {
 		in.Static = network.BootstrapPeers
 	}
@@ -50,7 +50,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 
 // rpcAddress returns the node's RPC address, or "" if other members must not connect to it yet.
 func rpcAddress(snap observe.Snapshot, node observe.Node, identities identity.Plan) string {
-	if external := node.GarageNode.Spec.External; external != nil && identities.Held[node.Name()] == "" {
+	if external := node.GarageNode.Spec.External; external != nil && identities.Conflicts[node.Name()] == "" {
 		return net.JoinHostPort(external.Address, strconv.Itoa(int(cmp.Or(external.Port, defaultRPCPort))))
 	}
 	if !identities.Current[node.Name()] || node.Address() == "" {

@@ -38,17 +38,17 @@ type Node struct {
 	// Source reports whether a drain of this node is requested or in progress.
 	Source bool
 	// IdentityConflict reports whether the node failed the identity check, for example with a changed or duplicate ID.
-	Held bool
+	IdentityConflict bool
 	// Current reports whether the current Pod has confirmed the recorded node ID.
 	Current bool
 	// Since is the layout version from which the node has continuously had a role, or 0 if unknown.
 	Since uint64
 	// Report is the layout state that the node reports.
-	Says fact.Fact[Says]
+	Report fact.Fact[Report]
 }
 
 // Report is one node's view of the layout.
-type Says struct {
+type Report struct {
 	Layout  adminapi.Layout
 	History adminapi.LayoutHistory
 }
@@ -74,15 +74,15 @@ func Decide(nodes []Node) Plan {
 }
 
 func (n Node) mustLeave() bool {
-	report, known := n.Says.Get()
-	return n.Source || n.Held || known && n.Current && !n.hasRole(report)
+	report, known := n.Report.Get()
+	return n.Source || n.IdentityConflict || known && n.Current && !n.hasRole(report)
 }
 
 // canServe reports whether the node can answer S3 requests. A new node may lack the key and bucket tables until the
 // layout version that added it has synced. Older nodes already have them and do not wait; otherwise a version stuck on
 // a dead node would keep every replaced Pod out of the Service.
 func (n Node) canServe() bool {
-	report, known := n.Says.Get()
+	report, known := n.Report.Get()
 	return known && n.Current && !n.mustLeave() && (layout.Settled(report.History) || n.Since > 0 && n.Since <= oldest(report.History))
 }
 
@@ -97,7 +97,7 @@ func oldest(history adminapi.LayoutHistory) uint64 {
 	return first
 }
 
-func (n Node) hasRole(report Says) bool {
+func (n Node) hasRole(report Report) bool {
 	return slices.ContainsFunc(report.Layout.Roles, func(r adminapi.NodeRole) bool { return r.ID == n.ID })
 }
 

@@ -12,43 +12,43 @@ import (
 
 func TestDecide(t *testing.T) {
 	id := adminapi.NodeID(strings.Repeat("a", 64))
-	with := fact.Known(Says{Layout: adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id}}}})
-	without := fact.Known(Says{})
-	moving := fact.Known(Says{
+	with := fact.Known(Report{Layout: adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id}}}})
+	without := fact.Known(Report{})
+	moving := fact.Known(Report{
 		Layout:  adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id}}},
 		History: adminapi.LayoutHistory{CurrentVersion: 2, Trackers: map[adminapi.NodeID]adminapi.Tracker{id: {Sync: 1}}},
 	})
-	taken := fact.Known(Says{
+	taken := fact.Known(Report{
 		Layout: adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id}}},
 		History: adminapi.LayoutHistory{
 			CurrentVersion: 5, Trackers: map[adminapi.NodeID]adminapi.Tracker{id: {Sync: 4}},
 			Versions: []adminapi.LayoutVersion{{Version: 5, Status: adminapi.Current}, {Version: 4, Status: adminapi.Draining}, {Version: 3, Status: adminapi.Historical}},
 		},
 	})
-	silent := fact.Unknown[Says]("no answer")
+	silent := fact.Unknown[Report]("no answer")
 	in, out, unchanged := Plan{In: []string{"a"}}, Plan{Out: []string{"a"}}, Plan{}
 	for name, c := range map[string]struct {
 		node Node
 		want Plan
 	}{
-		"joins with a role":                  {Node{Current: true, Says: with}, in},
-		"stays with a role":                  {Node{Current: true, Serves: true, Says: with}, unchanged},
-		"waits for layout sync":              {Node{Current: true, Says: moving}, unchanged},
-		"older role joins during sync":       {Node{Current: true, Since: 4, Says: taken}, in},
-		"new role waits for sync":            {Node{Current: true, Since: 5, Says: taken}, unchanged},
-		"role of unknown age waits for sync": {Node{Current: true, Says: taken}, unchanged},
-		"stays during sync":                  {Node{Current: true, Serves: true, Says: moving}, unchanged},
-		"does not join without a role":       {Node{Current: true, Says: without}, unchanged},
-		"leaves without a role":              {Node{Current: true, Serves: true, Says: without}, out},
-		"unconfirmed ID does not join":       {Node{Says: with}, unchanged},
-		"unconfirmed ID stays":               {Node{Serves: true, Says: without}, unchanged},
-		"drain source leaves":                {Node{Current: true, Serves: true, Source: true, Says: with}, out},
-		"unreachable drain source leaves":    {Node{Serves: true, Source: true, Says: silent}, out},
-		"drain source does not join":         {Node{Current: true, Source: true, Says: with}, unchanged},
-		"identity conflict leaves":           {Node{Serves: true, Held: true, Says: with}, out},
-		"identity conflict does not join":    {Node{Current: true, Held: true, Says: with}, unchanged},
-		"unreachable node stays":             {Node{Current: true, Serves: true, Says: silent}, unchanged},
-		"unreachable node does not join":     {Node{Current: true, Says: silent}, unchanged},
+		"joins with a role":                  {Node{Current: true, Report: with}, in},
+		"stays with a role":                  {Node{Current: true, Serves: true, Report: with}, unchanged},
+		"waits for layout sync":              {Node{Current: true, Report: moving}, unchanged},
+		"older role joins during sync":       {Node{Current: true, Since: 4, Report: taken}, in},
+		"new role waits for sync":            {Node{Current: true, Since: 5, Report: taken}, unchanged},
+		"role of unknown age waits for sync": {Node{Current: true, Report: taken}, unchanged},
+		"stays during sync":                  {Node{Current: true, Serves: true, Report: moving}, unchanged},
+		"does not join without a role":       {Node{Current: true, Report: without}, unchanged},
+		"leaves without a role":              {Node{Current: true, Serves: true, Report: without}, out},
+		"unconfirmed ID does not join":       {Node{Report: with}, unchanged},
+		"unconfirmed ID stays":               {Node{Serves: true, Report: without}, unchanged},
+		"drain source leaves":                {Node{Current: true, Serves: true, Source: true, Report: with}, out},
+		"unreachable drain source leaves":    {Node{Serves: true, Source: true, Report: silent}, out},
+		"drain source does not join":         {Node{Current: true, Source: true, Report: with}, unchanged},
+		"identity conflict leaves":           {Node{Serves: true, IdentityConflict: true, Report: with}, out},
+		"identity conflict does not join":    {Node{Current: true, IdentityConflict: true, Report: with}, unchanged},
+		"unreachable node stays":             {Node{Current: true, Serves: true, Report: silent}, unchanged},
+		"unreachable node does not join":     {Node{Current: true, Report: silent}, unchanged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.node.Name, c.node.ID = "a", id

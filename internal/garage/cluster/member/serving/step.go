@@ -46,13 +46,13 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 		name := node.Name()
 		built := Node{
 			Name: name, ID: observe.Recorded(node.GarageNode), Serves: node.Pod.Labels[v1beta2.LabelS3Member] == "true",
-			Source: name == leaving, Held: identities.Held[name] != "", Current: identities.Current[name],
+			Source: name == leaving, IdentityConflict: identities.Conflicts[name] != "", Current: identities.Current[name],
 		}
 		if name != snap.Draining() { // a cancelled drain may have just restored the role in a newer version
 			built.Since = uint64(max(observe.RoleVersion(snap.Cluster, node), 0))
 		}
 		if process, known := snap.Processes.Of(name).Get(); known {
-			built.Says = fact.Known(Says{Layout: process.Layout, History: process.History})
+			built.Report = fact.Known(Report{Layout: process.Layout, History: process.History})
 		}
 		nodes = append(nodes, built)
 	}

@@ -30,7 +30,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) step.Result {
 func tuneNode(
 	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, desired map[string]string,
 ) (warnings []string) {
-	process, known := snap.Processes.Own(node).Get()
+	process, known := snap.Processes.Verified(node).Get()
 	if !known || node.Suspended() != "" {
 		return nil
 	}
@@ -39,7 +39,7 @@ func tuneNode(
 		return []string{err.Error()}
 	}
 	current := Member{Name: node.Name(), Has: Read(ctx, api, process.ID, desired)}
-	plan := Decide(World{Wanted: desired, Drained: snap.Draining(), Members: []Member{current}})
+	plan := Decide(Input{Wanted: desired, Drained: snap.Draining(), Members: []Member{current}})
 	if len(plan.Unknown) > 0 {
 		warnings = append(warnings, plan.Unknown[0])
 	}

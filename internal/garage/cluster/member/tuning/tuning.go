@@ -26,7 +26,7 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Wanted maps worker variable names to the values in the spec.
 	Wanted map[string]string
 	// Members are the nodes with a confirmed node ID, sorted by name.
@@ -64,7 +64,7 @@ type Plan struct {
 }
 
 // Decide returns the worker variables that differ from the spec. It plans no changes during a drain.
-func Decide(in World) Plan {
+func Decide(in Input) Plan {
 	var plan Plan
 	for _, member := range in.Members {
 		for _, variable := range slices.Sorted(maps.Keys(in.Wanted)) {

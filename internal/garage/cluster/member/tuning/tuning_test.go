@@ -20,22 +20,22 @@ func TestDecide(t *testing.T) {
 	}
 	wanted := map[string]string{"count": "4", "rest": "2"}
 	for name, c := range map[string]struct {
-		world World
+		world Input
 		want  Plan
 	}{
-		"no settings":      {World{Members: []Member{{Name: "a"}}}, Plan{}},
-		"all values match": {World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("4", "2")}, {Name: "b", Has: has("4", "2")}}}, Plan{}},
+		"no settings":      {Input{Members: []Member{{Name: "a"}}}, Plan{}},
+		"all values match": {Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("4", "2")}, {Name: "b", Has: has("4", "2")}}}, Plan{}},
 		"some values differ": {
-			World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}, {Name: "b", Has: has("4", "3")}}},
+			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}, {Name: "b", Has: has("4", "3")}}},
 			Plan{Set: []Setting{{"a", "count", "4", "1"}, {"a", "rest", "2", "0"}, {"b", "rest", "2", "3"}}},
 		},
 		"one value unknown": {
-			World{Wanted: wanted, Members: []Member{{Name: "a", Has: map[string]fact.Fact[string]{
+			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: map[string]fact.Fact[string]{
 				"count": fact.Known("1"), "rest": fact.Unknown[string]("no such thing"),
 			}}}},
 			Plan{Set: []Setting{{"a", "count", "4", "1"}}, Unknown: []string{"rest of a is not known: no such thing"}},
 		},
-		"drain in progress": {World{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{}},
+		"drain in progress": {Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, Decide(c.world)); diff != "" {
@@ -69,8 +69,8 @@ func TestActAndRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	read := func(id string) World {
-		return World{Wanted: wanted, Members: []Member{{Name: "a", Has: Read(t.Context(), api, adminapi.NodeID(id), wanted)}}}
+	read := func(id string) Input {
+		return Input{Wanted: wanted, Members: []Member{{Name: "a", Has: Read(t.Context(), api, adminapi.NodeID(id), wanted)}}}
 	}
 	plan := Decide(read(cluster.ID(0)))
 	if len(plan.Set) != 2 || len(plan.Unknown) != 1 || !strings.HasPrefix(plan.Unknown[0], "scrub-tranquility of a is not known: ") {

@@ -37,9 +37,9 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Restarted is the member that needs to catch up.
-	Back Member
+	Restarted Member
 	// Members are the other managed members.
 	Members []Member
 	// Round is the current sync round, or nil if none was attempted.
@@ -47,7 +47,7 @@ type World struct {
 }
 
 // Started reports whether every member has accepted the sync request.
-func (in World) Told() bool { return in.Round != nil && !in.Round.Told.IsZero() }
+func (in Input) Started() bool { return in.Round != nil && !in.Round.StartedAt.IsZero() }
 
 // Member is a node that takes part in a sync round.
 type Member struct {
@@ -60,7 +60,7 @@ type Member struct {
 // Round tracks one table sync across all members.
 type Round struct {
 	// StartedAt is when the last member accepted the request. It is zero if a request failed.
-	Told time.Time
+	StartedAt time.Time
 	// Done lists the members that have since been observed idle.
 	Done []string
 	// Why explains which members have not finished. It is empty when all have.
@@ -79,17 +79,17 @@ const startDelay = 2 * time.Second
 // Plan is the result of Decide.
 type Plan struct {
 	// Start reports whether a new round must be started with Act.
-	Tell bool
+	Start bool
 	// Round is the updated progress of a round that has already started.
 	Round Round
 }
 
 // Decide requests a new sync round, or updates the progress of the current one.
-func Decide(in World, now time.Time) Plan {
-	if !in.Told() {
-		return Plan{Tell: true}
+func Decide(in Input, now time.Time) Plan {
+	if !in.Started() {
+		return Plan{Start: true}
 	}
-	round := Round{Told: in.Round.Told, Done: slices.Clone(in.Round.Done)}
+	round := Round{StartedAt: in.Round.StartedAt, Done: slices.Clone(in.Round.Done)}
 	var why []string
 	for _, member := range in.Members {
 		if slices.Contains(round.Done, member.Name) {
@@ -98,7 +98,7 @@ func Decide(in World, now time.Time) Plan {
 		switch busy := member.busy(); {
 		case busy != "":
 			why = append(why, member.Name+" "+busy)
-		case now.Sub(round.Told) < startDelay:
+		case now.Sub(round.StartedAt) < startDelay:
 			why = append(why, member.Name+" has only just started its table sync")
 		default:
 			round.Done = append(round.Done, member.Name)
@@ -119,7 +119,7 @@ func (m Member) busy() string {
 		switch {
 		case table.LastError != nil && table.ConsecutiveErrors > 0:
 			return "failed to sync tables: " + table.LastError.Message
-		case table.Sends():
+		case table.Syncing():
 			return "is syncing tables"
 		}
 	}
@@ -144,7 +144,7 @@ type entry struct {
 
 // Observe returns the cluster's current round, or nil. It discards the round if the cluster is unhealthy or if
 // processes, a fingerprint of the running Garage processes, has changed.
-func (m *Memory) Look(cluster types.UID, processes string, healthy bool) *Round {
+func (m *Memory) Observe(cluster types.UID, processes string, healthy bool) *Round {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	was, found := m.rounds[cluster]
@@ -160,7 +160,7 @@ func (m *Memory) Look(cluster types.UID, processes string, healthy bool) *Round 
 }
 
 // Store saves the round for the given cluster and process fingerprint.
-func (m *Memory) Keep(cluster types.UID, processes string, round Round) {
+func (m *Memory) Store(cluster types.UID, processes string, round Round) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.rounds == nil {
@@ -179,10 +179,10 @@ func Missing(round *Round) string {
 
 // ClientFunc returns an Admin API client for member. The member forwards each call over RPC to the node about, or
 // handles the call itself if about is empty.
-type Of func(member string, about adminapi.NodeID) (API, error)
+type ClientFunc func(member string, about adminapi.NodeID) (API, error)
 
 // Act checks that every member can reach the restarted node, then starts a table repair on each.
-func Act(ctx context.Context, clientFor Of, in World) error {
+func Act(ctx context.Context, clientFor ClientFunc, in Input) error {
 	if err := reach(ctx, clientFor, in); err != nil {
 		return err
 	}
@@ -205,10 +205,10 @@ func Act(ctx context.Context, clientFor Of, in World) error {
 // reach makes all members, concurrently, send an RPC to the restarted node. Garage keeps reporting a restarted peer as
 // up for up to ten seconds, until a send fails on the dead connection and triggers a reconnect. Without this probe, a
 // client request would take that failure.
-func reach(ctx context.Context, clientFor Of, in World) error {
+func reach(ctx context.Context, clientFor ClientFunc, in Input) error {
 	unreached := observe.Concurrently(in.Members, func(member Member) string {
-		if err := probe(ctx, clientFor, member, in.Back); err != nil {
-			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, in.Back.Name, err)
+		if err := probe(ctx, clientFor, member, in.Restarted); err != nil {
+			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, in.Restarted.Name, err)
 		}
 		return ""
 	})
@@ -219,7 +219,7 @@ func reach(ctx context.Context, clientFor Of, in World) error {
 	return nil
 }
 
-func probe(ctx context.Context, clientFor Of, member, restarted Member) error {
+func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) error {
 	api, err := clientFor(member.Name, restarted.ID)
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ func member(name string, workers []adminapi.Worker) Member {
 }
 
 func TestDecide(t *testing.T) {
-	long := Round{Told: now.Add(-2 * time.Second)}
+	long := Round{StartedAt: now.Add(-2 * time.Second)}
 	failing := worker("version sync", adminapi.WorkerThrottled, 3)
 	failing.ConsecutiveErrors, failing.LastError = 1, &adminapi.WorkerError{Message: "no quorum"}
 	recovered := worker("version sync", adminapi.WorkerIdle, 0)
@@ -48,22 +48,22 @@ func TestDecide(t *testing.T) {
 		"all idle":                   {round: &long, members: []Member{member("a", idle()), member("b", idle())}, done: []string{"a", "b"}},
 		"no peers":                   {round: &long},
 		"unrelated worker busy":      {round: &long, members: []Member{member("a", idle(worker("object Merkle", adminapi.WorkerBusy, 7)))}, done: []string{"a"}},
-		"within start delay":         {round: &Round{Told: now.Add(time.Millisecond - 2*time.Second)}, members: []Member{member("a", idle())}, why: "a has only just started its table sync"},
+		"within start delay":         {round: &Round{StartedAt: now.Add(time.Millisecond - 2*time.Second)}, members: []Member{member("a", idle())}, why: "a has only just started its table sync"},
 		"sync worker busy":           {round: &long, members: []Member{member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0)))}, done: []string{"a"}, why: "b is syncing tables"},
 		"sync queue not empty":       {round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))}, why: "a is syncing tables"},
 		"sync failing":               {round: &long, members: []Member{member("a", idle(failing))}, why: "a failed to sync tables: no quorum"},
 		"sync recovered":             {round: &long, members: []Member{member("a", idle(recovered))}, done: []string{"a"}},
 		"member unreachable":         {round: &long, members: []Member{{Name: "a", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}}, why: "a did not report its table sync progress: no answer"},
 		"no sync workers":            {round: &long, members: []Member{member("a", []adminapi.Worker{worker("object Merkle", adminapi.WorkerIdle, 0)})}, why: "a reports no table sync workers"},
-		"finished member stays done": {round: &Round{Told: long.Told, Done: []string{"a"}}, members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"}},
+		"finished member stays done": {round: &Round{StartedAt: long.StartedAt, Done: []string{"a"}}, members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"}},
 		"all unfinished members are named": {round: &long, members: []Member{member("a", nil), {Name: "b", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}},
 			why: "a reports no table sync workers; b did not report its table sync progress: no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plan := Decide(World{Members: c.members, Round: c.round}, now)
-			want := Plan{Tell: c.tell}
+			plan := Decide(Input{Members: c.members, Round: c.round}, now)
+			want := Plan{Start: c.tell}
 			if !c.tell {
-				want.Round = Round{Told: c.round.Told, Done: c.done, Why: c.why}
+				want.Round = Round{StartedAt: c.round.StartedAt, Done: c.done, Why: c.why}
 			}
 			if diff := cmp.Diff(want, plan); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
@@ -75,7 +75,7 @@ func TestDecide(t *testing.T) {
 // A round stays valid only while the cluster is healthy and no process restarts.
 func TestMemory(t *testing.T) {
 	var m Memory
-	if m.Look("c", "1", true) != nil {
+	if m.Observe("c", "1", true) != nil {
 		t.Error("empty Memory returned a round")
 	}
 	for name, c := range map[string]struct {
@@ -87,15 +87,15 @@ func TestMemory(t *testing.T) {
 		"process restarted": {"2", true, false},
 		"cluster unhealthy": {"1", false, false},
 	} {
-		m.Keep("c", "1", Round{Told: now, Why: "x"})
-		m.Keep("d", "1", Round{Told: now})
-		if got := m.Look("c", c.lives, c.whole); (got != nil) != c.kept || c.kept && got.Why != "x" {
+		m.Store("c", "1", Round{StartedAt: now, Why: "x"})
+		m.Store("d", "1", Round{StartedAt: now})
+		if got := m.Observe("c", c.lives, c.whole); (got != nil) != c.kept || c.kept && got.Why != "x" {
 			t.Errorf("%s: %+v", name, got)
 		}
-		if again := m.Look("c", "1", true); (again != nil) != c.kept {
+		if again := m.Observe("c", "1", true); (again != nil) != c.kept {
 			t.Errorf("%s, after restoring the original state: %+v", name, again)
 		}
-		if other := m.Look("d", "1", true); other == nil || Missing(other) != "" {
+		if other := m.Observe("d", "1", true); other == nil || Missing(other) != "" {
 			t.Errorf("%s: round of another cluster = %+v", name, other)
 		}
 	}
@@ -168,7 +168,7 @@ func TestAct(t *testing.T) {
 		"repair reaches wrong node": {says: map[string]adminapi.NodeID{"b sends": "id-a"}, want: "table sync request for b was handled by node id-a", told: []string{"a", "b"}},
 	} {
 		s := &fakeCluster{fails: c.fails, wrongIDs: c.says}
-		in := World{Back: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}}}
+		in := Input{Restarted: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}}}
 		got := ""
 		if err := Act(t.Context(), s.of, in); err != nil {
 			got = err.Error()

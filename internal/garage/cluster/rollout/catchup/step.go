@@ -14,13 +14,13 @@ import (
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) step.Result {
 	uid, incarnations := snap.Cluster.UID, snap.Processes.Incarnations()
 	node, _ := snap.Nodes.Get(restarted)
-	in := World{
-		Back:  Member{Name: restarted, ID: observe.Recorded(node.GarageNode)},
-		Round: memory.Look(uid, incarnations, true),
+	in := Input{
+		Restarted: Member{Name: restarted, ID: observe.Recorded(node.GarageNode)},
+		Round:     memory.Observe(uid, incarnations, true),
 	}
 	in.Members = querySenders(ctx, env.Admin, snap, in)
-	if plan := Decide(in, env.Clock.Now()); !plan.Tell {
-		memory.Keep(uid, incarnations, plan.Round)
+	if plan := Decide(in, env.Clock.Now()); !plan.Start {
+		memory.Store(uid, incarnations, plan.Round)
 		if plan.Round.Why == "" {
 			return step.Requeue(step.WhenActed, "the restarted node has caught up")
 		}
@@ -35,23 +35,23 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	}
 	if err := Act(ctx, connect, in); err != nil {
 		// The first call to a restarted peer often fails. The next reconcile reports the error and retries.
-		memory.Keep(uid, incarnations, Round{Why: err.Error()})
+		memory.Store(uid, incarnations, Round{Why: err.Error()})
 		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")
 	}
-	memory.Keep(uid, incarnations, Round{Told: env.Clock.Now(), Why: "the other members have just started a table sync"})
+	memory.Store(uid, incarnations, Round{StartedAt: env.Clock.Now(), Why: "the other members have just started a table sync"})
 	env.Events.Action(snap.Cluster, node.GarageNode, "CatchUpStarted", "SyncTables",
 		"Started a table sync to send "+restarted+" the writes it missed")
 	return step.Requeue(step.WhenBusy, "a table sync started")
 }
 
 // querySenders returns the members that stayed up, including their workers once the sync has started.
-func querySenders(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in World) []Member {
+func querySenders(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input) []Member {
 	all := health.Members(snap)
 	senders := slices.DeleteFunc(slices.Clone(all), func(m health.Member) bool {
-		return m.External || m.Name == in.Back.Name || !health.Counts(all, m)
+		return m.External || m.Name == in.Restarted.Name || !health.Counts(all, m)
 	})
 	return observe.Concurrently(senders, func(m health.Member) Member {
-		if !in.Told() {
+		if !in.Started() {
 			return Member{Name: m.Name, ID: m.ID}
 		}
 		var workers observe.WorkerList

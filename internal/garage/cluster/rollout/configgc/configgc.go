@@ -29,7 +29,7 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Configs are the GarageCluster's configuration ConfigMaps.
 	Configs []corev1.ConfigMap
 	// Secrets are the names of the token Secrets recorded in status.
@@ -51,7 +51,7 @@ type Plan struct {
 }
 
 // Decide returns the objects that are safe to delete.
-func Decide(in World) Plan {
+func Decide(in Input) Plan {
 	var plan Plan
 	if in.Rolling {
 		return plan

@@ -32,7 +32,7 @@ func TestDecide(t *testing.T) {
 	first.Volumes = append(first.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}})
 	leaving := of("leaving")
 	leaving[0].DeletionTimestamp = &metav1.Time{}
-	in := World{
+	in := Input{
 		Configs:   append(of("old", "set", "pod", "now"), leaving...),
 		Templates: []corev1.PodTemplateSpec{{Spec: mounts("set")}},
 		Pods:      []corev1.Pod{{Spec: starts("runs")}, {Spec: first}},

@@ -39,22 +39,22 @@ func Run(
 	return dropped, step.Result{}
 }
 
-func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (World, error) {
+func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (Input, error) {
 	var (
 		configs corev1.ConfigMapList
 		podList corev1.PodList
 	)
 	if err := observe.ListLabelled(ctx, env.Client, snap.Cluster, &configs); err != nil {
-		return World{}, err
+		return Input{}, err
 	}
 	workloads, err := env.Backing.List(ctx, env.Client, snap.Cluster)
 	if err != nil {
-		return World{}, err
+		return Input{}, err
 	}
 	if err := observe.ListLabelled(ctx, env.Client, snap.Cluster, &podList); err != nil {
-		return World{}, err
+		return Input{}, err
 	}
-	in := World{
+	in := Input{
 		Templates: workloads.Templates(), Pods: podList.Items,
 		Secrets: snap.Cluster.Status.CredentialSnapshots, Rendered: map[string]bool{},
 	}

@@ -31,13 +31,13 @@ type Actor struct {
 	Applier *apply.Applier
 	// Reread builds a fresh Input from the API server and from every member, and returns it with the observed nodes.
 	// The Input must contain the persisted journal.
-	Reread func(ctx context.Context) (World, observe.Nodes)
+	Reread func(ctx context.Context) (Input, observe.Nodes)
 	// Now returns the current time.
 	Now func() time.Time
 	// ClientFor returns the Admin API client for a node.
-	Of func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error)
+	ClientFor func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error)
 	// ScanPod renders the disk-scan Pod for a node.
-	Looker func(node observe.Node, token string) (*corev1.Pod, error)
+	ScanPod func(node observe.Node, token string) (*corev1.Pod, error)
 }
 
 // Act re-reads the cluster, decides again, and executes the action only if the new plan calls for the same one. The
@@ -47,15 +47,15 @@ func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, 
 	input, nodes := a.Reread(ctx)
 	fresh := Decide(input, a.Now())
 	if fresh.Action == nil || !reflect.DeepEqual(*fresh.Action, action) {
-		return fresh, outcome.Moved(fmt.Sprintf("cluster state changed before drain action %s", action.Kind)), nil
+		return fresh, outcome.Stale(fmt.Sprintf("cluster state changed before drain action %s", action.Kind)), nil
 	}
 	out, err := outcome.Continue(), error(nil)
 	switch action.Kind {
-	case Remove, GiveBack, Withdraw:
+	case Remove, RestoreRole, Withdraw:
 		out, err = a.writeLayout(ctx, nodes, action)
-	case Launch, Pace:
+	case Launch, SetTranquility:
 		err = a.callNode(ctx, nodes, action)
-	case List:
+	case Scan:
 		err = a.startScan(ctx, nodes, fresh.Journal.Name, action.Token)
 	case Complete:
 		fresh.Journal.CompletedAt = a.Now()
@@ -69,7 +69,7 @@ func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, 
 }
 
 func (a *Actor) writeLayout(ctx context.Context, nodes observe.Nodes, action Action) (outcome.Outcome, error) {
-	api, err := a.Of(ctx, nodes, action.Node)
+	api, err := a.ClientFor(ctx, nodes, action.Node)
 	if err != nil {
 		return outcome.Continue(), err
 	}
@@ -82,12 +82,12 @@ func (a *Actor) writeLayout(ctx context.Context, nodes observe.Nodes, action Act
 
 // callNode executes a Launch or SetTranquility action and verifies that the intended node handled it.
 func (a *Actor) callNode(ctx context.Context, nodes observe.Nodes, action Action) error {
-	api, err := a.Of(ctx, nodes, action.Node)
+	api, err := a.ClientFor(ctx, nodes, action.Node)
 	if err != nil {
 		return err
 	}
 	var answered adminapi.NodeID
-	if action.Kind == Pace {
+	if action.Kind == SetTranquility {
 		answered, err = api.SetWorkerVariable(ctx, adminapi.ResyncTranquility, strconv.FormatUint(action.Tranquility, 10))
 	} else {
 		answered, err = api.LaunchRepairOperation(ctx, action.Repair)
@@ -104,7 +104,7 @@ func (a *Actor) startScan(ctx context.Context, nodes observe.Nodes, name, token 
 	if !exists || node.Pod == nil {
 		return fmt.Errorf("cannot scan the disks of %s: it has no Pod", name)
 	}
-	pod, err := a.Looker(node, token)
+	pod, err := a.ScanPod(node, token)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (a *Actor) startScan(ctx context.Context, nodes observe.Nodes, name, token 
 
 // DeleteNode re-reads the cluster and deletes the named GarageNode if allowed accepts the fresh plan. It is meant for
 // operator-created nodes that are drained or never had a role. It reports whether it attempted the deletion.
-func (a *Actor) Dismiss(ctx context.Context, name string, allowed func(Plan, observe.Node) bool) (done bool, err error) {
+func (a *Actor) DeleteNode(ctx context.Context, name string, allowed func(Plan, observe.Node) bool) (done bool, err error) {
 	input, nodes := a.Reread(ctx)
 	node, exists := nodes.Get(name)
 	if !exists || node.GarageNode.DeletionTimestamp != nil || !allowed(Decide(input, a.Now()), node) {
@@ -124,11 +124,11 @@ func (a *Actor) Dismiss(ctx context.Context, name string, allowed func(Plan, obs
 }
 
 // DeleteStaleScanPods deletes the disk-scan Pods that the journal no longer references.
-func (a *Actor) Sweep(ctx context.Context, nodes observe.Nodes, journal *Journal) error {
+func (a *Actor) DeleteStaleScanPods(ctx context.Context, nodes observe.Nodes, journal *Journal) error {
 	for _, node := range nodes {
-		for i := range node.Listings {
-			pod := &node.Listings[i]
-			if journal != nil && hasToken(pod.Annotations[v1beta2.AnnotationListing], journal.Listed, journal.Last) || pod.DeletionTimestamp != nil {
+		for i := range node.ScanPods {
+			pod := &node.ScanPods[i]
+			if journal != nil && hasToken(pod.Annotations[v1beta2.AnnotationListing], journal.FirstScan, journal.FinalScan) || pod.DeletionTimestamp != nil {
 				continue
 			}
 			if err := a.Applier.Delete(ctx, pod, apply.At(pod)); err != nil {

@@ -47,37 +47,37 @@ func (m *fakeAPI) RevertClusterLayout(context.Context) (adminapi.Layout, error) 
 }
 
 // act executes the planned action after applying meanwhile to the input.
-func (d *driver) act(m *fakeAPI, meanwhile func(*World)) (Plan, bool, error) {
+func (d *driver) act(m *fakeAPI, meanwhile func(*Input)) (Plan, bool, error) {
 	d.Helper()
 	w := d.w
 	w.Journal, w.Members = d.plan.Journal, slices.Clone(w.Members)
 	meanwhile(&w)
 	actor := Actor{
-		Reread: func(context.Context) (World, observe.Nodes) { return w, nil }, Now: func() time.Time { return d.now.Add(time.Second) },
-		Of: func(context.Context, observe.Nodes, adminapi.NodeID) (API, error) { return m, nil },
+		Reread: func(context.Context) (Input, observe.Nodes) { return w, nil }, Now: func() time.Time { return d.now.Add(time.Second) },
+		ClientFor: func(context.Context, observe.Nodes, adminapi.NodeID) (API, error) { return m, nil },
 	}
 	plan, out, err := actor.Act(d.Context(), *d.plan.Action)
 	return plan, !out.Stops(), err
 }
 
-func unchanged(*World) {}
+func unchanged(*Input) {}
 
 // An action runs only if a fresh decision still calls for it, and must reach the intended node.
 func TestActDecidesAgain(t *testing.T) {
 	d := advanceTo(t, PhaseCopyingBlocks)
 	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	for name, c := range map[string]struct {
-		meanwhile   func(*World)
+		meanwhile   func(*Input)
 		as          adminapi.NodeID
 		calls       int
 		done, fails bool
 	}{
 		"unchanged":              {unchanged, id(0), 1, true, false},
 		"wrong node responds":    {unchanged, id(1), 1, true, true},
-		"repair already started": {func(w *World) { editState(w, 0, repaired(3)) }, id(0), 0, false, false},
-		"member unreachable":     {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, id(0), 0, false, false},
-		"empty input":            {func(w *World) { *w = World{} }, id(0), 0, false, false},
-		"node restarted":         {func(w *World) { w.Members[0].Life = "pod-0/1" }, id(0), 1, true, false},
+		"repair already started": {func(w *Input) { editState(w, 0, repaired(3)) }, id(0), 0, false, false},
+		"member unreachable":     {func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, id(0), 0, false, false},
+		"empty input":            {func(w *Input) { *w = Input{} }, id(0), 0, false, false},
+		"node restarted":         {func(w *Input) { w.Members[0].Incarnation = "pod-0/1" }, id(0), 1, true, false},
 	} {
 		m := &fakeAPI{as: c.as}
 		_, done, err := d.act(m, c.meanwhile)
@@ -89,7 +89,7 @@ func TestActDecidesAgain(t *testing.T) {
 
 func TestActSetsTranquility(t *testing.T) {
 	d := laggingDrain(t)
-	d.expect(unthrottleAfter, PhaseCopyingBlocks, Pace, GateCopied)
+	d.expect(unthrottleAfter, PhaseCopyingBlocks, SetTranquility, GateCopied)
 	m := &fakeAPI{as: id(0)}
 	if _, done, err := d.act(m, unchanged); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
 		t.Errorf("calls %v, done %t, %v", m.called, done, err)
@@ -98,7 +98,7 @@ func TestActSetsTranquility(t *testing.T) {
 		t.Error("want an error when the wrong node responds")
 	}
 	m = &fakeAPI{as: id(0)}
-	if _, done, err := d.act(m, func(w *World) { editState(w, 0, tranquility(7)) }); done || err != nil || len(m.called) > 0 {
+	if _, done, err := d.act(m, func(w *Input) { editState(w, 0, tranquility(7)) }); done || err != nil || len(m.called) > 0 {
 		t.Errorf("overwrote a tranquility that is not journalled: calls %v, done %t, %v", m.called, done, err)
 	}
 }
@@ -106,7 +106,7 @@ func TestActSetsTranquility(t *testing.T) {
 func TestActRevertsRejectedRemoval(t *testing.T) {
 	d := advanceTo(t, PhaseRemovingRole)
 	d.expect(0, PhaseRemovingRole, Remove)
-	state, _ := d.w.Members[0].Says.Get()
+	state, _ := d.w.Members[0].State.Get()
 	m := &fakeAPI{at: state.Layout}
 	plan, _, err := d.act(m, unchanged)
 	if err != nil || plan.Journal.Refused != "too few zones" || !slices.Equal(m.called, []string{"Update", "Preview", "Revert"}) {
@@ -116,16 +116,16 @@ func TestActRevertsRejectedRemoval(t *testing.T) {
 
 func TestActCompletesOnFreshState(t *testing.T) {
 	d := advanceTo(t, PhaseFinalCheck)
-	d.expect(0, PhaseFinalCheck, List, GateListedAgain)
-	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Corrupted: []string{"x"}})
+	d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Corrupted: []string{"x"}})
 	d.expect(time.Second, PhaseFinalCheck, Complete)
-	if files := d.plan.Figures.Corrupted; !slices.Equal(files, []string{"x"}) {
+	if files := d.plan.Progress.Corrupted; !slices.Equal(files, []string{"x"}) {
 		t.Errorf("corrupted files = %v", files)
 	}
 	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || !plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
 		t.Errorf("done %t at %s, %v", done, plan.Journal.CompletedAt, err)
 	}
-	if plan, done, _ := d.act(&fakeAPI{}, func(w *World) { w.Lacks = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
+	if plan, done, _ := d.act(&fakeAPI{}, func(w *Input) { w.Unhealthy = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
 		t.Error("drain completed although the cluster was unhealthy on re-read")
 	}
 }
@@ -137,7 +137,7 @@ func TestActAbandons(t *testing.T) {
 	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || plan.Journal != nil || plan.Step != "" {
 		t.Errorf("done %t, %+v, %v", done, plan, err)
 	}
-	if _, done, _ := d.act(&fakeAPI{}, func(w *World) { w.Gone = false }); done {
+	if _, done, _ := d.act(&fakeAPI{}, func(w *Input) { w.Gone = false }); done {
 		t.Error("drain abandoned although the source exists")
 	}
 }
@@ -145,11 +145,11 @@ func TestActAbandons(t *testing.T) {
 // A running scan is not started twice, and deleting the source ends the drain only after completion.
 func TestRunningScanAndDeletedSource(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingSourceEmpty)
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
-	d.w.Looking = d.plan.Action.Token
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.RunningScan = d.plan.Action.Token
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
-	d.w.Looking = ""
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
+	d.w.RunningScan = ""
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
 
 	d = advanceTo(t, end)
 	d.w.Members = d.w.Members[:source]

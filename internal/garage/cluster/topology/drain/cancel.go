@@ -11,15 +11,15 @@ import (
 
 // cancelChecks must pass before a cancellation changes the layout.
 var cancelChecks = []gates.Check[*proof]{
-	{Name: GateAnswers, Holds: checkReachable},
-	{Name: GateSettled, Holds: checkSettled},
+	{Name: GateAnswers, Blocks: checkReachable},
+	{Name: GateSettled, Blocks: checkSettled},
 }
 
 // restoreChecks must also pass before the operator starts restoring a role that no drain removed. Once the journal
 // exists, it blocks all ordinary layout changes.
 var restoreChecks = []gates.Check[*proof]{
-	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return checkForeignStaging(p, p.ownChange(true)) }},
-	{Name: GateErrors, Holds: checkBlockErrors},
+	{Name: GateStaging, Blocks: func(p *proof) (string, bool) { return checkForeignStaging(p, p.ownChange(true)) }},
+	{Name: GateErrors, Blocks: checkBlockErrors},
 }
 
 // cancel undoes a drain that is no longer requested. If the removal is only staged, it reverts that staged change and
@@ -51,7 +51,7 @@ func (p *proof) cancel() Plan {
 	switch {
 	case len(plan.Gates) > 0:
 	case gone:
-		plan.Action = &Action{Kind: GiveBack, Node: p.writer, Change: change, Version: p.latest.Version + 1, Hash: layout.Hash(change)}
+		plan.Action = &Action{Kind: RestoreRole, Node: p.writer, Change: change, Version: p.latest.Version + 1, Hash: layout.Hash(change)}
 	case p.removalIsStaged():
 		plan.Action = &Action{Kind: Withdraw, Node: p.writer, Version: p.latest.Version, Hash: p.j.Hash}
 	default:
@@ -102,16 +102,16 @@ func (p *proof) copyBeforeRestore(plan *Plan) {
 // restoreLostRole restores a role that was removed without a drain, either manually or by a delayed request from a
 // cancelled drain. It starts only when every member responds, so that a permanently lost node cannot leave a journal
 // open.
-func restoreLostRole(w World, now time.Time) Plan {
+func restoreLostRole(w Input, now time.Time) Plan {
 	p := startProof(w, *w.Lost, now)
 	p.j.Cancelled = true
-	plan := Plan{Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(cancelChecks), restoreChecks...)), Wake: pollInterval}
+	plan := Plan{Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(cancelChecks), restoreChecks...)), RequeueAfter: pollInterval}
 	switch {
 	case len(plan.Gates) > 0:
 	case adminapi.HasRole(p.latest.Roles, p.j.ID):
 		return Plan{} // the role is already back
 	default:
-		plan.Journal, plan.Wake = p.j, requeueAfterAction
+		plan.Journal, plan.RequeueAfter = p.j, requeueAfterAction
 	}
 	return plan
 }
@@ -148,7 +148,7 @@ func (p *proof) markCancelled(gone bool) {
 func (p *proof) removalIsStaged() bool {
 	ours := adminapi.Remove(p.j.ID)
 	return slices.ContainsFunc(p.Members, func(m Member) bool {
-		state, known := m.Says.Get()
+		state, known := m.State.Get()
 		return known && slices.ContainsFunc(state.Layout.Staged, ours.Equal)
 	})
 }

@@ -19,9 +19,9 @@ const (
 	// Launch starts a Garage repair on one node.
 	Launch Kind = "Launch"
 	// SetTranquility sets a node's resync-tranquility, which throttles its resync workers.
-	Pace Kind = "SetTranquility"
+	SetTranquility Kind = "SetTranquility"
 	// Scan starts a Pod that counts the block files in the source's data directories.
-	List Kind = "Scan"
+	Scan Kind = "Scan"
 	// Complete records that every phase has passed.
 	Complete Kind = "Complete"
 	// Abandon ends a drain whose source disappeared before the drain completed.
@@ -29,7 +29,7 @@ const (
 	// Withdraw reverts the removal that the operator staged.
 	Withdraw Kind = "Withdraw"
 	// RestoreRole applies a layout version that gives the source its role back.
-	GiveBack Kind = "RestoreRole"
+	RestoreRole Kind = "RestoreRole"
 )
 
 // An Action is a single operation on the cluster. The journal must be persisted before it runs.
@@ -46,7 +46,7 @@ type Action struct {
 	Repair adminapi.Repair
 	// Tranquility is the value that SetTranquility sets, and Previous is the value observed when deciding. If a user
 	// changes the setting in between, the actions differ and the user's value is journalled first.
-	Tranquility, Was uint64
+	Tranquility, Previous uint64
 	// Token identifies the disk scan that Scan starts.
 	Token string
 }
@@ -60,9 +60,9 @@ type Plan struct {
 	// Gates are the gates that block the current phase.
 	Gates []gates.Gate
 	// RequeueAfter is the delay before the next reconcile.
-	Wake time.Duration
+	RequeueAfter time.Duration
 	// Progress measures the remaining work.
-	Figures Figures
+	Progress Progress
 	// Earliest is the earliest time at which the drain can complete.
 	Earliest time.Time
 	// Proved reports whether completion is recorded in the journal and every phase still passes.
@@ -122,10 +122,10 @@ const (
 )
 
 // Decide returns the next action of a drain and the gates that block it.
-func Decide(w World, now time.Time) Plan { return DecideBy(Steps(), w, now) }
+func Decide(w Input, now time.Time) Plan { return DecideWithSteps(Steps(), w, now) }
 
 // DecideWithSteps is Decide with a custom list of steps. Simulations omit a step to show which data loss it prevents.
-func DecideBy(steps []Step, w World, now time.Time) Plan {
+func DecideWithSteps(steps []Step, w Input, now time.Time) Plan {
 	if w.Journal == nil {
 		return begin(w, now)
 	}
@@ -154,7 +154,7 @@ func (p *proof) prove(steps []Step) Plan {
 		}
 		plan.Step, plan.Gates, plan.Action = step.Name, seen.gates, seen.action
 		if step.Name != PhaseFinalCheck && p.j.CompletedAt.IsZero() {
-			p.j.Last = nil // the final scan counts only while all earlier steps keep passing
+			p.j.FinalScan = nil // the final scan counts only while all earlier steps keep passing
 		}
 		return p.finish(plan)
 	}
@@ -171,7 +171,7 @@ func (p *proof) prove(steps []Step) Plan {
 
 // proof is the working state of one decision about the journal's source.
 type proof struct {
-	World
+	Input
 	now time.Time
 	// j is a copy of the journal that the steps update.
 	j *Journal
@@ -182,10 +182,10 @@ type proof struct {
 	writer adminapi.NodeID
 }
 
-func newProof(w World, now time.Time) *proof {
+func newProof(w Input, now time.Time) *proof {
 	j := *w.Journal
-	j.Copies, j.Checks, j.Paced = cloneRepairs(j.Copies), cloneRepairs(j.Checks), slices.Clone(j.Paced)
-	p := &proof{World: w, now: now, j: &j}
+	j.Copies, j.Checks, j.Unthrottled = cloneRepairs(j.Copies), cloneRepairs(j.Checks), slices.Clone(j.Unthrottled)
+	p := &proof{Input: w, now: now, j: &j}
 	for i := range w.Members {
 		if w.Members[i].ID == j.ID {
 			p.source = &w.Members[i]
@@ -207,12 +207,12 @@ func cloneRepairs(repairs []Repair) []Repair {
 // that reports this layout and has a role in it.
 func newestLayout(members []Member, without adminapi.NodeID) (at adminapi.Layout, writer adminapi.NodeID) {
 	for _, m := range members {
-		if state, known := m.Says.Get(); known && state.Layout.Version > at.Version {
+		if state, known := m.State.Get(); known && state.Layout.Version > at.Version {
 			at = state.Layout
 		}
 	}
 	for _, m := range members {
-		state, known := m.Says.Get()
+		state, known := m.State.Get()
 		if known && m.ID != without && state.Layout.Version == at.Version && adminapi.HasRole(at.Roles, m.ID) {
 			return at, m.ID
 		}
@@ -252,7 +252,7 @@ func (p *proof) filterMembers(which func(*Member) bool) []*Member {
 	return found
 }
 
-func (p *proof) stillRequested() bool { return p.Deleted || p.Order != nil && p.Order.ID == p.j.ID }
+func (p *proof) stillRequested() bool { return p.Deleted || p.Request != nil && p.Request.ID == p.j.ID }
 
 func removal(id adminapi.NodeID) adminapi.LayoutChange {
 	return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id)}}
@@ -289,28 +289,28 @@ func (p *proof) resetSource() {
 	p.resetScans()
 }
 
-func (p *proof) resetScans() { p.j.Listed, p.j.Last, p.j.CompletedAt = nil, nil, time.Time{} }
+func (p *proof) resetScans() { p.j.FirstScan, p.j.FinalScan, p.j.CompletedAt = nil, nil, time.Time{} }
 
 // finish adds the journal, the progress and the requeue interval to a plan.
 func (p *proof) finish(plan Plan) Plan {
 	plan.Journal = p.j
-	plan.Earliest, plan.Figures = p.earliest(), p.progress()
+	plan.Earliest, plan.Progress = p.earliest(), p.progress()
 	switch {
 	case plan.Action != nil:
-		plan.Wake = requeueAfterAction
+		plan.RequeueAfter = requeueAfterAction
 	case plan.Proved:
-		plan.Wake = requeueWhenProved
+		plan.RequeueAfter = requeueWhenProved
 	case plan.Step == PhaseWaitingForBlockGC: // only a timer is pending, so poll less often
-		plan.Wake = min(3*pollInterval, max(pollInterval, p.delayEnd().Sub(p.now)))
+		plan.RequeueAfter = min(3*pollInterval, max(pollInterval, p.delayEnd().Sub(p.now)))
 	default:
-		plan.Wake = pollInterval
+		plan.RequeueAfter = pollInterval
 	}
 	return plan
 }
 
 // earliest returns a lower bound for the completion time, based on the running and pending delays.
 func (p *proof) earliest() time.Time {
-	end := p.j.StartedAt.Add(max(resync.Deletion, p.writeCheckDelay()) + resync.Margin)
+	end := p.j.StartedAt.Add(max(resync.DeletionDelay, p.writeCheckDelay()) + resync.Margin)
 	if p.j.Cancelled {
 		return time.Time{}
 	}

@@ -28,7 +28,7 @@ const source = 3
 
 // member returns a healthy member of a four-node layout at version 1.
 func member(i int) Member {
-	state := Says{
+	state := MemberState{
 		Info:    adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB (using Heed)"},
 		Layout:  adminapi.Layout{Version: 1},
 		History: adminapi.LayoutHistory{CurrentVersion: 1},
@@ -46,13 +46,13 @@ func member(i int) Member {
 		state.Layout.Roles = append(state.Layout.Roles, adminapi.NodeRole{ID: id(n), Role: role})
 		state.Status.Nodes = append(state.Status.Nodes, adminapi.NodeStatus{ID: id(n), Up: true, Data: space, Metadata: space})
 	}
-	return Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Life: fmt.Sprintf("pod-%d/0", i), RPCTimeout: 300 * time.Second, Says: fact.Known(state)}
+	return Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Incarnation: fmt.Sprintf("pod-%d/0", i), RPCTimeout: 300 * time.Second, State: fact.Known(state)}
 }
 
-func newInput() World {
-	w := World{
-		Order: &Order{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Lacks: fact.Known(""), Busy: fact.Known(""),
-		Directories: fact.Known([]string{"/data"}), Listing: fact.Unknown[Listing]("there is none"),
+func newInput() Input {
+	w := Input{
+		Request: &Request{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Unhealthy: fact.Known(""), Busy: fact.Known(""),
+		Directories: fact.Known([]string{"/data"}), Scan: fact.Unknown[ScanResult]("there is none"),
 	}
 	for i := range 4 {
 		w.Members = append(w.Members, member(i))
@@ -60,38 +60,38 @@ func newInput() World {
 	return w
 }
 
-func editState(w *World, i int, change func(*Says)) {
-	reported, _ := w.Members[i].Says.Get()
+func editState(w *Input, i int, change func(*MemberState)) {
+	reported, _ := w.Members[i].State.Get()
 	reported.Workers = slices.Clone(reported.Workers)
 	reported.Layout.Roles, reported.Status.Nodes = slices.Clone(reported.Layout.Roles), slices.Clone(reported.Status.Nodes)
 	change(&reported)
-	w.Members[i].Says = fact.Known(reported)
+	w.Members[i].State = fact.Known(reported)
 }
 
-func editAll(w *World, change func(*Says)) {
+func editAll(w *Input, change func(*MemberState)) {
 	for i := range w.Members {
 		editState(w, i, change)
 	}
 }
 
 // applied removes the source's role in layout version 2.
-func applied(s *Says) {
+func applied(s *MemberState) {
 	s.Layout.Version, s.History.CurrentVersion = 2, 2
 	s.Layout.Roles = s.Layout.Roles[:3]
 }
 
-func empty(s *Says) {
+func empty(s *MemberState) {
 	s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "block_ref": {}})
 }
 
 // repaired adds a finished repair worker with the given ID.
-func repaired(number uint64) func(*Says) {
-	return func(s *Says) {
+func repaired(number uint64) func(*MemberState) {
+	return func(s *MemberState) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: number, Name: "Block repair worker", State: adminapi.WorkerDone})
 	}
 }
 
-func flush(s *Says) {
+func flush(s *MemberState) {
 	s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{RCEntries: 5})
 	s.Workers[0].QueueLength = fact.Known(uint64(0))
 }
@@ -99,7 +99,7 @@ func flush(s *Says) {
 // A driver steps a drain through simulated time.
 type driver struct {
 	*testing.T
-	w    World
+	w    Input
 	now  time.Time
 	plan Plan
 }
@@ -154,8 +154,8 @@ func advanceTo(t *testing.T, step Phase) *driver {
 			editState(&d.w, source, flush)
 		}},
 		{PhaseVerifyingSourceEmpty, func() {
-			d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
-			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
+			d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
 		}},
 		{PhaseVerifyingDestinations, func() {
 			for i := range 3 {
@@ -166,8 +166,8 @@ func advanceTo(t *testing.T, step Phase) *driver {
 			d.now = d.now.Add(idleGrace)
 		}},
 		{PhaseFinalCheck, func() {
-			d.expect(0, PhaseFinalCheck, List, GateListedAgain)
-			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
+			d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
 			d.expect(time.Second, PhaseFinalCheck, Complete)
 			journal := *d.plan.Journal
 			journal.CompletedAt = d.now
@@ -190,7 +190,7 @@ func TestDrainCompletes(t *testing.T) {
 	if !d.plan.Proved {
 		t.Error("drain is not proved")
 	}
-	if want := start.Add(2*time.Second + resync.Deletion + resync.Margin); d.plan.Earliest.Before(want) {
+	if want := start.Add(2*time.Second + resync.DeletionDelay + resync.Margin); d.plan.Earliest.Before(want) {
 		t.Errorf("earliest end %s, want %s or later", d.plan.Earliest, want)
 	}
 	fresh := Decide(d.w, d.now.Add(time.Hour))
@@ -201,50 +201,54 @@ func TestDrainCompletes(t *testing.T) {
 
 func TestPreflightBlocks(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		gates  []string
 	}{
-		"nothing is known": {func(w *World) { *w = World{Order: w.Order, Journal: w.Journal} }, []string{
-			GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, GateWhole,
+		"nothing is known": {func(w *Input) { *w = Input{Request: w.Request, Journal: w.Journal} }, []string{
+			GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, GateHealthy,
 		}},
-		"member unreachable": {func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []string{GateAnswers}},
-		"external source":    {func(w *World) { w.Members[source].External = true }, []string{GatePeers}},
-		"degraded":           {func(w *World) { w.Mode = "degraded" }, []string{GateMode}},
-		"unmanaged node in the layout": {func(w *World) {
-			editAll(w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
+		"member unreachable": {func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []string{GateAnswers}},
+		"external source":    {func(w *Input) { w.Members[source].External = true }, []string{GatePeers}},
+		"degraded":           {func(w *Input) { w.Mode = "degraded" }, []string{GateMode}},
+		"unmanaged node in the layout": {func(w *Input) {
+			editAll(w, func(s *MemberState) {
+				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
+			})
 		}, []string{GatePeers}},
-		"a rollout":                    {func(w *World) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
-		"an old version":               {func(w *World) { editAll(w, version("2.2.0")) }, []string{GateVersions}},
-		"no version":                   {func(w *World) { editState(w, 2, version("git:abc")) }, []string{GateVersions}},
-		"mixed versions":               {func(w *World) { editState(w, 2, version("2.4.1")) }, []string{GateVersions}},
-		"inexact counts":               {func(w *World) { editState(w, source, func(s *Says) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
-		"below the replication factor": {func(w *World) { w.Factor = 4 }, []string{GateSurvivors}},
-		"gateway source": {func(w *World) {
-			editAll(w, func(s *Says) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
+		"a rollout":                    {func(w *Input) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
+		"an old version":               {func(w *Input) { editAll(w, version("2.2.0")) }, []string{GateVersions}},
+		"no version":                   {func(w *Input) { editState(w, 2, version("git:abc")) }, []string{GateVersions}},
+		"mixed versions":               {func(w *Input) { editState(w, 2, version("2.4.1")) }, []string{GateVersions}},
+		"inexact counts":               {func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
+		"below the replication factor": {func(w *Input) { w.Factor = 4 }, []string{GateSurvivors}},
+		"gateway source": {func(w *Input) {
+			editAll(w, func(s *MemberState) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
 		}, []string{GateSurvivors}},
-		"no record of directories": {func(w *World) { w.Directories = fact.Known[[]string](nil) }, []string{GateDirectories}},
-		"foreign staging": {func(w *World) {
-			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
+		"no record of directories": {func(w *Input) { w.Directories = fact.Known[[]string](nil) }, []string{GateDirectories}},
+		"foreign staging": {func(w *Input) {
+			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
 		}, []string{GateStaging}},
-		"own and foreign staging": {func(w *World) {
-			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))} })
+		"own and foreign staging": {func(w *Input) {
+			editState(w, 0, func(s *MemberState) {
+				s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))}
+			})
 		}, []string{GateStaging}},
-		"layout still syncing": {func(w *World) {
-			editState(w, 0, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
+		"layout still syncing": {func(w *Input) {
+			editState(w, 0, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
 		}, []string{GateSettled}},
-		"a member is behind": {func(w *World) { editState(w, 1, func(s *Says) { s.Layout.Version = 0 }) }, []string{GateSettled}},
-		"a block with an error": {func(w *World) {
-			editState(w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} })
+		"a member is behind": {func(w *Input) { editState(w, 1, func(s *MemberState) { s.Layout.Version = 0 }) }, []string{GateSettled}},
+		"a block with an error": {func(w *Input) {
+			editState(w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
 		}, []string{GateErrors}},
-		"resync errors": {func(w *World) {
-			editState(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
+		"resync errors": {func(w *Input) {
+			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
 		}, []string{GateErrors}},
-		"resync errors unknown": {func(w *World) {
-			editState(w, 1, func(s *Says) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
+		"resync errors unknown": {func(w *Input) {
+			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
 		}, []string{GateErrors}},
-		"a worker that fails": {func(w *World) { editState(w, 1, func(s *Says) { s.Workers[0].ConsecutiveErrors = 1 }) }, []string{GateErrors}},
-		"no worker":           {func(w *World) { editState(w, 1, func(s *Says) { s.Workers = nil }) }, []string{GateErrors}},
-		"cluster unhealthy":   {func(w *World) { w.Lacks = fact.Known("g-1 does not see g-2") }, []string{GateWhole}},
+		"a worker that fails": {func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) }, []string{GateErrors}},
+		"no worker":           {func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []string{GateErrors}},
+		"cluster unhealthy":   {func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []string{GateHealthy}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
@@ -265,13 +269,13 @@ func TestPreflightBlocks(t *testing.T) {
 	}
 }
 
-func version(name string) func(*Says) {
-	return func(s *Says) { s.Info.Version = adminapi.ParseVersion(name) }
+func version(name string) func(*MemberState) {
+	return func(s *MemberState) { s.Info.Version = adminapi.ParseVersion(name) }
 }
 
 func TestIdleWithoutRequest(t *testing.T) {
 	w := newInput()
-	w.Order = nil
+	w.Request = nil
 	if got := Decide(w, start); got.Step != "" || got.Action != nil || got.Journal != nil || got.Gates != nil {
 		t.Errorf("%+v", got)
 	}
@@ -279,7 +283,9 @@ func TestIdleWithoutRequest(t *testing.T) {
 
 func TestAssumeConsistent(t *testing.T) {
 	d := &driver{T: t, w: newInput(), now: start}
-	editAll(&d.w, func(s *Says) { s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role}) })
+	editAll(&d.w, func(s *MemberState) {
+		s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
+	})
 	d.w.AssumeConsistent = true
 	d.expect(0, PhaseRemovingRole, "")
 	if d.plan.Journal == nil {
@@ -292,19 +298,19 @@ func TestRoleIsGone(t *testing.T) {
 	d := &driver{T: t, w: newInput(), now: start}
 	editAll(&d.w, applied)
 	d.expect(0, PhasePreflight, "", GateSurvivors) // no role to restore on cancellation
-	d.w.Order.Role = adminapi.Role{Zone: "b", Capacity: adminapi.Bytes(1 << 20)}
+	d.w.Request.Role = adminapi.Role{Zone: "b", Capacity: adminapi.Bytes(1 << 20)}
 	d.w.Factor = 4
 	d.expect(0, PhasePreflight, "", GateSurvivors)
 	d.w.Factor = 3
 	d.expect(0, PhaseRemovingRole, "")
 	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
-	d.w.Order = nil
+	d.w.Request = nil
 	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
 	for i := range 3 {
 		editState(&d.w, i, repaired(3))
 		d.expect(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
 	}
-	d.expect(idleGrace, PhaseCancelling, GiveBack)
+	d.expect(idleGrace, PhaseCancelling, RestoreRole)
 	if back, _ := d.plan.Action.Change.Roles[0].Role(); back.Zone != "b" || d.plan.Action.Version != 3 {
 		t.Errorf("%+v", d.plan.Action)
 	}
@@ -314,9 +320,9 @@ func TestRoleIsGone(t *testing.T) {
 func TestLostRole(t *testing.T) {
 	d := &driver{T: t, w: newInput(), now: start}
 	editAll(&d.w, applied)
-	d.w.Order.ID, d.w.Order.Name = id(1), "g-1"
-	d.w.Lost = &Order{Name: "g-3", ID: id(source), Role: role}
-	d.w.Members[1].Says = fact.Unknown[Says]("no answer")
+	d.w.Request.ID, d.w.Request.Name = id(1), "g-1"
+	d.w.Lost = &Request{Name: "g-3", ID: id(source), Role: role}
+	d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
 	d.expect(0, PhaseCancelling, "", GateAnswers)
 	d.w.Members[1] = member(1)
 	d.expect(time.Second, PhaseCancelling, "", GateSettled)
@@ -334,23 +340,25 @@ func TestLostRole(t *testing.T) {
 		editState(&d.w, i, repaired(3))
 		d.expect(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
 	}
-	d.expect(idleGrace, PhaseCancelling, GiveBack)
+	d.expect(idleGrace, PhaseCancelling, RestoreRole)
 	if back, _ := d.plan.Action.Change.Roles[0].Role(); !back.Equal(role) || d.plan.Action.Version != 3 {
 		t.Errorf("%+v", d.plan.Action)
 	}
 
-	editAll(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2] })
+	editAll(&d.w, func(s *MemberState) {
+		s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2]
+	})
 	d.expect(time.Second, PhaseCancelling, Launch, GateCopied) // a new layout assigns different blocks
 	if len(d.plan.Journal.Copies) != 2 || d.plan.Journal.Copies[0].Baseline != 3 || d.plan.Journal.Seen != 3 {
 		t.Errorf("%+v", d.plan.Journal)
 	}
 
-	for gate, change := range map[string]func(*Says){
+	for gate, change := range map[string]func(*MemberState){
 		GateStaging: stagedForeign,
-		GateErrors:  func(s *Says) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} },
+		GateErrors:  func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} },
 	} {
 		d = &driver{T: t, w: newInput(), now: start}
-		d.w.Order, d.w.Lost = nil, &Order{Name: "g-3", ID: id(source), Role: role}
+		d.w.Request, d.w.Lost = nil, &Request{Name: "g-3", ID: id(source), Role: role}
 		editAll(&d.w, applied)
 		editState(&d.w, 1, change)
 		d.expect(0, PhaseCancelling, "", gate)
@@ -360,7 +368,7 @@ func TestLostRole(t *testing.T) {
 	}
 
 	d = &driver{T: t, w: newInput(), now: start}
-	d.w.Order, d.w.Lost = nil, &Order{Name: "g-3", ID: id(source), Role: role}
+	d.w.Request, d.w.Lost = nil, &Request{Name: "g-3", ID: id(source), Role: role}
 	d.expect(0, "", "") // the node still has its role
 	if d.plan.Journal != nil {
 		t.Errorf("%+v", d.plan.Journal)
@@ -369,12 +377,12 @@ func TestLostRole(t *testing.T) {
 
 func TestSourceRestartInvalidatesScan(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingSourceEmpty)
-	d.expect(0, PhaseVerifyingSourceEmpty, List, GateListed)
-	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
-	d.w.Members[source].Life = "pod-3/1"
+	d.expect(0, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
+	d.w.Members[source].Incarnation = "pod-3/1"
 	d.expect(time.Millisecond, PhaseFlushingSource, Launch, GateQueue)
 	editState(&d.w, source, repaired(4))
-	d.expect(time.Millisecond, PhaseVerifyingSourceEmpty, List, GateListed)
+	d.expect(time.Millisecond, PhaseVerifyingSourceEmpty, Scan, GateListed)
 }
 
 // An unreachable member blocks every phase and leaves the journal unchanged.
@@ -385,7 +393,7 @@ func TestUnknownPauses(t *testing.T) {
 		for i := range 4 {
 			d := advanceTo(t, step)
 			before := d.w.Journal
-			d.w.Members[i].Says = fact.Unknown[Says]("no answer")
+			d.w.Members[i].State = fact.Unknown[MemberState]("no answer")
 			d.expect(time.Minute, PhaseRemovingRole, "", gate)
 			if diff := cmp.Diff(before, d.plan.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
 				t.Errorf("at %s, member %d:\n%s", step, i, diff)
@@ -410,7 +418,7 @@ func TestPhasesBlock(t *testing.T) {
 		"source on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[source] = member(source) }, "", GateShown},
 		"consistency mode changed": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Mode = "degraded" }, "", GateMode},
 		"unmanaged node joined": {end, PhaseRemovingRole, func(d *driver) {
-			editAll(&d.w, func(s *Says) {
+			editAll(&d.w, func(s *MemberState) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
 			})
@@ -426,33 +434,37 @@ func TestPhasesBlock(t *testing.T) {
 		"insert queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
 		"Merkle queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
 		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
-			editState(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent") })
+			editState(&d.w, source, func(s *MemberState) {
+				s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent")
+			})
 		}, "", GateEmpty},
 		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
-			editState(&d.w, source, func(s *Says) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
+			editState(&d.w, source, func(s *MemberState) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
 		}, "", GateEmpty},
 		"destination still resyncing": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { d.w.Journal.Copies[1].Idle = nil; editState(&d.w, 1, busy) }, "", GateCopied},
 		"repair failed":               {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { d.w.Journal.Copies[1].DoneAt = time.Time{}; editState(&d.w, 1, failed) }, "", GateCopied},
 		"failed repair is retried":    {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, failed); d.now = d.now.Add(retryDelay) }, Launch, GateCopied},
-		"repair worker disappeared":   {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
-		"a destination has an error":  {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, func(s *Says) { s.BlockErrors = []adminapi.BlockError{{}} }) }, "", GateCopied},
+		"repair worker disappeared":   {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, func(s *MemberState) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
+		"a destination has an error": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
+			editState(&d.w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
+		}, "", GateCopied},
 		"longer RPC timeout": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *driver) {
 			d.w.Members[2].RPCTimeout = 400 * time.Second
 			d.now = d.w.Journal.SettledAt.Add(800*time.Second + resync.Margin - 2*time.Second)
 		}, "", GateDelays},
 		"source queue not empty": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *driver) {
-			editState(&d.w, source, func(s *Says) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
+			editState(&d.w, source, func(s *MemberState) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
 		}, "", GateQueue},
-		"scan token mismatch": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *driver) { d.w.Listing = fact.Known(Listing{Token: "other", Blocks: 7}) }, List, GateListed},
+		"scan token mismatch": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *driver) { d.w.Scan = fact.Known(ScanResult{Token: "other", Blocks: 7}) }, Scan, GateListed},
 		"scan failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *driver) {
-			d.expect(0, PhaseFinalCheck, List, GateListedAgain)
-			d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
+			d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
 		}, "", GateListedAgain},
 		"a member without a disk": {end, PhaseFinalCheck, func(d *driver) {
-			editState(&d.w, 1, func(s *Says) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
+			editState(&d.w, 1, func(s *MemberState) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
 		}, "", GatePartitions},
-		"cluster unhealthy at the end": {end, PhaseFinalCheck, func(d *driver) { d.w.Lacks = fact.Known("g-1 does not see g-2") }, "", GateWhole},
-		"health unknown":               {end, PhaseFinalCheck, func(d *driver) { d.w.Lacks = fact.Fact[string]{} }, "", GateWhole},
+		"cluster unhealthy at the end": {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", GateHealthy},
+		"health unknown":               {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", GateHealthy},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
@@ -467,18 +479,18 @@ func TestPhasesBlock(t *testing.T) {
 	}
 }
 
-func stagedForeign(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} }
+func stagedForeign(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} }
 
-func draining(s *Says) {
+func draining(s *MemberState) {
 	s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Ack: 2, Sync: 2, SyncAck: 1}}
 }
 
-func busy(s *Says) { s.Workers[0].State = adminapi.WorkerBusy }
+func busy(s *MemberState) { s.Workers[0].State = adminapi.WorkerBusy }
 
-func failed(s *Says) { s.Workers[len(s.Workers)-1].Errors = 1 }
+func failed(s *MemberState) { s.Workers[len(s.Workers)-1].Errors = 1 }
 
-func table(t adminapi.TableStatistics) func(*Says) {
-	return func(s *Says) {
+func table(t adminapi.TableStatistics) func(*MemberState) {
+	return func(s *MemberState) {
 		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "k2v_item": t})
 	}
 }
@@ -490,15 +502,15 @@ var invalidations = map[string]struct {
 	kind   Kind
 	kept   func(Journal) bool
 }{
-	"another version": {func(d *driver) { editAll(&d.w, func(s *Says) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+	"another version": {func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return j.Seen == 3 && j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0 && j.Source == nil
 	}},
-	"other roles": {func(d *driver) { editAll(&d.w, func(s *Says) { s.Layout.Roles[0].Tags = []string{"x"} }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+	"other roles": {func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Roles[0].Tags = []string{"x"} }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
 		return j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0
 	}},
 	"an older version again": {func(d *driver) { editState(&d.w, 0, draining) }, PhaseSettlingLayout, "", func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() }},
 	"a role again": {func(d *driver) {
-		editAll(&d.w, func(s *Says) {
+		editAll(&d.w, func(s *MemberState) {
 			s.Layout.Version = 3
 			s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 		})
@@ -506,18 +518,18 @@ var invalidations = map[string]struct {
 	"a row": {func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata, "", func(j Journal) bool {
 		return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
 	}},
-	"source restarted": {func(d *driver) { d.w.Members[source].Life = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
-		return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.Listed == nil && j.Last == nil && j.Source.Baseline == 3
+	"source restarted": {func(d *driver) { d.w.Members[source].Incarnation = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
+		return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.FirstScan == nil && j.FinalScan == nil && j.Source.Baseline == 3
 	}},
-	"destination restarted": {func(d *driver) { d.w.Members[1].Life = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
-		return len(j.Checks) == 3 && j.Source != nil && j.Listed != nil && j.Last == nil
+	"destination restarted": {func(d *driver) { d.w.Members[1].Incarnation = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+		return len(j.Checks) == 3 && j.Source != nil && j.FirstScan != nil && j.FinalScan == nil
 	}},
 	"final scan finds a block": {func(d *driver) {
-		d.w.Journal.Last = nil
+		d.w.Journal.FinalScan = nil
 		d.w.Journal.CompletedAt = time.Time{}
-		d.expect(0, PhaseFinalCheck, List, GateListedAgain)
-		d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 1})
-	}, PhaseFinalCheck, "", func(j Journal) bool { return j.Source == nil && j.Listed == nil && len(j.Checks) == 3 }},
+		d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+		d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 1})
+	}, PhaseFinalCheck, "", func(j Journal) bool { return j.Source == nil && j.FirstScan == nil && len(j.Checks) == 3 }},
 }
 
 func TestOnlyContradictedEvidenceIsDiscarded(t *testing.T) {
@@ -543,8 +555,8 @@ func TestOnlyContradictedEvidenceIsDiscarded(t *testing.T) {
 // The ten minutes between repairs also apply to a destination that restarted.
 func TestSecondRepairWaits(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingDestinations)
-	d.w.Members[1].Life = "pod-1/1"
-	editState(&d.w, 1, func(s *Says) { s.Workers = s.Workers[:2] })
+	d.w.Members[1].Incarnation = "pod-1/1"
+	editState(&d.w, 1, func(s *MemberState) { s.Workers = s.Workers[:2] })
 	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
 	editState(&d.w, 1, repaired(3))
 	d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
@@ -563,36 +575,36 @@ func TestSecondRepairWaits(t *testing.T) {
 // Leftover files cause one recount and a new delay. If they remain, the drain blocks until the user removes them.
 func TestLeftoverFilesBlock(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingSourceEmpty)
-	d.expect(0, PhaseVerifyingSourceEmpty, List, GateListed)
-	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 2, Corrupted: []string{"x.corrupted"}})
+	d.expect(0, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 2, Corrupted: []string{"x.corrupted"}})
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, Launch, GateListed)
 	if d.plan.Action.Repair != adminapi.RepairBlockRC || d.plan.Action.Node != id(source) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
-	editState(&d.w, source, func(s *Says) {
+	editState(&d.w, source, func(s *MemberState) {
 		s.Workers = append(s.Workers, adminapi.Worker{ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone})
 	})
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
-	d.expect(resync.Deletion, PhaseWaitingForBlockGC, "", GateDelays)
+	d.expect(resync.DeletionDelay, PhaseWaitingForBlockGC, "", GateDelays)
 	d.expect(resync.Margin, PhaseFlushingSource, Launch, GateQueue)
 	editState(&d.w, source, repaired(5))
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
-	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token, Blocks: 2})
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 2})
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateFiles)
 	d.expect(rescanInterval, PhaseVerifyingSourceEmpty, "", GateFiles)
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, List, GateListed)
-	d.w.Listing = fact.Known(Listing{Token: d.plan.Action.Token})
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
 	d.expect(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
 }
 
 func TestRejectedRestoreWaitsForNewLayout(t *testing.T) {
 	d := advanceTo(t, PhaseFlushingSource)
-	d.w.Order = nil
+	d.w.Request = nil
 	d.w.Journal.Refused = "the removal was refused once"
-	d.expect(time.Second, PhaseCancelling, GiveBack)
+	d.expect(time.Second, PhaseCancelling, RestoreRole)
 	d.w.Journal.Refused = "too many roles"
 	d.expect(time.Second, PhaseCancelling, "", GateRefused)
-	editAll(&d.w, func(s *Says) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
+	editAll(&d.w, func(s *MemberState) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
 	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
 	if d.plan.Journal.Refused != "" {
 		t.Error("rejection survived a layout change")
@@ -600,7 +612,7 @@ func TestRejectedRestoreWaitsForNewLayout(t *testing.T) {
 }
 
 func TestCancel(t *testing.T) {
-	ours := func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} }
+	ours := func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} }
 	for name, c := range map[string]struct {
 		at     Phase
 		change func(*driver)
@@ -611,43 +623,43 @@ func TestCancel(t *testing.T) {
 		"nothing was staged": {at: PhaseRemovingRole},
 		"removal staged":     {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, ours) }, Withdraw, nil, true},
 		"removal staged with a foreign change": {PhaseRemovingRole, func(d *driver) {
-			editState(&d.w, 0, func(s *Says) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
+			editState(&d.w, 0, func(s *MemberState) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
 		}, "", []string{GateStaging}, true},
 		"only a foreign change staged": {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", nil, false},
-		"member unreachable":           {PhaseRemovingRole, func(d *driver) { d.w.Members[0].Says = fact.Unknown[Says]("no answer") }, "", nil, false},
+		"member unreachable":           {PhaseRemovingRole, func(d *driver) { d.w.Members[0].State = fact.Unknown[MemberState]("no answer") }, "", nil, false},
 		"removal staged and member unreachable": {PhaseRemovingRole, func(d *driver) {
 			editState(&d.w, 0, ours)
-			d.w.Members[1].Says = fact.Unknown[Says]("no answer")
+			d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
 		}, "", []string{GateAnswers}, true},
-		"removal applied and member unreachable": {PhaseFlushingSource, func(d *driver) { d.w.Members[1].Says = fact.Unknown[Says]("no answer") }, "", []string{GateAnswers}, true},
+		"removal applied and member unreachable": {PhaseFlushingSource, func(d *driver) { d.w.Members[1].State = fact.Unknown[MemberState]("no answer") }, "", []string{GateAnswers}, true},
 		"all members unreachable": {PhaseRemovingRole, func(d *driver) {
 			for i := range d.w.Members {
-				d.w.Members[i].Says = fact.Unknown[Says]("no answer")
+				d.w.Members[i].State = fact.Unknown[MemberState]("no answer")
 			}
 		}, "", []string{GateAnswers}, true},
-		"removal applied": {PhaseFlushingSource, func(*driver) {}, GiveBack, nil, true},
-		"drain completed": {end, func(*driver) {}, GiveBack, nil, true},
+		"removal applied": {PhaseFlushingSource, func(*driver) {}, RestoreRole, nil, true},
+		"drain completed": {end, func(*driver) {}, RestoreRole, nil, true},
 		"layout still syncing": {PhaseMovingMetadata, func(d *driver) {
-			editAll(&d.w, func(s *Says) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
+			editAll(&d.w, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
 		}, "", []string{GateSettled}, true},
 		"the destinations have not copied": {PhaseCopyingBlocks, func(*driver) {}, Launch, []string{GateCopied}, true},
 		"role assignment staged": {PhaseFlushingSource, func(d *driver) {
-			editState(&d.w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
-		}, GiveBack, nil, true},
+			editState(&d.w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
+		}, RestoreRole, nil, true},
 		"foreign change staged after the removal": {PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
 		"role restored": {PhaseFlushingSource, func(d *driver) {
-			d.w.Order = nil
-			d.expect(0, PhaseCancelling, GiveBack)
-			editAll(&d.w, func(s *Says) {
+			d.w.Request = nil
+			d.expect(0, PhaseCancelling, RestoreRole)
+			editAll(&d.w, func(s *MemberState) {
 				s.Layout.Version = 3
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 			})
-			d.w.Order = newInput().Order // a new request does not interrupt the cancellation
+			d.w.Request = newInput().Request // a new request does not interrupt the cancellation
 		}, "", nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
-			d.w.Order = nil
+			d.w.Request = nil
 			if c.change != nil {
 				c.change(d)
 			}
@@ -659,7 +671,7 @@ func TestCancel(t *testing.T) {
 			switch {
 			case c.open != (d.plan.Journal != nil):
 				t.Errorf("journal %+v", d.plan.Journal)
-			case c.kind == GiveBack && (d.plan.Action.Version != 3 || d.plan.Action.Hash != layout.Hash(d.plan.Action.Change) || !d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Checks != nil || d.plan.Journal.Source != nil):
+			case c.kind == RestoreRole && (d.plan.Action.Version != 3 || d.plan.Action.Hash != layout.Hash(d.plan.Action.Change) || !d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Checks != nil || d.plan.Journal.Source != nil):
 				t.Errorf("action %+v, journal %+v", d.plan.Action, d.plan.Journal)
 			}
 		})
@@ -668,7 +680,7 @@ func TestCancel(t *testing.T) {
 
 func TestNoCancelAfterDelete(t *testing.T) {
 	d := advanceTo(t, end)
-	d.w.Order, d.w.Deleted = nil, true
+	d.w.Request, d.w.Deleted = nil, true
 	d.expect(time.Second, PhaseFinalCheck, "")
 	if !d.plan.Proved {
 		t.Error("drain is no longer proved")
@@ -677,35 +689,35 @@ func TestNoCancelAfterDelete(t *testing.T) {
 
 func TestRequestForAnotherNodeCancels(t *testing.T) {
 	d := advanceTo(t, PhaseFlushingSource)
-	d.w.Order = &Order{Name: "g-2", ID: id(2)}
-	d.expect(time.Second, PhaseCancelling, GiveBack)
+	d.w.Request = &Request{Name: "g-2", ID: id(2)}
+	d.expect(time.Second, PhaseCancelling, RestoreRole)
 }
 
 func TestProgress(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingDestinations)
 	d.expect(0, PhaseVerifyingDestinations, Launch, GateChecked)
-	rows, _ := d.plan.Figures.Rows.Get()
-	queue, _ := d.plan.Figures.Queue.Get()
-	files, listed := d.plan.Figures.Files.Get()
-	if rows != 0 || queue != 0 || files != 0 || !listed || d.plan.Figures.Destinations != 3 {
-		t.Errorf("%+v", d.plan.Figures)
+	rows, _ := d.plan.Progress.Rows.Get()
+	queue, _ := d.plan.Progress.Queue.Get()
+	files, listed := d.plan.Progress.Files.Get()
+	if rows != 0 || queue != 0 || files != 0 || !listed || d.plan.Progress.Destinations != 3 {
+		t.Errorf("%+v", d.plan.Progress)
 	}
 	d = advanceTo(t, PhaseCopyingBlocks)
 	d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
 	editState(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
 	d.expect(0, PhaseMovingMetadata, "", GateEmpty)
-	rows, _ = d.plan.Figures.Rows.Get()
-	queue, _ = d.plan.Figures.Queue.Get()
-	if _, listed := d.plan.Figures.Files.Get(); rows != 4 || queue != 3 || listed || d.plan.Figures.Destinations != 3 {
-		t.Errorf("%+v", d.plan.Figures)
+	rows, _ = d.plan.Progress.Rows.Get()
+	queue, _ = d.plan.Progress.Queue.Get()
+	if _, listed := d.plan.Progress.Files.Get(); rows != 4 || queue != 3 || listed || d.plan.Progress.Destinations != 3 {
+		t.Errorf("%+v", d.plan.Progress)
 	}
 }
 
 // An idle source with rows gets a tables repair. A source that is already offloading does not.
 func TestIdleSourceGetsTablesRepair(t *testing.T) {
 	d := advanceTo(t, PhaseMovingMetadata)
-	table := func(state adminapi.WorkerState, errors uint64) func(*Says) {
-		return func(s *Says) {
+	table := func(state adminapi.WorkerState, errors uint64) func(*MemberState) {
+		return func(s *MemberState) {
 			s.Workers = append(s.Workers[:2:2], adminapi.Worker{ID: 9, Name: "object" + adminapi.SyncWorker, State: state, ConsecutiveErrors: errors})
 		}
 	}
@@ -716,12 +728,12 @@ func TestIdleSourceGetsTablesRepair(t *testing.T) {
 	if want := (Action{Kind: Launch, Node: id(source), Repair: adminapi.RepairTables}); !cmp.Equal(*d.plan.Action, want) {
 		t.Errorf("%+v, want %+v", *d.plan.Action, want)
 	}
-	for _, change := range []func(*Says){table(adminapi.WorkerBusy, 0), table(adminapi.WorkerIdle, 1)} {
+	for _, change := range []func(*MemberState){table(adminapi.WorkerBusy, 0), table(adminapi.WorkerIdle, 1)} {
 		editState(&d.w, source, change)
 		d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
 	}
 	// A tables repair does not cover this table.
-	editState(&d.w, source, func(s *Says) {
+	editState(&d.w, source, func(s *MemberState) {
 		table(adminapi.WorkerIdle, 0)(s)
 		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "bucket_object_counter": {Items: 1}})
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // DiskContents is the disk-scan Pod's summary of a node's data directories.
-type Found struct {
+type DiskContents struct {
 	// Blocks is the number of block files.
 	Blocks int `json:"blocks"`
 	// Corrupted lists up to 16 files that Garage has marked as corrupted.
@@ -28,8 +28,8 @@ var (
 
 // ScanDirectories counts the block files under the directories. If anything is unreadable it returns an error instead
 // of a partial count.
-func Look(ctx context.Context, directories []string) (Found, error) {
-	var found Found
+func ScanDirectories(ctx context.Context, directories []string) (DiskContents, error) {
+	var found DiskContents
 	for _, directory := range directories {
 		err := filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.IsDir() && path == filepath.Join(directory, "lost+found") {
@@ -44,13 +44,13 @@ func Look(ctx context.Context, directories []string) (Found, error) {
 			return cmp.Or(err, ctx.Err())
 		})
 		if err != nil {
-			return Found{}, fmt.Errorf("scanning for block files: %w", err)
+			return DiskContents{}, fmt.Errorf("scanning for block files: %w", err)
 		}
 	}
 	return found, nil
 }
 
-func (f *Found) count(name string) {
+func (f *DiskContents) count(name string) {
 	switch {
 	case blockFile.MatchString(name):
 		f.Blocks++
@@ -60,16 +60,16 @@ func (f *Found) count(name string) {
 }
 
 // ParseScanResult decodes the termination message of a disk-scan Pod. An invalid message yields a failed result.
-func Told(token, message string) Listing {
-	var found Found
+func ParseScanResult(token, message string) ScanResult {
+	var found DiskContents
 	if err := json.Unmarshal([]byte(message), &found); err != nil {
-		return Listing{Token: token, Failed: fmt.Sprintf("cannot parse the disk-scan Pod's output: %v", err)}
+		return ScanResult{Token: token, Failed: fmt.Sprintf("cannot parse the disk-scan Pod's output: %v", err)}
 	}
-	return Listing{Token: token, Blocks: found.Blocks, Corrupted: found.Corrupted}
+	return ScanResult{Token: token, Blocks: found.Blocks, Corrupted: found.Corrupted}
 }
 
 // Encode returns the summary as JSON, for use as a termination message.
-func (f Found) Say() string {
+func (f DiskContents) Encode() string {
 	encoded, err := json.Marshal(f)
 	if err != nil { // cannot happen for a number and strings
 		panic(err)

@@ -24,20 +24,20 @@ func TestScanDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	found, err := Look(t.Context(), []string{first, second})
+	found, err := ScanDirectories(t.Context(), []string{first, second})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Listing{Token: "t", Blocks: 3, Corrupted: []string{hash + ".zst.corrupted"}}
-	if diff := cmp.Diff(want, Told("t", found.Say())); diff != "" {
+	want := ScanResult{Token: "t", Blocks: 3, Corrupted: []string{hash + ".zst.corrupted"}}
+	if diff := cmp.Diff(want, ParseScanResult("t", found.Encode())); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	for _, directory := range []string{first + "/none", first + "/garage-marker"} {
-		if _, err := Look(t.Context(), []string{second, directory}); err == nil {
+		if _, err := ScanDirectories(t.Context(), []string{second, directory}); err == nil {
 			t.Errorf("scan of %s succeeded, want an error", directory)
 		}
 	}
-	if reported := Told("t", "panic"); reported.Failed == "" {
+	if reported := ParseScanResult("t", "panic"); reported.Failed == "" {
 		t.Errorf("invalid output parsed as %+v", reported)
 	}
 }

@@ -13,8 +13,8 @@ func externalDrain(t *testing.T) *driver {
 	t.Helper()
 	d := &driver{T: t, w: newInput(), now: start}
 	d.w.AssumeConsistent, d.w.Directories = true, fact.Unknown[[]string]("it has no Pod")
-	d.w.Members[source].External, d.w.Members[source].Life = true, "elsewhere"
-	editState(&d.w, source, func(s *Says) { s.Layout, s.History = adminapi.Layout{}, adminapi.LayoutHistory{} })
+	d.w.Members[source].External, d.w.Members[source].Incarnation = true, "elsewhere"
+	editState(&d.w, source, func(s *MemberState) { s.Layout, s.History = adminapi.Layout{}, adminapi.LayoutHistory{} })
 	d.expect(0, PhaseRemovingRole, "")
 	d.expect(0, PhaseRemovingRole, Remove)
 	for i := range source {
@@ -51,7 +51,7 @@ func TestExternalSource(t *testing.T) {
 	d.w.AssumeConsistent = false
 	d.expect(time.Second, PhaseRemovingRole, "", GatePeers)
 	d.w.AssumeConsistent = true
-	d.w.Members[source].Says = fact.Unknown[Says]("no member sees it")
+	d.w.Members[source].State = fact.Unknown[MemberState]("no member sees it")
 	d.expect(time.Second, PhaseRemovingRole, "", GateShown)
 }
 
@@ -59,40 +59,40 @@ func TestExternalSource(t *testing.T) {
 func TestExternalSourceRestart(t *testing.T) {
 	d := externalDrain(t)
 	editState(&d.w, source, flush)
-	editState(&d.w, source, func(s *Says) { s.Workers = s.Workers[:2] })
+	editState(&d.w, source, func(s *MemberState) { s.Workers = s.Workers[:2] })
 	d.expect(time.Second, PhaseFlushingSource, Launch, GateQueue)
-	d.w.Order = nil
-	d.expect(time.Second, PhaseCancelling, GiveBack)
+	d.w.Request = nil
+	d.expect(time.Second, PhaseCancelling, RestoreRole)
 }
 
 func TestBlockedRequestDoesNotBlockOthers(t *testing.T) {
 	directories := fact.Known([]string{"/data"})
 	for name, c := range map[string]struct {
-		change func(*World)
+		change func(*Input)
 		begins string
 	}{
-		"first request can start": {func(*World) {}, "g-3"},
-		"first cannot be scanned": {func(w *World) { w.Directories = fact.Unknown[[]string]("an EmptyDir") }, "g-2"},
-		"first is suspended":      {func(w *World) { w.Busy = fact.Known("suspended") }, "g-2"},
-		"first two are suspended": {func(w *World) {
+		"first request can start": {func(*Input) {}, "g-3"},
+		"first cannot be scanned": {func(w *Input) { w.Directories = fact.Unknown[[]string]("an EmptyDir") }, "g-2"},
+		"first is suspended":      {func(w *Input) { w.Busy = fact.Known("suspended") }, "g-2"},
+		"first two are suspended": {func(w *Input) {
 			w.Busy = fact.Known("suspended")
 			w.Others[0].Busy = w.Busy
 		}, "g-1"},
-		"first two cannot be scanned": {func(w *World) {
+		"first two cannot be scanned": {func(w *Input) {
 			w.Directories = fact.Unknown[[]string]("an EmptyDir")
 			w.Others[0].Directories = w.Directories
 		}, "g-1"},
-		"none can start": {func(w *World) { w.Mode = "degraded" }, ""},
+		"none can start": {func(w *Input) { w.Mode = "degraded" }, ""},
 	} {
 		w := newInput()
 		idle := fact.Known("")
-		w.Others = []Other{{Order{Name: "g-2", ID: id(2)}, directories, idle}, {Order{Name: "g-1", ID: id(1)}, directories, idle}}
+		w.Others = []QueuedRequest{{Request{Name: "g-2", ID: id(2)}, directories, idle}, {Request{Name: "g-1", ID: id(1)}, directories, idle}}
 		c.change(&w)
 		plan := Decide(w, start)
 		if plan.Journal == nil && (c.begins != "" || plan.Step != PhasePreflight || len(plan.Gates) == 0) || plan.Journal != nil && plan.Journal.Name != c.begins {
 			t.Errorf("%s: %+v", name, plan)
 		}
-		if !w.Concerns(id(1)) || !w.Concerns(id(source)) || w.Concerns(id(0)) {
+		if !w.MayBeSource(id(1)) || !w.MayBeSource(id(source)) || w.MayBeSource(id(0)) {
 			t.Errorf("%s: wrong source candidates", name)
 		}
 	}

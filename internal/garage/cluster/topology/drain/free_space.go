@@ -10,7 +10,7 @@ import (
 )
 
 // GateFreeSpace blocks the Preflight phase if the destinations lack space for the source's data.
-const GateRoom = "RoomForData"
+const GateFreeSpace = "RoomForData"
 
 // defaultBlockSize is Garage's default, in bytes.
 const defaultBlockSize = 1 << 20

@@ -25,7 +25,7 @@ func TestPreflightNeedsFreeSpace(t *testing.T) {
 	} {
 		w := newInput()
 		w.BlockSize = c.size
-		editAll(&w, func(s *Says) {
+		editAll(&w, func(s *MemberState) {
 			s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{RCEntries: c.blocks})
 			for i := range s.Status.Nodes {
 				s.Status.Nodes[i].Data = fact.Known(adminapi.Space{Available: c.free, Total: 100 * mib})
@@ -40,7 +40,7 @@ func TestPreflightNeedsFreeSpace(t *testing.T) {
 		for _, gate := range plan.Gates {
 			held += gate.Name + ": " + gate.Why
 		}
-		if c.holds == "" && held != "" || c.holds != "" && !strings.HasPrefix(held, GateRoom+": "+c.holds) {
+		if c.holds == "" && held != "" || c.holds != "" && !strings.HasPrefix(held, GateFreeSpace+": "+c.holds) {
 			t.Errorf("%s: %q, want %q", name, held, c.holds)
 		}
 	}

@@ -9,13 +9,13 @@ import (
 )
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Request is the node to drain, or nil if no drain is requested.
-	Order *Order
+	Request *Request
 	// Others are further drain requests. If Request cannot start, the first of these that can is started instead.
-	Others []Other
+	Others []QueuedRequest
 	// Lost is a node that lost its role without a drain and should get it back, or nil.
-	Lost *Order
+	Lost *Request
 	// Members are the GarageCluster's nodes, including the source, sorted by name.
 	Members []Member
 	// Mode is the consistency mode in the rendered Garage configuration.
@@ -27,15 +27,15 @@ type World struct {
 	// BlockSize is the maximum block size in bytes. Zero means Garage's default.
 	BlockSize uint64
 	// Unhealthy is the reason why the cluster is not healthy (see package health), or "" if it is.
-	Lacks fact.Fact[string]
+	Unhealthy fact.Fact[string]
 	// Busy describes another operation that excludes a drain, such as a rollout. It is "" if there is none.
 	Busy fact.Fact[string]
 	// Directories are all data directories that the source has ever used. It is unknown if one cannot be scanned.
 	Directories fact.Fact[[]string]
 	// Scan is the result of the latest disk scan.
-	Listing fact.Fact[Listing]
+	Scan fact.Fact[ScanResult]
 	// RunningScan is the token of the disk scan in progress, or "".
-	Looking string
+	RunningScan string
 	// Deleted reports whether the API server has accepted the source's deletion. The drain can then not be cancelled.
 	Deleted bool
 	// Gone reports whether the GarageNode named in the journal no longer exists.
@@ -45,16 +45,16 @@ type World struct {
 }
 
 // MayBeSource reports whether the node is the source of the running drain, or a candidate for the next one.
-func (w World) Concerns(id adminapi.NodeID) bool {
+func (w Input) MayBeSource(id adminapi.NodeID) bool {
 	if w.Journal != nil {
 		return w.Journal.ID == id
 	}
-	return w.Lost != nil && w.Lost.ID == id || w.Order != nil && w.Order.ID == id ||
-		slices.ContainsFunc(w.Others, func(o Other) bool { return o.ID == id })
+	return w.Lost != nil && w.Lost.ID == id || w.Request != nil && w.Request.ID == id ||
+		slices.ContainsFunc(w.Others, func(o QueuedRequest) bool { return o.ID == id })
 }
 
 // Request identifies a node whose role should be removed or restored.
-type Order struct {
+type Request struct {
 	Name string
 	ID   adminapi.NodeID
 	// Role is the role that the node's spec defines.
@@ -62,8 +62,8 @@ type Order struct {
 }
 
 // QueuedRequest is a drain request that waits behind Input.Request.
-type Other struct {
-	Order
+type QueuedRequest struct {
+	Request
 	// Directories and Busy mean the same as in Input, for this node.
 	Directories fact.Fact[[]string]
 	Busy        fact.Fact[string]
@@ -79,17 +79,17 @@ type Member struct {
 	// another member, and its State.Status is that member's view.
 	External bool
 	// Incarnation identifies one run of the process by Pod UID and restart count.
-	Life string
+	Incarnation string
 	// Serves reports whether the Pod is an endpoint of the S3 Service.
 	Serves bool
 	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
 	RPCTimeout time.Duration
 	// State is what the node reports about itself. It is unknown if the query failed or a different node ID responded.
-	Says fact.Fact[Says]
+	State fact.Fact[MemberState]
 }
 
 // MemberState holds one member's Admin API responses from a single observation.
-type Says struct {
+type MemberState struct {
 	Info        adminapi.NodeInfo
 	Status      adminapi.ClusterStatus
 	Layout      adminapi.Layout
@@ -102,7 +102,7 @@ type Says struct {
 }
 
 // ScanResult is the outcome of a scan of the source's data directories.
-type Listing struct {
+type ScanResult struct {
 	// Token matches the ScanRecord that requested the scan.
 	Token string
 	// Failed is the reason why the scan failed, or "" on success.
@@ -135,11 +135,11 @@ type Journal struct {
 	// Copies and Checks are the destinations' repairs in CopyingBlocks and VerifyingDestinations.
 	Copies, Checks []Repair
 	// Unthrottled lists the nodes whose resync-tranquility must be restored.
-	Paced []Paced
+	Unthrottled []UnthrottledNode
 	// Source is the source's block repair in FlushingSource. Recount is its blockRc repair in VerifyingSourceEmpty.
 	Source, Recount *Repair
 	// FirstScan and FinalScan are the disk scans of VerifyingSourceEmpty and FinalCheck.
-	Listed, Last *Listed
+	FirstScan, FinalScan *ScanRecord
 	// CompletedAt is when every phase had passed.
 	CompletedAt time.Time
 }
@@ -148,7 +148,7 @@ type Journal struct {
 type Repair struct {
 	Node adminapi.NodeID
 	// Incarnation identifies the run of the process. Worker IDs are only meaningful within one run.
-	Life string
+	Incarnation string
 	// At is when the operator decided to launch the repair.
 	At time.Time
 	// Baseline is the highest worker ID before the launch. Worker is the repair's worker ID, or 0 until it appears.
@@ -160,18 +160,18 @@ type Repair struct {
 }
 
 // UnthrottledNode is a node whose resync-tranquility the drain has set to 0, or is about to.
-type Paced struct {
+type UnthrottledNode struct {
 	Node adminapi.NodeID
 	// Previous is the value to restore.
-	Was uint64
+	Previous uint64
 }
 
 // ScanRecord records a requested scan of the source's data directories.
-type Listed struct {
+type ScanRecord struct {
 	Token string
 	At    time.Time
 	// Incarnation identifies the run of the source's process. A restart invalidates the scan.
-	Life string
+	Incarnation string
 	// Empty reports whether the scan finished and found no block files.
 	Empty bool
 }

@@ -27,19 +27,19 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 	next := v1beta2.StorageDrain{
 		GarageNodeName: j.Name, GarageNodeID: string(j.ID), LayoutVersion: toInt64(j.Version), TargetHash: j.Hash,
 		Role:    v1beta2.DrainedRole{Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI)},
-		Refused: msgfmt.UpTo(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt), SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles,
+		Refused: msgfmt.Truncate(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt), SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles,
 		SettledAt: timeToStatus(j.SettledAt), QuietSince: timeToStatus(j.EmptyAt), CompletedAt: timeToStatus(j.CompletedAt),
 		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source), Recount: repairToStatus(j.Recount),
-		Listing: scanToStatus(j.Listed), LastListing: scanToStatus(j.Last),
-		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Figures.Rows, previous.Rows), QueueLength: roundUpToPowerOfTen(plan.Figures.Queue, previous.QueueLength),
-		Blocks: roundUpToPowerOfTen(plan.Figures.Files, previous.Blocks), DestinationsLeft: new(int32(min(plan.Figures.Destinations, math.MaxInt32))),
+		Listing: scanToStatus(j.FirstScan), LastListing: scanToStatus(j.FinalScan),
+		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Progress.Rows, previous.Rows), QueueLength: roundUpToPowerOfTen(plan.Progress.Queue, previous.QueueLength),
+		Blocks: roundUpToPowerOfTen(plan.Progress.Files, previous.Blocks), DestinationsLeft: new(int32(min(plan.Progress.Destinations, math.MaxInt32))),
 		EarliestEnd: timeToStatus(plan.Earliest),
 	}
 	if j.Cancelled {
 		next.Cancelled = new(true)
 	}
-	for _, paced := range j.Paced {
-		next.Paced = append(next.Paced, v1beta2.PacedNode{NodeID: string(paced.Node), ResyncTranquility: toInt64(paced.Was)})
+	for _, paced := range j.Unthrottled {
+		next.Paced = append(next.Paced, v1beta2.PacedNode{NodeID: string(paced.Node), ResyncTranquility: toInt64(paced.Previous)})
 	}
 	return next
 }
@@ -83,7 +83,7 @@ func repairToStatus(r *Repair) v1beta2.DrainRepair {
 		return v1beta2.DrainRepair{}
 	}
 	out := v1beta2.DrainRepair{
-		NodeID: string(r.Node), Life: r.Life, StartedAt: timeToStatus(r.At), Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
+		NodeID: string(r.Node), Life: r.Incarnation, StartedAt: timeToStatus(r.At), Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
 	}
 	for _, id := range r.Idle {
 		out.Idle = append(out.Idle, toInt64(id))
@@ -91,11 +91,11 @@ func repairToStatus(r *Repair) v1beta2.DrainRepair {
 	return out
 }
 
-func scanToStatus(l *Listed) v1beta2.DrainListing {
+func scanToStatus(l *ScanRecord) v1beta2.DrainListing {
 	if l == nil {
 		return v1beta2.DrainListing{}
 	}
-	out := v1beta2.DrainListing{Token: l.Token, Life: l.Life, OrderedAt: timeToStatus(l.At)}
+	out := v1beta2.DrainListing{Token: l.Token, Life: l.Incarnation, OrderedAt: timeToStatus(l.At)}
 	if l.Empty {
 		out.Empty = new(true)
 	}
@@ -115,7 +115,7 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 		Version: uint64(stored.LayoutVersion), Hash: stored.TargetHash, Refused: stored.Refused, StartedAt: timeFromStatus(stored.StartedAt),
 		Cancelled: ptr.Deref(stored.Cancelled, false), Seen: uint64(stored.SeenLayoutVersion), Roles: stored.RoleHash,
 		SettledAt: timeFromStatus(stored.SettledAt), EmptyAt: timeFromStatus(stored.QuietSince), CompletedAt: timeFromStatus(stored.CompletedAt),
-		Source: repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount), Listed: scanFromStatus(stored.Listing), Last: scanFromStatus(stored.LastListing),
+		Source: repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount), FirstScan: scanFromStatus(stored.Listing), FinalScan: scanFromStatus(stored.LastListing),
 	}
 	for i := range stored.Copies {
 		j.Copies = append(j.Copies, *repairFromStatus(stored.Copies[i]))
@@ -124,7 +124,7 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 		j.Checks = append(j.Checks, *repairFromStatus(stored.Checks[i]))
 	}
 	for _, paced := range stored.Paced {
-		j.Paced = append(j.Paced, Paced{Node: adminapi.NodeID(paced.NodeID), Was: uint64(paced.ResyncTranquility)})
+		j.Unthrottled = append(j.Unthrottled, UnthrottledNode{Node: adminapi.NodeID(paced.NodeID), Previous: uint64(paced.ResyncTranquility)})
 	}
 	return j
 }
@@ -141,7 +141,7 @@ func repairFromStatus(stored v1beta2.DrainRepair) *Repair {
 		return nil
 	}
 	r := &Repair{
-		Node: adminapi.NodeID(stored.NodeID), Life: stored.Life, At: timeFromStatus(stored.StartedAt), Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
+		Node: adminapi.NodeID(stored.NodeID), Incarnation: stored.Life, At: timeFromStatus(stored.StartedAt), Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
 		Worker: uint64(stored.Worker), DoneAt: timeFromStatus(stored.DoneAt),
 	}
 	for _, id := range stored.Idle {
@@ -150,11 +150,11 @@ func repairFromStatus(stored v1beta2.DrainRepair) *Repair {
 	return r
 }
 
-func scanFromStatus(stored v1beta2.DrainListing) *Listed {
+func scanFromStatus(stored v1beta2.DrainListing) *ScanRecord {
 	if stored.Token == "" {
 		return nil
 	}
-	return &Listed{Token: stored.Token, Life: stored.Life, At: timeFromStatus(stored.OrderedAt), Empty: ptr.Deref(stored.Empty, false)}
+	return &ScanRecord{Token: stored.Token, Incarnation: stored.Life, At: timeFromStatus(stored.OrderedAt), Empty: ptr.Deref(stored.Empty, false)}
 }
 
 // NodeProof returns the status.drainProof of a GarageNode. A proof is issued only while every phase passes, and is kept

@@ -20,7 +20,7 @@ func fullJournal() *Journal {
 	then := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
 	repair := func(i, minutes int) Repair {
 		return Repair{
-			Node: id(i), Life: "pod/1", At: then(minutes), Baseline: 7, Worker: 9, DoneAt: then(minutes + 1), Idle: []uint64{1, 2},
+			Node: id(i), Incarnation: "pod/1", At: then(minutes), Baseline: 7, Worker: 9, DoneAt: then(minutes + 1), Idle: []uint64{1, 2},
 		}
 	}
 	source, recount := repair(2, 6), repair(2, 7)
@@ -28,8 +28,8 @@ func fullJournal() *Journal {
 		Name: "n2", ID: id(2), Role: adminapi.Role{Zone: "a", Tags: []string{"t"}, Capacity: adminapi.Bytes(1 << 40)},
 		Version: 4, Hash: strings.Repeat("a", 64), Refused: "no", StartedAt: then(0), Cancelled: true, Seen: 5, Roles: strings.Repeat("b", 64),
 		SettledAt: then(1), EmptyAt: then(2), Copies: []Repair{repair(0, 3), repair(1, 3)}, Checks: []Repair{repair(0, 20)},
-		Paced: []Paced{{Node: id(1), Was: 2}}, Source: &source, Recount: &recount,
-		Listed: &Listed{Token: "one", At: then(30), Life: "pod/1", Empty: true}, Last: &Listed{Token: "two", At: then(31), Life: "pod/1"},
+		Unthrottled: []UnthrottledNode{{Node: id(1), Previous: 2}}, Source: &source, Recount: &recount,
+		FirstScan: &ScanRecord{Token: "one", At: then(30), Incarnation: "pod/1", Empty: true}, FinalScan: &ScanRecord{Token: "two", At: then(31), Incarnation: "pod/1"},
 		CompletedAt: then(40),
 	}
 }
@@ -38,7 +38,7 @@ func TestJournalRoundTrip(t *testing.T) {
 	cancelled := fullJournal()
 	open := fullJournal()
 	open.Cancelled, open.CompletedAt, open.SettledAt = false, time.Time{}, time.Time{}
-	open.Copies, open.Checks, open.Paced, open.Source, open.Recount, open.Listed, open.Last = nil, nil, nil, nil, nil, nil, nil
+	open.Copies, open.Checks, open.Unthrottled, open.Source, open.Recount, open.FirstScan, open.FinalScan = nil, nil, nil, nil, nil, nil, nil
 	for label, want := range map[string]*Journal{"none": nil, "all fields": cancelled, "just started": open} {
 		stored := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
 		if diff := cmp.Diff(want, JournalFromStatus(stored), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {

@@ -15,35 +15,35 @@ import (
 func TestSourceIsGone(t *testing.T) {
 	for name, c := range map[string]struct {
 		at     Phase
-		change func(*World)
+		change func(*Input)
 		want   []Kind
 		gate   string
 	}{
-		"before the removal":         {PhaseRemovingRole, func(*World) {}, []Kind{Abandon}, ""},
-		"after the removal":          {PhaseFlushingSource, func(*World) {}, []Kind{Abandon}, ""},
-		"with a member that is lost": {PhaseFlushingSource, func(w *World) { w.Members[1].Says = fact.Unknown[Says]("no answer") }, []Kind{Abandon}, ""},
-		"while cancelling":           {PhaseFlushingSource, func(w *World) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
-		"with its removal staged": {PhaseRemovingRole, func(w *World) {
-			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
+		"before the removal":         {PhaseRemovingRole, func(*Input) {}, []Kind{Abandon}, ""},
+		"after the removal":          {PhaseFlushingSource, func(*Input) {}, []Kind{Abandon}, ""},
+		"with a member that is lost": {PhaseFlushingSource, func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []Kind{Abandon}, ""},
+		"while cancelling":           {PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
+		"with its removal staged": {PhaseRemovingRole, func(w *Input) {
+			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 		}, []Kind{Withdraw, Abandon}, ""},
-		"with an unthrottled node": {PhaseFlushingSource, func(w *World) {
-			w.Journal.Paced = []Paced{{id(0), 2}, {id(source), 2}}
+		"with an unthrottled node": {PhaseFlushingSource, func(w *Input) {
+			w.Journal.Unthrottled = []UnthrottledNode{{id(0), 2}, {id(source), 2}}
 			editState(w, 0, tranquility(0))
-		}, []Kind{Pace, Abandon}, ""},
-		"with unknown tranquility": {PhaseFlushingSource, func(w *World) {
-			w.Journal.Paced = []Paced{{id(0), 2}}
+		}, []Kind{SetTranquility, Abandon}, ""},
+		"with unknown tranquility": {PhaseFlushingSource, func(w *Input) {
+			w.Journal.Unthrottled = []UnthrottledNode{{id(0), 2}}
 			editState(w, 0, unknownTranquility)
-		}, []Kind{""}, GateRests},
-		"with all members unreachable": {PhaseRemovingRole, func(w *World) {
+		}, []Kind{""}, GateTranquility},
+		"with all members unreachable": {PhaseRemovingRole, func(w *Input) {
 			for i := range w.Members {
-				w.Members[i].Says = fact.Unknown[Says]("no answer")
+				w.Members[i].State = fact.Unknown[MemberState]("no answer")
 			}
 		}, []Kind{""}, GateAnswers},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
 			journal := *d.w.Journal
-			d.w.Journal, d.w.Gone, d.w.Order, d.w.Members = &journal, true, nil, d.w.Members[:source]
+			d.w.Journal, d.w.Gone, d.w.Request, d.w.Members = &journal, true, nil, d.w.Members[:source]
 			c.change(&d.w)
 			for _, kind := range c.want {
 				if c.gate == "" {
@@ -51,8 +51,8 @@ func TestSourceIsGone(t *testing.T) {
 				} else {
 					d.expect(time.Second, PhaseSourceGone, kind, c.gate)
 				}
-				editState(&d.w, 0, func(s *Says) { s.Layout.Staged = nil })
-				if kind == Pace {
+				editState(&d.w, 0, func(s *MemberState) { s.Layout.Staged = nil })
+				if kind == SetTranquility {
 					editState(&d.w, 0, tranquility(2))
 				}
 			}
@@ -60,8 +60,8 @@ func TestSourceIsGone(t *testing.T) {
 	}
 }
 
-func unreachable(i int) func(*World) {
-	return func(w *World) { w.Members[i].Says = fact.Unknown[Says]("no answer") }
+func unreachable(i int) func(*Input) {
+	return func(w *Input) { w.Members[i].State = fact.Unknown[MemberState]("no answer") }
 }
 
 func TestGateMessagesGiveRecoverySteps(t *testing.T) {
@@ -70,22 +70,22 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 	revert := ". To discard all staged changes, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true"
 	for name, c := range map[string]struct {
 		at     Phase
-		change func(*World)
+		change func(*Input)
 		want   string
 	}{
-		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *World) { w.Factor = 2; unreachable(1)(w) },
+		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *Input) { w.Factor = 2; unreachable(1)(w) },
 			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *World) { w.Journal.Role.Tags = []string{"t", "a b"}; unreachable(1)(w) },
+		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *Input) { w.Journal.Role.Tags = []string{"t", "a b"}; unreachable(1)(w) },
 			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims},
-		"a member is lost while cancelling": {PhaseFlushingSource, func(w *World) { w.Order, w.Factor = nil, 2; unreachable(1)(w) },
+		"a member is lost while cancelling": {PhaseFlushingSource, func(w *Input) { w.Request, w.Factor = nil, 2; unreachable(1)(w) },
 			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
 		"source unreachable":                 {PhaseFlushingSource, unreachable(source), "g-3: no answer"},
 		"nothing has been applied":           {PhaseRemovingRole, unreachable(1), "g-1: no answer"},
-		"foreign staging after the removal":  {PhaseFlushingSource, func(w *World) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert},
-		"foreign staging before the removal": {PhaseRemovingRole, func(w *World) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes that the operator did not make" + revert},
-		"cancelled with the removal staged": {PhaseRemovingRole, func(w *World) {
-			editState(w, 0, func(s *Says) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
-			w.Order = nil
+		"foreign staging after the removal":  {PhaseFlushingSource, func(w *Input) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert},
+		"foreign staging before the removal": {PhaseRemovingRole, func(w *Input) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes that the operator did not make" + revert},
+		"cancelled with the removal staged": {PhaseRemovingRole, func(w *Input) {
+			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
+			w.Request = nil
 			unreachable(1)(w)
 		}, "g-1: no answer. If g-1 is permanently lost, discard the staged changes from any Garage Pod: /garage layout revert --yes"},
 	} {
@@ -100,7 +100,7 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 
 // Once the user removes a lost member's role, the proof starts over without that member.
 func TestALostMemberIsLeftOut(t *testing.T) {
-	without := func(s *Says) {
+	without := func(s *MemberState) {
 		s.Layout.Version, s.History.CurrentVersion = 3, 3
 		s.Layout.Roles = append(s.Layout.Roles[:1:1], s.Layout.Roles[2:]...)
 	}
@@ -114,7 +114,7 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 	}
 
 	d = advanceTo(t, PhaseFlushingSource) // this time the source replaces the lost member
-	editAll(&d.w, func(s *Says) {
+	editAll(&d.w, func(s *MemberState) {
 		without(s)
 		s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 	})
@@ -123,6 +123,6 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 	if why := d.plan.Gates[0].Why; d.plan.Step != PhaseRemovingRole || !strings.HasPrefix(why, "2 storage nodes would be left") {
 		t.Errorf("%+v", d.plan)
 	}
-	d.w.Order = nil
+	d.w.Request = nil
 	d.expect(time.Second, "", "")
 }

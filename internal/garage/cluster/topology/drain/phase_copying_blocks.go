@@ -39,7 +39,7 @@ func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Memb
 	})
 	for _, m := range destinations {
 		i := slices.IndexFunc(*records, func(r Repair) bool { return r.Node == m.ID })
-		if i < 0 || (*records)[i].Life != m.Life {
+		if i < 0 || (*records)[i].Incarnation != m.Incarnation {
 			*records = slices.DeleteFunc(*records, func(r Repair) bool { return r.Node == m.ID })
 			if reason := deferReason(m); reason != "" {
 				why = append(why, reason)
@@ -54,7 +54,7 @@ func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Memb
 		}
 		why = append(why, reason)
 		if launch {
-			p.j.Last, p.j.CompletedAt = nil, time.Time{}
+			p.j.FinalScan, p.j.CompletedAt = nil, time.Time{}
 		}
 		if launch && seen.action == nil {
 			seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.RepairBlocks}
@@ -74,11 +74,11 @@ func (p *proof) repairAll(gate string, records *[]Repair, deferReason func(*Memb
 // to launch it. The record is persisted before the launch, so any repair worker with an ID above the baseline started
 // later. It does not matter who launched it, or how many times.
 func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needIdle bool) (why string, launch bool) {
-	state, known := m.Says.Get()
+	state, known := m.State.Get()
 	if !known {
-		return m.Name + ": " + m.Says.Why(), false
+		return m.Name + ": " + m.State.Why(), false
 	}
-	if r.At.IsZero() || r.Life != m.Life {
+	if r.At.IsZero() || r.Incarnation != m.Incarnation {
 		p.restartRepair(r, m, state)
 		return m.Name + " needs a repair", true
 	}
@@ -101,12 +101,12 @@ func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needId
 	return p.afterRepair(r, m.Name, state, needIdle), false
 }
 
-func (p *proof) restartRepair(r *Repair, m *Member, state Says) {
-	*r = Repair{Node: m.ID, Life: m.Life, At: p.now, Baseline: highestWorkerID(state.Workers)}
+func (p *proof) restartRepair(r *Repair, m *Member, state MemberState) {
+	*r = Repair{Node: m.ID, Incarnation: m.Incarnation, At: p.now, Baseline: highestWorkerID(state.Workers)}
 }
 
 // afterRepair returns what still blocks after a successful repair: block errors or, with needIdle, busy workers.
-func (p *proof) afterRepair(r *Repair, name string, state Says, needIdle bool) string {
+func (p *proof) afterRepair(r *Repair, name string, state MemberState, needIdle bool) string {
 	if r.DoneAt.IsZero() {
 		r.DoneAt = p.now
 	}
@@ -148,7 +148,7 @@ func highestWorkerID(workers []adminapi.Worker) (id uint64) {
 
 // awaitIdle blocks until each resync worker has been seen idle since the repair, which shows that it has processed the
 // blocks that the repair queued.
-func (p *proof) awaitIdle(r *Repair, name string, state Says) string {
+func (p *proof) awaitIdle(r *Repair, name string, state MemberState) string {
 	var busy []string
 	for _, w := range adminapi.ResyncWorkers(state.Workers) {
 		if w.State == adminapi.WorkerIdle && p.now.Sub(r.DoneAt) >= idleGrace && !slices.Contains(r.Idle, w.ID) {
@@ -166,7 +166,7 @@ func (p *proof) awaitIdle(r *Repair, name string, state Says) string {
 
 // AwaitsIdleWorker reports whether the node has finished a repair and has a busy resync worker that has not been seen
 // idle since. Polling the node again shortly may catch that worker idle.
-func (j *Journal) Awaits(node adminapi.NodeID, workers []adminapi.Worker) bool {
+func (j *Journal) AwaitsIdleWorker(node adminapi.NodeID, workers []adminapi.Worker) bool {
 	if j == nil {
 		return false
 	}
@@ -189,7 +189,7 @@ func joinReasons(why []string) string {
 }
 
 // blockErrors returns the reasons why a member's block resync cannot be considered error-free.
-func blockErrors(name string, state Says) []string {
+func blockErrors(name string, state MemberState) []string {
 	var why []string
 	blocks, known := state.Statistics.Blocks.Get()
 	switch {

@@ -18,11 +18,11 @@ const (
 // earlier steps have just passed on the same observation.
 func finalCheck(p *proof) stepResult {
 	var (
-		found Listing
+		found ScanResult
 		seen  stepResult
 	)
 	if !p.sourceIsExternal() {
-		found, seen = p.scan(GateListedAgain, &p.j.Last)
+		found, seen = p.scan(GateListedAgain, &p.j.FinalScan)
 	}
 	if seen.passed() && found.Blocks > 0 {
 		p.resetSource()
@@ -32,7 +32,7 @@ func finalCheck(p *proof) stepResult {
 		seen.gates = append(seen.gates, gates.Gate{Name: GatePartitions, Why: why})
 	}
 	if why, blocked := checkHealthy(p); blocked {
-		seen.gates = append(seen.gates, gates.Gate{Name: GateWhole, Why: why})
+		seen.gates = append(seen.gates, gates.Gate{Name: GateHealthy, Why: why})
 	}
 	return seen
 }
@@ -40,7 +40,7 @@ func finalCheck(p *proof) stepResult {
 func (p *proof) missingDisks() string {
 	var why []string
 	for _, m := range p.members() {
-		state, _ := m.Says.Get()
+		state, _ := m.State.Get()
 		has := slices.ContainsFunc(state.Status.Nodes, func(n adminapi.NodeStatus) bool {
 			_, data := n.Data.Get()
 			_, metadata := n.Metadata.Get()

@@ -16,7 +16,7 @@ func flushSource(p *proof) stepResult {
 	if !responded {
 		return blockOn(p.sourceUnknown())
 	}
-	if p.j.Source == nil || p.j.Source.Life != p.source.Life {
+	if p.j.Source == nil || p.j.Source.Incarnation != p.source.Incarnation {
 		p.resetSource()
 		p.j.Source = &Repair{}
 	}

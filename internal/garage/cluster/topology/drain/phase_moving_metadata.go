@@ -43,10 +43,10 @@ func (p *proof) awaitOffload(left []string) stepResult {
 	}
 	seen := stepResult{gates: []gates.Gate{{Name: GateEmpty, Why: msgfmt.Reasons(why)}}}
 	state, _ := p.sourceState() // known, since it reported rows
-	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offloadGrace || adminapi.SendsRows(state.Workers) {
+	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offloadGrace || adminapi.TableSyncPending(state.Workers) {
 		return seen
 	}
-	if slices.ContainsFunc(left, adminapi.Repaired) {
+	if slices.ContainsFunc(left, adminapi.SyncedByRepair) {
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairTables}
 	} else {
 		seen.gates[0].Why += "; Garage offloads these rows every ten minutes"
@@ -75,16 +75,16 @@ func (p *proof) nonEmptyTables() (left []string, unknown string) {
 	return left, ""
 }
 
-func (p *proof) sourceState() (Says, bool) {
+func (p *proof) sourceState() (MemberState, bool) {
 	if p.source == nil {
-		return Says{}, false
+		return MemberState{}, false
 	}
-	return p.source.Says.Get()
+	return p.source.State.Get()
 }
 
 func (p *proof) sourceUnknown() string {
 	if p.source == nil {
 		return "cannot find node " + p.j.Name
 	}
-	return p.j.Name + ": " + p.source.Says.Why()
+	return p.j.Name + ": " + p.source.State.Why()
 }

@@ -27,61 +27,61 @@ const (
 	GateStaging     = "StagingOwn"
 	GateSettled     = "LayoutSettled"
 	GateErrors      = "NoBlockErrors"
-	GateWhole       = "ClusterHealthy"
+	GateHealthy     = "ClusterHealthy"
 )
 
 // preflightChecks must pass before a drain starts, and again before the removal is applied.
 var preflightChecks = []gates.Check[*proof]{
-	{Name: GateAnswers, Holds: checkReachable},
-	{Name: GateMode, Holds: checkMode},
-	{Name: GatePeers, Holds: checkPeers},
-	{Name: GateBusy, Holds: func(p *proof) (string, bool) { return blocksUnlessEmpty(p.Busy.Get, p.Busy.Why) }},
-	{Name: GateVersions, Holds: checkVersions},
-	{Name: GateEngine, Holds: checkEngine},
-	{Name: GateSurvivors, Holds: checkSurvivors},
-	{Name: GateRoom, Holds: checkFreeSpace},
-	{Name: GateDirectories, Holds: func(p *proof) (string, bool) {
+	{Name: GateAnswers, Blocks: checkReachable},
+	{Name: GateMode, Blocks: checkMode},
+	{Name: GatePeers, Blocks: checkPeers},
+	{Name: GateBusy, Blocks: func(p *proof) (string, bool) { return blocksUnlessEmpty(p.Busy.Get, p.Busy.Why) }},
+	{Name: GateVersions, Blocks: checkVersions},
+	{Name: GateEngine, Blocks: checkEngine},
+	{Name: GateSurvivors, Blocks: checkSurvivors},
+	{Name: GateFreeSpace, Blocks: checkFreeSpace},
+	{Name: GateDirectories, Blocks: func(p *proof) (string, bool) {
 		directories, known := p.Directories.Get()
 		return p.Directories.Why(), !p.sourceIsExternal() && (!known || len(directories) == 0)
 	}},
-	{Name: GateStaging, Holds: func(p *proof) (string, bool) { return checkForeignStaging(p, removal(p.j.ID)) }},
-	{Name: GateSettled, Holds: checkSettled},
-	{Name: GateErrors, Holds: checkBlockErrors},
-	{Name: GateWhole, Holds: checkHealthy},
+	{Name: GateStaging, Blocks: func(p *proof) (string, bool) { return checkForeignStaging(p, removal(p.j.ID)) }},
+	{Name: GateSettled, Blocks: checkSettled},
+	{Name: GateErrors, Blocks: checkBlockErrors},
+	{Name: GateHealthy, Blocks: checkHealthy},
 }
 
 // begin decides when there is no journal. It restores a lost role first, and otherwise starts the first requested drain
 // that passes preflight.
-func begin(w World, now time.Time) Plan {
+func begin(w Input, now time.Time) Plan {
 	if w.Lost != nil {
 		return restoreLostRole(w, now)
 	}
-	if w.Order == nil {
+	if w.Request == nil {
 		return Plan{}
 	}
-	plan := beginWith(w, *w.Order, now)
+	plan := beginWith(w, *w.Request, now)
 	for _, other := range w.Others {
 		if plan.Journal != nil {
 			break
 		}
 		w.Directories, w.Busy = other.Directories, other.Busy
-		if begun := beginWith(w, other.Order, now); begun.Journal != nil {
+		if begun := beginWith(w, other.Request, now); begun.Journal != nil {
 			plan = begun
 		}
 	}
 	return plan
 }
 
-func beginWith(w World, target Order, now time.Time) Plan {
+func beginWith(w Input, target Request, now time.Time) Plan {
 	p := startProof(w, target, now)
-	plan := Plan{Step: PhasePreflight, Gates: gates.Closed(p, preflightChecks), Wake: pollInterval}
+	plan := Plan{Step: PhasePreflight, Gates: gates.Closed(p, preflightChecks), RequeueAfter: pollInterval}
 	if len(plan.Gates) == 0 {
-		plan.Step, plan.Journal, plan.Wake = PhaseRemovingRole, p.j, requeueAfterAction
+		plan.Step, plan.Journal, plan.RequeueAfter = PhaseRemovingRole, p.j, requeueAfterAction
 	}
 	return plan
 }
 
-func startProof(w World, target Order, now time.Time) *proof {
+func startProof(w Input, target Request, now time.Time) *proof {
 	w.Journal = &Journal{Name: target.Name, ID: target.ID, Role: target.Role, Hash: layout.Hash(removal(target.ID)), StartedAt: now}
 	p := newProof(w, now)
 	p.rebase()
@@ -108,8 +108,8 @@ func checkReachable(p *proof) (string, bool) {
 		why = append(why, fmt.Sprintf("cannot query the Garage process of %s", p.j.Name))
 	}
 	for _, m := range p.members() {
-		if _, known := m.Says.Get(); !known {
-			why, hint = append(why, m.Name+": "+m.Says.Why()), cmp.Or(hint, p.lostMemberHint(m))
+		if _, known := m.State.Get(); !known {
+			why, hint = append(why, m.Name+": "+m.State.Why()), cmp.Or(hint, p.lostMemberHint(m))
 		}
 	}
 	if len(why) == 0 && p.writer == "" {
@@ -139,7 +139,7 @@ func (p *proof) lostMemberHint(m *Member) string {
 // Garage CLI because the skip-dead-nodes annotation is rejected while the node's PVCs exist.
 func (p *proof) manualRemovalHint(m *Member) string {
 	command := fmt.Sprintf("remove %.16s", m.ID)
-	if bytes, _ := p.j.Role.Capacity.Storage(); layout.StoringWithout(p.latest.Roles, m.ID) < p.Factor && !p.Gone {
+	if bytes, _ := p.j.Role.Capacity.Storage(); layout.StorageNodesExcept(p.latest.Roles, m.ID) < p.Factor && !p.Gone {
 		command = fmt.Sprintf("assign %.16s --replace %.16s -z %s -c %d", p.j.ID, m.ID, p.j.Role.Zone, bytes)
 		for _, tag := range p.j.Role.Tags {
 			command += fmt.Sprintf(" -t %q", tag)
@@ -181,7 +181,7 @@ func checkVersions(p *proof) (string, bool) {
 	var why []string
 	first, minor := "", adminapi.Version{}
 	for _, m := range p.members() {
-		state, responded := m.Says.Get()
+		state, responded := m.State.Get()
 		version, known := state.Info.Version.Get()
 		target := adminapi.Version{Major: version.Major, Minor: version.Minor}
 		switch {
@@ -207,7 +207,7 @@ func checkEngine(p *proof) (string, bool) {
 	if p.source == nil {
 		return "", false // reported by GateAnswers
 	}
-	state, responded := p.source.Says.Get()
+	state, responded := p.source.State.Get()
 	name := strings.ToLower(state.Info.DBEngine)
 	exact := strings.HasPrefix(name, "lmdb") || strings.HasPrefix(name, "sqlite")
 	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite", p.j.Name, state.Info.DBEngine), responded && !exact
@@ -240,7 +240,7 @@ func checkSurvivors(p *proof) (string, bool) {
 func checkForeignStaging(p *proof, change adminapi.LayoutChange) (string, bool) {
 	var why []string
 	for i := range p.Members {
-		state, known := p.Members[i].Says.Get()
+		state, known := p.Members[i].State.Get()
 		what := staged(state.Layout)
 		if known && !isEmptyChange(what) && layout.Hash(what) != layout.Hash(change) {
 			why = append(why, p.Members[i].Name+" has staged layout changes that the operator did not make")
@@ -258,7 +258,7 @@ func isEmptyChange(change adminapi.LayoutChange) bool {
 func checkSettled(p *proof) (string, bool) {
 	var why []string
 	for _, m := range p.managedMembers() {
-		state, known := m.Says.Get()
+		state, known := m.State.Get()
 		switch {
 		case !known:
 		case state.Layout.Version != p.latest.Version || !layout.SameRoles(state.Layout, p.latest):
@@ -273,14 +273,16 @@ func checkSettled(p *proof) (string, bool) {
 func checkBlockErrors(p *proof) (string, bool) {
 	var why []string
 	for _, m := range p.members() {
-		if state, known := m.Says.Get(); known {
+		if state, known := m.State.Get(); known {
 			why = append(why, blockErrors(m.Name, state)...)
 		}
 	}
 	return joinReasons(why), len(why) > 0
 }
 
-func checkHealthy(p *proof) (string, bool) { return blocksUnlessEmpty(p.Lacks.Get, p.Lacks.Why) }
+func checkHealthy(p *proof) (string, bool) {
+	return blocksUnlessEmpty(p.Unhealthy.Get, p.Unhealthy.Why)
+}
 
 // blocksUnlessEmpty blocks if a fact is unknown or contains a reason to block.
 func blocksUnlessEmpty(get func() (string, bool), why func() string) (string, bool) {

@@ -48,7 +48,7 @@ func (p *proof) remove() (plan Plan, applied bool) {
 }
 
 // ongoingChecks are the preflight checks that a user can invalidate during a drain.
-var ongoingChecks = []gates.Check[*proof]{{Name: GateMode, Holds: checkMode}, {Name: GatePeers, Holds: checkPeers}}
+var ongoingChecks = []gates.Check[*proof]{{Name: GateMode, Blocks: checkMode}, {Name: GatePeers, Blocks: checkPeers}}
 
 // verifyRoleRemoved passes when every member reports the same layout, without the source and with nothing staged.
 func verifyRoleRemoved(p *proof) stepResult {
@@ -78,7 +78,7 @@ func (p *proof) checkRemovalVisible() (string, bool) {
 		why = append(why, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.latest.Version))
 	}
 	for _, m := range p.managedMembers() {
-		state, _ := m.Says.Get() // known, or checkReachable would have blocked
+		state, _ := m.State.Get() // known, or checkReachable would have blocked
 		switch {
 		case state.Layout.Version != p.latest.Version:
 			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name, state.Layout.Version, p.latest.Version))

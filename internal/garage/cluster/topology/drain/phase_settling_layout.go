@@ -15,10 +15,10 @@ const GateOneVersion = "OneLayoutVersion"
 func verifyLayoutSettled(p *proof) stepResult {
 	var why []string
 	for _, m := range p.managedMembers() {
-		state, known := m.Says.Get()
+		state, known := m.State.Get()
 		switch {
 		case !known:
-			why = append(why, m.Name+": "+m.Says.Why())
+			why = append(why, m.Name+": "+m.State.Why())
 		case !state.History.Settled():
 			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name, p.latest.Version))
 			if !p.j.SettledAt.IsZero() { // retired versions never return, so the layout history was replaced

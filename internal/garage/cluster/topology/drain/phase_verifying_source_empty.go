@@ -25,14 +25,14 @@ func verifySourceEmpty(p *proof) stepResult {
 	if p.sourceIsExternal() {
 		return stepResult{}
 	}
-	found, seen := p.scan(GateListed, &p.j.Listed)
+	found, seen := p.scan(GateListed, &p.j.FirstScan)
 	switch {
 	case !seen.passed() || found.Blocks == 0:
 		return seen
 	case p.j.Recount != nil && !p.j.Recount.DoneAt.IsZero():
 		why := fmt.Sprintf("%s has unreferenced block files; inspect them and move them out of its data directories", p.j.Name)
-		if p.now.Sub(p.j.Listed.At) >= rescanInterval {
-			p.j.Listed = nil // rescan on the next reconcile, in case the user has moved the files
+		if p.now.Sub(p.j.FirstScan.At) >= rescanInterval {
+			p.j.FirstScan = nil // rescan on the next reconcile, in case the user has moved the files
 		}
 		return stepResult{gates: []gates.Gate{{Name: GateFiles, Why: why}}}
 	}
@@ -41,18 +41,18 @@ func verifySourceEmpty(p *proof) stepResult {
 
 // scan requests a disk scan and returns its result once available. A scan counts only if the source responds and has
 // not restarted since the request.
-func (p *proof) scan(gate string, record **Listed) (Listing, stepResult) {
+func (p *proof) scan(gate string, record **ScanRecord) (ScanResult, stepResult) {
 	blockOn := func(why string) stepResult { return stepResult{gates: []gates.Gate{{Name: gate, Why: why}}} }
 	if _, responded := p.sourceState(); !responded {
-		return Listing{}, blockOn(p.sourceUnknown())
+		return ScanResult{}, blockOn(p.sourceUnknown())
 	}
-	if *record == nil || (*record).Life != p.source.Life {
+	if *record == nil || (*record).Incarnation != p.source.Incarnation {
 		*record = p.newScanRecord()
 	}
 	if (*record).Empty {
-		return Listing{Token: (*record).Token}, stepResult{}
+		return ScanResult{Token: (*record).Token}, stepResult{}
 	}
-	listing, known := p.Listing.Get()
+	listing, known := p.Scan.Get()
 	if known && listing.Token == (*record).Token {
 		if listing.Failed == "" {
 			updated := **record
@@ -61,20 +61,20 @@ func (p *proof) scan(gate string, record **Listed) (Listing, stepResult) {
 			return listing, stepResult{}
 		}
 		if p.now.Sub((*record).At) < retryDelay {
-			return Listing{}, blockOn("the disk scan failed: " + listing.Failed)
+			return ScanResult{}, blockOn("the disk scan failed: " + listing.Failed)
 		}
 		*record = p.newScanRecord()
 	}
 	seen := blockOn("the disk scan of " + p.j.Name + " has not finished")
-	if p.Looking != (*record).Token {
-		seen.action = &Action{Kind: List, Node: p.j.ID, Token: (*record).Token}
+	if p.RunningScan != (*record).Token {
+		seen.action = &Action{Kind: Scan, Node: p.j.ID, Token: (*record).Token}
 	}
-	return Listing{}, seen
+	return ScanResult{}, seen
 }
 
 // newScanRecord uses a unique token, so that the result of an earlier scan cannot be mistaken for this one.
-func (p *proof) newScanRecord() *Listed {
-	return &Listed{Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Life: p.source.Life}
+func (p *proof) newScanRecord() *ScanRecord {
+	return &ScanRecord{Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Incarnation: p.source.Incarnation}
 }
 
 // recount runs a blockRc repair on the source, which recalculates its block reference counts.

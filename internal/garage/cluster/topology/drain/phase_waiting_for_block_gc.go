@@ -20,7 +20,7 @@ func waitForBlockGC(p *proof) stepResult {
 // delayEnd returns when all delayed work on the source is due: the deletion of blocks whose rows were offloaded, and
 // the check of the last block written to it.
 func (p *proof) delayEnd() time.Time {
-	end := p.j.EmptyAt.Add(resync.Deletion)
+	end := p.j.EmptyAt.Add(resync.DeletionDelay)
 	if written := p.j.SettledAt.Add(p.writeCheckDelay()); written.After(end) {
 		end = written
 	}
@@ -31,10 +31,10 @@ func (p *proof) delayEnd() time.Time {
 func (p *proof) writeCheckDelay() time.Duration {
 	longest := time.Duration(0)
 	for _, m := range p.Members {
-		longest = max(longest, resync.Written(m.RPCTimeout))
+		longest = max(longest, resync.WriteCheckDelay(m.RPCTimeout))
 	}
 	if len(p.latest.Roles) > len(p.Members) {
-		longest = max(longest, resync.Written(0))
+		longest = max(longest, resync.WriteCheckDelay(0))
 	}
 	return longest
 }

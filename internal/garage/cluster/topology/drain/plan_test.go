@@ -27,8 +27,8 @@ func TestRequeueInterval(t *testing.T) {
 		d := advanceTo(t, c.at)
 		d.now = d.now.Add(c.after)
 		d.decide()
-		if !c.what(d) || d.plan.Wake != c.want {
-			t.Errorf("in %s: %+v requeues after %s, want %s", c.at, d.plan, d.plan.Wake, c.want)
+		if !c.what(d) || d.plan.RequeueAfter != c.want {
+			t.Errorf("in %s: %+v requeues after %s, want %s", c.at, d.plan, d.plan.RequeueAfter, c.want)
 		}
 	}
 }
@@ -52,21 +52,21 @@ func TestEarliestEnd(t *testing.T) {
 }
 
 func TestNewestLayout(t *testing.T) {
-	silent := func(m *Member) { m.Says = fact.Unknown[Says]("no answer") }
+	silent := func(m *Member) { m.State = fact.Unknown[MemberState]("no answer") }
 	staging := func(m *Member) {
-		reported, _ := m.Says.Get()
+		reported, _ := m.State.Get()
 		reported.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))}
-		m.Says = fact.Known(reported)
+		m.State = fact.Known(reported)
 	}
 	roleless := func(m *Member) {
-		reported, _ := m.Says.Get()
+		reported, _ := m.State.Get()
 		reported.Layout.Roles = slices.DeleteFunc(slices.Clone(reported.Layout.Roles), func(r adminapi.NodeRole) bool { return r.ID == id(0) })
-		m.Says = fact.Known(reported)
+		m.State = fact.Known(reported)
 	}
 	newer := func(m *Member) {
-		reported, _ := m.Says.Get()
+		reported, _ := m.State.Get()
 		reported.Layout.Version = 2
-		m.Says = fact.Known(reported)
+		m.State = fact.Known(reported)
 	}
 	for name, c := range map[string]struct {
 		change  func([]Member)
@@ -101,7 +101,7 @@ func TestNewestLayout(t *testing.T) {
 func TestNodesWithoutARoleDoNotCount(t *testing.T) {
 	d := advanceTo(t, PhaseMovingMetadata)
 	joining := member(8)
-	joining.Says = fact.Unknown[Says]("no answer")
+	joining.State = fact.Unknown[MemberState]("no answer")
 	d.w.Members = append(d.w.Members, joining)
 	editState(&d.w, source, empty)
 	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
@@ -111,7 +111,7 @@ func TestNodesWithoutARoleDoNotCount(t *testing.T) {
 func TestExternalDestinationsAreSkipped(t *testing.T) {
 	d := advanceTo(t, PhaseMovingMetadata)
 	d.w.AssumeConsistent = true
-	d.w.Members[2].External, d.w.Members[2].Says = true, fact.Unknown[Says]("it is not asked")
+	d.w.Members[2].External, d.w.Members[2].State = true, fact.Unknown[MemberState]("it is not asked")
 	editState(&d.w, source, empty)
 	for i := range 2 {
 		d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)

@@ -3,7 +3,7 @@ package drain
 import "github.com/holdfast-dev/holdfast/internal/kit/fact"
 
 // Progress measures the work that remains in a drain.
-type Figures struct {
+type Progress struct {
 	// Rows, Queue and Files are the source's table rows, resync queue length and block files on disk.
 	Rows, Queue, Files fact.Fact[uint64]
 	// Corrupted lists files on the source that Garage has marked as corrupted. They do not block the drain.
@@ -12,8 +12,8 @@ type Figures struct {
 	Destinations int
 }
 
-func (p *proof) progress() Figures {
-	var f Figures
+func (p *proof) progress() Progress {
+	var f Progress
 	state, responded := p.sourceState()
 	if !responded {
 		f.Rows, f.Queue = fact.Unknown[uint64](p.sourceUnknown()), fact.Unknown[uint64](p.sourceUnknown())
@@ -28,7 +28,7 @@ func (p *proof) progress() Figures {
 	if blocks, known := state.Statistics.Blocks.Get(); known {
 		f.Queue = fact.Known(blocks.ResyncQueue)
 	}
-	if listing, known := p.Listing.Get(); known && listing.Failed == "" && hasToken(listing.Token, p.j.Listed, p.j.Last) {
+	if listing, known := p.Scan.Get(); known && listing.Failed == "" && hasToken(listing.Token, p.j.FirstScan, p.j.FinalScan) {
 		f.Files, f.Corrupted = fact.Known(uint64(listing.Blocks)), listing.Corrupted
 	}
 	records := p.j.Copies
@@ -44,7 +44,7 @@ func (p *proof) progress() Figures {
 	return f
 }
 
-func hasToken(token string, records ...*Listed) bool {
+func hasToken(token string, records ...*ScanRecord) bool {
 	for _, record := range records {
 		if record != nil && record.Token == token {
 			return true

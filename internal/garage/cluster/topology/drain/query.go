@@ -23,7 +23,7 @@ import (
 
 // WithSources completes the input with the disks and disk-scan results of the nodes to drain or restore. The input
 // must have a journal or a request.
-func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in World, scanImage string) World {
+func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in Input, scanImage string) Input {
 	verdict := in.Busy
 	blocker := func(node observe.Node) fact.Fact[string] {
 		if in.Journal == nil && node.Suspended() != "" { // suspension must not leave a drain half done
@@ -39,17 +39,17 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in Wo
 	if in.Journal != nil {
 		name = in.Journal.Name
 	} else {
-		name = cmp.Or(in.Lost, in.Order).Name
+		name = cmp.Or(in.Lost, in.Request).Name
 	}
 	node, exists := snap.Nodes.Get(name)
 	if !exists {
 		in.Directories = fact.Unknown[[]string]("GarageNode " + name + " does not exist")
-		in.Listing = fact.Unknown[Listing](noScanYet)
+		in.Scan = fact.Unknown[ScanResult](noScanYet)
 		return in
 	}
 	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
 	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node, scanImage), blocker(node)
-	in.Listing, in.Looking = latestScan(node, in.Journal)
+	in.Scan, in.RunningScan = latestScan(node, in.Journal)
 	return in
 }
 
@@ -64,7 +64,7 @@ func dataDirectories(
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
 	}
-	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.Claims, userPVCs))
+	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
 	if err == nil && snap.Draining() == "" {
 		err = dryRunScanPod(ctx, env, snap.Cluster.Name, node, scanImage)
 	}
@@ -76,7 +76,7 @@ func dataDirectories(
 
 // dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
 func dryRunScanPod(ctx context.Context, env step.Env, cluster string, node observe.Node, scanImage string) error {
-	pod, err := render.Listing(cluster, node.GarageNode, node.Pod, scanImage, "try")
+	pod, err := render.DiskScanPod(cluster, node.GarageNode, node.Pod, scanImage, "try")
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func dryRunScanPod(ctx context.Context, env step.Env, cluster string, node obser
 func readUserPVCs(
 	ctx context.Context, live client.Reader, node *v1beta1.GarageNode,
 ) ([]corev1.PersistentVolumeClaim, error) {
-	volumes, err := render.Claims(node)
+	volumes, err := render.PVCs(node)
 	if err != nil {
 		return nil, err
 	}
@@ -111,34 +111,34 @@ func readUserPVCs(
 const noScanYet = "no disk scan has run"
 
 // latestScan returns the result of the journal's most recent disk scan, or the scan's token while it is running.
-func latestScan(node observe.Node, journal *Journal) (result fact.Fact[Listing], running string) {
-	if journal == nil || journal.Listed == nil {
-		return fact.Unknown[Listing](noScanYet), ""
+func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResult], running string) {
+	if journal == nil || journal.FirstScan == nil {
+		return fact.Unknown[ScanResult](noScanYet), ""
 	}
-	token := cmp.Or(journal.Last, journal.Listed).Token
-	for i := range node.Listings {
-		pod := &node.Listings[i]
+	token := cmp.Or(journal.FinalScan, journal.FirstScan).Token
+	for i := range node.ScanPods {
+		pod := &node.ScanPods[i]
 		if pod.Annotations[v1beta2.AnnotationListing] != token {
 			continue
 		}
-		output, failure := render.Listed(pod)
+		output, failure := render.DiskScanResult(pod)
 		if failure == "" && output == "" {
-			failure = pods.Trouble(pod)
+			failure = pods.NotReadyReason(pod)
 		}
 		switch {
 		case failure != "":
-			return fact.Known(Listing{Token: token, Failed: failure}), ""
+			return fact.Known(ScanResult{Token: token, Failed: failure}), ""
 		case output != "":
-			return fact.Known(Told(token, output)), ""
+			return fact.Known(ParseScanResult(token, output)), ""
 		}
-		return fact.Unknown[Listing]("the disk scan is still running"), token
+		return fact.Unknown[ScanResult]("the disk scan is still running"), token
 	}
-	return fact.Unknown[Listing](noScanYet), ""
+	return fact.Unknown[ScanResult](noScanYet), ""
 }
 
 // QueryMembers returns every node with its workers, statistics and block errors. An external node is queried only
 // if it is, or may become, the source of the drain.
-func QueryMembers(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in World) []Member {
+func QueryMembers(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input) []Member {
 	q := memberQuery{admin: admin, snap: snap, journal: in.Journal}
 	return observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
 		member := Member{
@@ -149,17 +149,17 @@ func QueryMembers(ctx context.Context, admin observe.Admin, snap observe.Snapsho
 			member.RPCTimeout = snap.Plan.RPCTimeout()
 		}
 		if process, known := snap.Processes.Of(node.Name()).Get(); known {
-			member.Life = process.Incarnation()
+			member.Incarnation = process.Incarnation()
 		}
 		query := q.direct
-		if node.External() && in.Concerns(member.ID) {
+		if node.External() && in.MayBeSource(member.ID) {
 			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
-			member.Life, query = "elsewhere", q.relayed
+			member.Incarnation, query = "elsewhere", q.relayed
 		}
 		if report, err := query(ctx, node); err != nil {
-			member.Says = fact.Unknown[Says](err.Error())
+			member.State = fact.Unknown[MemberState](err.Error())
 		} else {
-			member.Says = fact.Known(report)
+			member.State = fact.Known(report)
 		}
 		return member
 	})
@@ -171,50 +171,50 @@ type memberQuery struct {
 	journal *Journal
 }
 
-func (q memberQuery) direct(ctx context.Context, node observe.Node) (Says, error) {
-	response := q.snap.Processes.Own(node)
+func (q memberQuery) direct(ctx context.Context, node observe.Node) (MemberState, error) {
+	response := q.snap.Processes.Verified(node)
 	process, known := response.Get()
 	if !known {
-		return Says{}, errors.New(response.Why())
+		return MemberState{}, errors.New(response.Why())
 	}
 	api, err := q.admin.Client(ctx, node)
 	if err != nil {
-		return Says{}, err
+		return MemberState{}, err
 	}
 	return q.details(ctx, api, process)
 }
 
 // relayed queries an external node through a member. The node's own view of the cluster is not available.
-func (q memberQuery) relayed(ctx context.Context, node observe.Node) (Says, error) {
+func (q memberQuery) relayed(ctx context.Context, node observe.Node) (MemberState, error) {
 	id := observe.Recorded(node.GarageNode)
 	api, relayView, err := q.admin.Relay(ctx, q.snap.Nodes, q.snap.Processes, id)
 	if err != nil {
-		return Says{}, err
+		return MemberState{}, err
 	}
 	info, err := api.GetNodeInfo(ctx)
 	if err := checkResponder(id, info.Node, err); err != nil {
-		return Says{}, err
+		return MemberState{}, err
 	}
 	return q.details(ctx, api, observe.Process{ID: id, Info: info.Value, Status: relayView})
 }
 
 // details must list the workers first: only counters read after a worker was idle include all of its work.
-func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observe.Process) (Says, error) {
+func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observe.Process) (MemberState, error) {
 	workers, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
-		return q.journal.Awaits(p.ID, workers)
+		return q.journal.AwaitsIdleWorker(p.ID, workers)
 	})
 	if err := checkResponder(p.ID, workers.Node, err); err != nil {
-		return Says{}, err
+		return MemberState{}, err
 	}
 	statistics, err := api.GetNodeStatistics(ctx)
 	if err := checkResponder(p.ID, statistics.Node, err); err != nil {
-		return Says{}, err
+		return MemberState{}, err
 	}
 	blocks, err := api.ListBlockErrors(ctx)
 	if err := checkResponder(p.ID, blocks.Node, err); err != nil {
-		return Says{}, err
+		return MemberState{}, err
 	}
-	return Says{
+	return MemberState{
 		Info: p.Info, Status: p.Status, Layout: p.Layout, History: p.History,
 		Workers: workers.Value, Statistics: statistics.Value, BlockErrors: blocks.Value,
 		Tranquility: q.tranquility(ctx, api, p.ID),
@@ -223,7 +223,7 @@ func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observ
 
 // tranquility reads the node's resync-tranquility, which is needed only once repairs have started.
 func (q memberQuery) tranquility(ctx context.Context, api *adminapi.Client, id adminapi.NodeID) fact.Fact[uint64] {
-	if j := q.journal; j == nil || len(j.Copies)+len(j.Checks)+len(j.Paced) == 0 {
+	if j := q.journal; j == nil || len(j.Copies)+len(j.Checks)+len(j.Unthrottled) == 0 {
 		return fact.Unknown[uint64]("no repair has started")
 	}
 	variable, err := api.GetWorkerVariable(ctx, adminapi.ResyncTranquility)

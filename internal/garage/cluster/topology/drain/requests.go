@@ -14,9 +14,9 @@ import (
 
 // Requests returns the part of the drain input that needs no I/O: the settings, the journal, and the nodes to drain
 // or restore. lostRoles names the nodes that lost their role without a drain. See layout.DesiredRole for shares.
-func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float64) World {
+func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float64) Input {
 	policy := ptr.Deref(snap.Cluster.Spec.LayoutManagement.Drain, v1beta2.DrainSpec{}).UnverifiedPeersPolicy
-	in := World{
+	in := Input{
 		Mode:             string(render.Consistency(snap.Cluster)),
 		Factor:           int(render.Factor(snap.Cluster)),
 		BlockSize:        snap.Plan.BlockSize(),
@@ -26,18 +26,18 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 	in.Gone = isSourceGone(snap.Nodes, in.Journal)
 	for i, node := range nodesToDrain(snap, in.Journal) {
 		role, _ := layout.DesiredRole(snap, node, shares) // a drain does not start without a valid role
-		request := Order{Name: node.Name(), ID: observe.Recorded(node.GarageNode), Role: role}
+		request := Request{Name: node.Name(), ID: observe.Recorded(node.GarageNode), Role: role}
 		if i == 0 {
-			in.Order = &request
+			in.Request = &request
 		} else {
-			in.Others = append(in.Others, Other{Order: request})
+			in.Others = append(in.Others, QueuedRequest{Request: request})
 		}
 	}
 	for _, name := range lostRoles {
 		node, _ := snap.Nodes.Get(name)
 		role, err := layout.DesiredRole(snap, node, shares)
 		if id := observe.Recorded(node.GarageNode); err == nil && id != "" {
-			in.Lost = &Order{Name: name, ID: id, Role: role}
+			in.Lost = &Request{Name: name, ID: id, Role: role}
 			break
 		}
 	}
@@ -47,7 +47,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 // nodesToDrain returns the annotated nodes, followed by the surplus nodes. During a drain it returns only that
 // drain's source, or nothing if the user has withdrawn the request.
 func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
-	nodes := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool { return !node.Marked() })
+	nodes := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool { return !node.DrainRequested() })
 	if ScaleDownBlocker(snap) == "" {
 		nodes = append(nodes, surplusNodes(snap)...)
 	}

@@ -35,16 +35,16 @@ type Runner struct {
 	Env     step.Env
 	Journal step.Journal[StepReport]
 	// Rebuild builds the input for the re-read before an action.
-	Rebuild step.Builder[World]
+	Rebuild step.Builder[Input]
 	// ScanImage is the image of the disk-scan Pod.
 	ScanImage string
 }
 
 // Run journals and takes at most one action that advances or cancels a drain, or deletes one drained surplus node.
-func (r Runner) Run(ctx context.Context, snap observe.Snapshot, in World) (StepReport, step.Result) {
+func (r Runner) Run(ctx context.Context, snap observe.Snapshot, in Input) (StepReport, step.Result) {
 	plan := Decide(in, r.Env.Clock.Now())
 	report := StepReport{Plan: plan, Source: planSource(in, plan)}
-	if err := r.actor(snap).Sweep(ctx, snap.Nodes, plan.Journal); err != nil {
+	if err := r.actor(snap).DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal); err != nil {
 		return report, step.Fail(snap.Cluster, err)
 	}
 	if plan.Action == nil && !mustPersistFirst(in.Journal, plan.Journal) {
@@ -64,14 +64,14 @@ func mustPersistFirst(old, next *Journal) bool {
 	return next != nil && (old == nil || !old.CompletedAt.IsZero() && next.CompletedAt.IsZero())
 }
 
-func planSource(in World, plan Plan) string {
+func planSource(in Input, plan Plan) string {
 	switch {
 	case plan.Journal != nil:
 		return plan.Journal.Name
 	case plan.Step == PhaseCancelling:
 		return in.Lost.Name
-	case plan.Step == PhasePreflight && in.Order != nil:
-		return in.Order.Name
+	case plan.Step == PhasePreflight && in.Request != nil:
+		return in.Request.Name
 	}
 	return ""
 }
@@ -125,7 +125,7 @@ func (r Runner) deleteSurplus(ctx context.Context, snap observe.Snapshot, plan P
 		if blocked || node.GarageNode.DeletionTimestamp != nil || !allowed(plan, node) {
 			continue
 		}
-		deleted, err := r.actor(snap).Dismiss(ctx, node.Name(), allowed)
+		deleted, err := r.actor(snap).DeleteNode(ctx, node.Name(), allowed)
 		if err != nil {
 			return step.Abort(err)
 		}
@@ -142,19 +142,19 @@ func (r Runner) actor(snap observe.Snapshot) *Actor {
 	return &Actor{
 		Applier: r.Env.Applier,
 		Now:     r.Env.Clock.Now,
-		Reread: func(ctx context.Context) (World, observe.Nodes) {
+		Reread: func(ctx context.Context) (Input, observe.Nodes) {
 			in, nodes, _ := step.Reread(ctx, r.Env, snap, r.Rebuild) // on error, the empty input allows no action
 			return in, nodes
 		},
-		Of: func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error) {
+		ClientFor: func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error) {
 			if node, exists := nodes.WithID(id); exists && node.External() {
 				api, _, err := r.Env.Admin.Relay(ctx, nodes, snap.Processes, id)
 				return api, err
 			}
 			return r.Env.Admin.ByID(ctx, nodes, id)
 		},
-		Looker: func(node observe.Node, token string) (*corev1.Pod, error) {
-			return render.Listing(snap.Cluster.Name, node.GarageNode, node.Pod, r.ScanImage, token)
+		ScanPod: func(node observe.Node, token string) (*corev1.Pod, error) {
+			return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, r.ScanImage, token)
 		},
 	}
 }
@@ -170,22 +170,22 @@ func eventNote(nodes observe.Nodes, source string, action Action, plan Plan) str
 		return fmt.Sprintf("Removed the role of %s in layout version %d", source, action.Version)
 	case Launch:
 		return prefix + "started a repair on " + target
-	case Pace:
+	case SetTranquility:
 		if action.Tranquility > 0 {
 			return fmt.Sprintf("Restored resync-tranquility to %d on %s", action.Tranquility, target)
 		}
 		return prefix + "temporarily set resync-tranquility to 0 on " + target
-	case List:
+	case Scan:
 		return prefix + "started a disk-scan Pod"
 	case Complete:
 		note := "Drain complete: all data from " + source + " is on the other nodes"
-		if files := plan.Figures.Corrupted; len(files) > 0 {
+		if files := plan.Progress.Corrupted; len(files) > 0 {
 			note += ". Its disks still contain files that Garage marked as corrupted: " + msgfmt.Names(files)
 		}
 		return note
 	case Withdraw:
 		return "Reverted the staged removal of " + source
-	case GiveBack:
+	case RestoreRole:
 		return fmt.Sprintf("Restored the role of %s in layout version %d", source, action.Version)
 	default:
 		return ""

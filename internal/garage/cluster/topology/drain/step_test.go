@@ -53,7 +53,7 @@ func TestSuspensionBlocksOnlyNewDrains(t *testing.T) {
 			in.Busy = fact.Known("")
 			in = WithSources(t.Context(), step.Env{}, snap, in, "")
 			busy, known := in.Busy.Get()
-			if want := suspended && stored.GarageNodeName == ""; in.Order == nil || !known || (busy == why) != want {
+			if want := suspended && stored.GarageNodeName == ""; in.Request == nil || !known || (busy == why) != want {
 				t.Errorf("suspended %t, journal %+v: blocked by %q, want blocked: %t", suspended, in.Journal, busy, want)
 			}
 		}
@@ -153,7 +153,7 @@ func TestProvedNodeIsDeletedPromptly(t *testing.T) {
 		node.Status.NodeID, node.Status.InLayout, node.Status.EverInLayout = "id", new(false), new(true)
 		snap := observe.Snapshot{Cluster: cluster}
 		snap.Nodes = observe.Nodes{{GarageNode: node}}
-		plan := Plan{Step: PhaseFinalCheck, Proved: true, Wake: step.WhenSettled, Journal: &Journal{Name: source}}
+		plan := Plan{Step: PhaseFinalCheck, Proved: true, RequeueAfter: step.WhenSettled, Journal: &Journal{Name: source}}
 		out := Runner{}.deleteSurplus(t.Context(), snap, plan)
 		if out.Stops() {
 			t.Fatalf("%s: %v", name, out)
@@ -195,7 +195,7 @@ func TestBusyWorkersArePolledAgain(t *testing.T) {
 					}
 					worker := adminapi.Worker{ID: 1, Name: adminapi.ResyncWorker + "1", State: c.states[polls-1], QueueLength: fact.Known(uint64(1))}
 					return adminapi.Answer[[]adminapi.Worker]{Node: id, Value: []adminapi.Worker{worker}}, nil
-				}, func(found []adminapi.Worker) bool { return c.journal.Awaits(id, found) })
+				}, func(found []adminapi.Worker) bool { return c.journal.AwaitsIdleWorker(id, found) })
 				var last adminapi.WorkerState
 				if len(found.Value) > 0 {
 					last = found.Value[0].State

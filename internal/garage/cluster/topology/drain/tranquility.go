@@ -11,7 +11,7 @@ import (
 )
 
 // GateTranquility blocks the end of a drain until every node's resync-tranquility is known to be restored.
-const GateRests = "TranquilityRestored"
+const GateTranquility = "TranquilityRestored"
 
 // unthrottleAfter is how long after its repair a node may keep resyncing at its own tranquility. Garage resyncs every
 // written block, so under heavy writes a throttled worker is never seen idle, which the drain requires. The pause is
@@ -27,10 +27,10 @@ func (p *proof) unthrottle(nodes []*Member, records []Repair) *Action {
 	}
 	for i := range records {
 		at := slices.IndexFunc(nodes, func(m *Member) bool { return m.ID == records[i].Node })
-		state, _ := nodes[at].Says.Get()
+		state, _ := nodes[at].State.Get()
 		if setting, known := state.Tranquility.Get(); known && setting > 0 && p.isLagging(&records[i], state) {
 			p.recordTranquility(records[i].Node, setting)
-			return &Action{Kind: Pace, Node: records[i].Node, Was: setting}
+			return &Action{Kind: SetTranquility, Node: records[i].Node, Previous: setting}
 		}
 	}
 	return nil
@@ -38,7 +38,7 @@ func (p *proof) unthrottle(nodes []*Member, records []Repair) *Action {
 
 // isLagging reports whether a worker is still busy well after the repair and the node still blocks the drain. A node
 // that idles until a failed block's next retry is not lagging, since unthrottling would not help.
-func (p *proof) isLagging(r *Repair, state Says) bool {
+func (p *proof) isLagging(r *Repair, state MemberState) bool {
 	if r.DoneAt.IsZero() || p.now.Sub(r.DoneAt) < unthrottleAfter {
 		return false
 	}
@@ -49,38 +49,38 @@ func (p *proof) isLagging(r *Repair, state Says) bool {
 
 // recordTranquility journals the value to restore. A value that the user set during the drain replaces the old one.
 func (p *proof) recordTranquility(node adminapi.NodeID, setting uint64) {
-	for i := range p.j.Paced {
-		if p.j.Paced[i].Node == node {
-			p.j.Paced[i].Was = setting
+	for i := range p.j.Unthrottled {
+		if p.j.Unthrottled[i].Node == node {
+			p.j.Unthrottled[i].Previous = setting
 			return
 		}
 	}
-	p.j.Paced = append(p.j.Paced, Paced{Node: node, Was: setting})
+	p.j.Unthrottled = append(p.j.Unthrottled, UnthrottledNode{Node: node, Previous: setting})
 }
 
 // restoreTranquility restores the next node's resync-tranquility, and blocks while a node's value is unknown. It keeps
 // a non-zero value, which the user must have set. It skips nodes that are deleted, or unreachable and without a role.
 func (p *proof) restoreTranquility() stepResult {
 	var (
-		open []Paced
+		open []UnthrottledNode
 		why  []string
 	)
-	for i, paced := range p.j.Paced {
+	for i, paced := range p.j.Unthrottled {
 		setting, reason := p.tranquilityOf(paced.Node)
 		tranquility, known := setting.Get()
 		switch {
 		case known && tranquility == 0:
-			p.j.Paced = append(open, p.j.Paced[i:]...)
-			return stepResult{action: &Action{Kind: Pace, Node: paced.Node, Tranquility: paced.Was}}
+			p.j.Unthrottled = append(open, p.j.Unthrottled[i:]...)
+			return stepResult{action: &Action{Kind: SetTranquility, Node: paced.Node, Tranquility: paced.Previous}}
 		case reason != "":
 			open, why = append(open, paced), append(why, reason)
 		}
 	}
-	p.j.Paced = open
+	p.j.Unthrottled = open
 	if len(why) == 0 {
 		return stepResult{}
 	}
-	return stepResult{gates: []gates.Gate{{Name: GateRests, Why: msgfmt.Reasons(why)}}}
+	return stepResult{gates: []gates.Gate{{Name: GateTranquility, Why: msgfmt.Reasons(why)}}}
 }
 
 // tranquilityOf returns a node's resync-tranquility, and a reason to block if the value is unknown but expected.
@@ -90,11 +90,11 @@ func (p *proof) tranquilityOf(node adminapi.NodeID) (setting fact.Fact[uint64], 
 		return setting, ""
 	}
 	m := &p.Members[i]
-	state, responded := m.Says.Get()
+	state, responded := m.State.Get()
 	_, known := state.Tranquility.Get()
 	switch {
 	case !responded && adminapi.HasRole(p.latest.Roles, node):
-		reason = m.Name + ": " + m.Says.Why() + p.lostMemberHint(m)
+		reason = m.Name + ": " + m.State.Why() + p.lostMemberHint(m)
 	case responded && !known:
 		reason = m.Name + ": " + state.Tranquility.Why()
 	}

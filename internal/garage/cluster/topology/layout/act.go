@@ -23,7 +23,7 @@ type API interface {
 // Actor executes layout actions.
 type Actor struct {
 	// Reread observes the cluster again, bypassing the cache. It keeps the Journal of the original decision.
-	Reread func(ctx context.Context) World
+	Reread func(ctx context.Context) Input
 	// Of returns the Admin API client of a node.
 	Of func(adminapi.NodeID) (API, error)
 }
@@ -38,7 +38,7 @@ func (e *RefusedError) Error() string { return "Garage rejected the layout: " + 
 func (a *Actor) Act(ctx context.Context, action Action) (outcome.Outcome, error) {
 	again := Decide(a.Reread(ctx)).Action
 	if again == nil || again.Kind != action.Kind || again.Writer != action.Writer || again.Version != action.Version || again.Hash != action.Hash {
-		return outcome.Moved("cluster state changed before the layout was written"), nil
+		return outcome.Stale("cluster state changed before the layout was written"), nil
 	}
 	writer, err := a.Of(action.Writer)
 	if err != nil {
@@ -53,7 +53,7 @@ func Write(ctx context.Context, writer API, action Action) (outcome.Outcome, err
 	do := map[Kind]func(context.Context, API, Action) error{Apply: apply, Withdraw: withdraw, Skip: skip}[action.Kind]
 	err := do(ctx, writer, action)
 	if errors.Is(err, errLayoutChanged) {
-		return outcome.Moved(err.Error()), nil
+		return outcome.Stale(err.Error()), nil
 	}
 	return outcome.Continue(), err
 }

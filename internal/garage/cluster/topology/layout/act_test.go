@@ -93,7 +93,7 @@ func (api *writer) next() adminapi.Layout {
 func (api *writer) act(t *testing.T, action Action) (outcome.Outcome, error) {
 	t.Helper()
 	actor := Actor{
-		Reread: func(context.Context) World { return api.b.input() },
+		Reread: func(context.Context) Input { return api.b.input() },
 		Of: func(node adminapi.NodeID) (API, error) {
 			if node != action.Writer {
 				t.Errorf("unexpected API client for node %s", node)
@@ -281,7 +281,7 @@ func TestActNeedsTheWritersAPI(t *testing.T) {
 	b := grown()
 	action := Decide(b.input()).Action
 	actor := Actor{
-		Reread: func(context.Context) World { return b.input() },
+		Reread: func(context.Context) Input { return b.input() },
 		Of:     func(adminapi.NodeID) (API, error) { return nil, errLost },
 	}
 	if _, err := actor.Act(t.Context(), *action); !errors.Is(err, errLost) {

@@ -59,9 +59,9 @@ type Plan struct {
 	// Version is the layout version of all members, or 0 if they have none or disagree.
 	Version uint64
 	// PendingResync is copied from the Input.
-	Unmoved string
+	PendingResync string
 	// SingleVersion reports whether all members have retired earlier layout versions. Settled does not imply this.
-	Taken bool
+	SingleVersion bool
 	// Journal must be written to status before the action is taken.
 	Journal *Journal
 }
@@ -72,7 +72,7 @@ func (p *Plan) WaitsForBlocks() bool { return len(p.Gates) == 1 && p.Gates[0].Na
 
 // view is the input for evaluating the gates of one change.
 type view struct {
-	World
+	Input
 	// at is the writer's current layout.
 	at     adminapi.Layout
 	writer *Node
@@ -99,28 +99,28 @@ const (
 )
 
 var checks = []gates.Check[view]{
-	{Name: GateAnswers, Holds: silent},
-	{Name: GateIdentified, Holds: unidentified},
-	{Name: GateAgrees, Holds: differing},
-	{Name: GateConnected, Holds: disconnected},
-	{Name: GateSettled, Holds: syncing},
-	{Name: GateStaging, Holds: foreign},
-	{Name: GateVersions, Holds: func(v view) (string, bool) { return v.Mixed, v.Mixed != "" }},
-	{Name: GateRollout, Holds: replaced},
-	{Name: GateDrain, Holds: func(v view) (string, bool) { return v.Drained + " is draining", v.Drained != "" }},
-	{Name: GateLost, Holds: lost},
-	{Name: GateRoom, Holds: full},
-	{Name: GateBlocks, Holds: func(v view) (string, bool) { return v.Unmoved, v.Unmoved != "" && v.wanted() }},
+	{Name: GateAnswers, Blocks: silent},
+	{Name: GateIdentified, Blocks: unidentified},
+	{Name: GateAgrees, Blocks: differing},
+	{Name: GateConnected, Blocks: disconnected},
+	{Name: GateSettled, Blocks: syncing},
+	{Name: GateStaging, Blocks: foreign},
+	{Name: GateVersions, Blocks: func(v view) (string, bool) { return v.Mixed, v.Mixed != "" }},
+	{Name: GateRollout, Blocks: replaced},
+	{Name: GateDrain, Blocks: func(v view) (string, bool) { return v.Drained + " is draining", v.Drained != "" }},
+	{Name: GateLost, Blocks: lost},
+	{Name: GateRoom, Blocks: full},
+	{Name: GateBlocks, Blocks: func(v view) (string, bool) { return v.PendingResync, v.PendingResync != "" && v.wanted() }},
 }
 
 // withdrawChecks are the gates for reverting staged changes. A revert is cluster-wide, so all members must agree on the
 // layout. Nodes that have yet to join do not block it, because the first layout may be waiting for the revert.
-var withdrawChecks = []gates.Check[view]{{Name: GateAnswers, Holds: silent}, {Name: GateAgrees, Holds: differing}}
+var withdrawChecks = []gates.Check[view]{{Name: GateAnswers, Blocks: silent}, {Name: GateAgrees, Blocks: differing}}
 
 // Decide returns the next layout action, or the gates that block it.
-func Decide(in World) Plan {
-	plan := Plan{Journal: in.Journal, Unmoved: in.Unmoved}
-	v := view{World: in, writer: in.chooseWriter()}
+func Decide(in Input) Plan {
+	plan := Plan{Journal: in.Journal, PendingResync: in.PendingResync}
+	v := view{Input: in, writer: in.chooseWriter()}
 	if v.writer == nil {
 		plan.Wanted = true
 		plan.Gates = gates.Closed(v, []gates.Check[view]{checks[0]})
@@ -132,7 +132,7 @@ func Decide(in World) Plan {
 	v.lost = in.lost(v.at)
 	plan.Lost, plan.Wanted, plan.Version = v.lost, v.wanted(), v.version()
 	plan.Settled = plan.Version > 0 && len(gates.Closed(v, checks)) == 0
-	plan.Taken = v.singleVersion()
+	plan.SingleVersion = v.singleVersion()
 	if plan.Action = v.skip(); plan.Action != nil {
 		return plan
 	}
@@ -160,14 +160,14 @@ func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
 
 // stale reports whether the staged change is unwanted. During a drain, only a revert request makes it so.
 func (v view) stale(staged adminapi.LayoutChange) bool {
-	return !empty(staged) && !same(staged, v.change) && (v.Drained == "" || v.requested(OrderRevert, Hash(staged)))
+	return !empty(staged) && !same(staged, v.change) && (v.Drained == "" || v.requested(RequestRevert, Hash(staged)))
 }
 
 // withdraw plans a revert if the operator staged the change or the user requested the revert. Otherwise it reports the
 // change as foreign.
 func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	hash := Hash(staged)
-	if (v.Journal == nil || v.Journal.Hash != hash) && !v.requested(OrderRevert, hash) {
+	if (v.Journal == nil || v.Journal.Hash != hash) && !v.requested(RequestRevert, hash) {
 		plan.Foreign = describe(staged)
 		plan.Gates = gates.Closed(v, checks)
 		return plan
@@ -182,7 +182,7 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 // chooseWriter returns the node to write the layout through, or nil. It prefers a node with a role, because changes
 // staged elsewhere may not propagate before they are applied, and then one that will get a role. It takes the first by
 // name, so that the choice survives a crash.
-func (in World) chooseWriter() *Node {
+func (in Input) chooseWriter() *Node {
 	var outside *Node
 	for i := range in.Nodes {
 		node := &in.Nodes[i]
@@ -191,7 +191,7 @@ func (in World) chooseWriter() *Node {
 		case !known || node.External || node.ID == "":
 		case adminapi.HasRole(seen.Layout.Roles, node.ID):
 			return node
-		case node.Held == "" && (outside == nil || outside.Goes && !node.Goes):
+		case node.Blocked == "" && (outside == nil || outside.Leaving && !node.Leaving):
 			outside = node
 		}
 	}
@@ -212,7 +212,7 @@ func (v view) version() uint64 {
 // existing roles come before new roles. Each group is batched into one version, so that data moves once. Garage also
 // looks for a block in only five earlier versions and moves blocks ten minutes after a change, so many versions in
 // quick succession could make blocks unreachable.
-func (in World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
+func (in Input) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 	var change adminapi.LayoutChange
 	updates, updated, additions, added := in.compare(at)
 	if at.Redundancy != in.Redundancy && (len(additions) == 0 || in.hasEnoughZones(at, updates)) {
@@ -236,7 +236,7 @@ func (in World) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 
 // hasEnoughZones reports whether the updated layout satisfies the desired zone redundancy, or has no roles yet.
 // Otherwise Garage would reject the redundancy, and new nodes may supply the missing zones.
-func (in World) hasEnoughZones(at adminapi.Layout, updates []adminapi.RoleChange) bool {
+func (in Input) hasEnoughZones(at adminapi.Layout, updates []adminapi.RoleChange) bool {
 	zones := map[string]bool{}
 	for _, role := range at.Roles {
 		now := role.Role
@@ -251,7 +251,7 @@ func (in World) hasEnoughZones(at adminapi.Layout, updates []adminapi.RoleChange
 }
 
 // ready filters additions to the reachable nodes. If none is reachable it returns the first, so that a gate reports it.
-func (in World) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
+func (in Input) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
 	for i, role := range additions {
 		if slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.ID == role.Node() && in.reachable(n) }) {
 			roles, ready = append(roles, role), append(ready, names[i])
@@ -264,13 +264,13 @@ func (in World) ready(additions []adminapi.RoleChange, names []string) (roles []
 }
 
 // compare returns the roles to update and the roles to add, each with the node names.
-func (in World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
+func (in Input) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
 	for _, node := range in.Nodes {
-		if node.ID == "" || node.Held != "" {
+		if node.ID == "" || node.Blocked != "" {
 			continue
 		}
 		i := slices.IndexFunc(at.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID })
-		if i >= 0 && (in.Patient || node.Cramped != "") {
+		if i >= 0 && (in.Expanding || node.Undersized != "") {
 			node.Role.Capacity = smaller(node.Role.Capacity, at.Roles[i].Capacity)
 		}
 		switch {
@@ -285,25 +285,25 @@ func (in World) compare(at adminapi.Layout) (updates []adminapi.RoleChange, upda
 }
 
 // mayJoin reports whether this package may give a role to a node that has none.
-func (in World) mayJoin(at adminapi.Layout, node Node) bool {
-	return node.Cramped == "" && !node.Goes && !in.hasLost(at, node)
+func (in Input) mayJoin(at adminapi.Layout, node Node) bool {
+	return node.Undersized == "" && !node.Leaving && !in.hasLost(at, node)
 }
 
 // hasLost reports whether the node had a role and no longer has one. It is false if no managed member remains, because
 // then no node could copy the data first.
-func (in World) hasLost(at adminapi.Layout, node Node) bool {
+func (in Input) hasLost(at adminapi.Layout, node Node) bool {
 	had := node.Since > 0 && node.Since <= at.Version
-	if !had || node.Goes || node.ID == "" || node.Held != "" || adminapi.HasRole(at.Roles, node.ID) {
+	if !had || node.Leaving || node.ID == "" || node.Blocked != "" || adminapi.HasRole(at.Roles, node.ID) {
 		return false
 	}
 	return slices.ContainsFunc(in.Nodes, func(n Node) bool { return !n.External && adminapi.HasRole(at.Roles, n.ID) })
 }
 
 // lost returns the nodes whose role can be restored now. An unreachable node may never return, so it blocks nothing.
-func (in World) lost(at adminapi.Layout) []string {
+func (in Input) lost(at adminapi.Layout) []string {
 	var names []string
 	for _, node := range in.Nodes {
-		if in.reachable(node) && node.Cramped == "" && in.hasLost(at, node) {
+		if in.reachable(node) && node.Undersized == "" && in.hasLost(at, node) {
 			names = append(names, node.Name)
 		}
 	}
@@ -311,7 +311,7 @@ func (in World) lost(at adminapi.Layout) []string {
 }
 
 // reachable reports whether the node responds or, if it is external, whether a member sees it as up.
-func (in World) reachable(node Node) bool {
+func (in Input) reachable(node Node) bool {
 	_, known := node.View.Get()
 	return known || node.External && slices.ContainsFunc(in.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
 }

@@ -23,7 +23,7 @@ func role(zone string, bytes uint64) adminapi.Role {
 
 // fixture is a set of nodes that share one layout.
 type fixture struct {
-	World
+	Input
 	layout  adminapi.Layout
 	history adminapi.LayoutHistory
 	// own overrides the views of individual nodes.
@@ -35,7 +35,7 @@ type fixture struct {
 // fresh returns n nodes without a layout.
 func fresh(n int) *fixture {
 	b := &fixture{
-		World:   World{Factor: min(n, 3)},
+		Input:   Input{Factor: min(n, 3)},
 		history: adminapi.LayoutHistory{Versions: []adminapi.LayoutVersion{{Status: adminapi.Current}}},
 		own:     map[string]func(*View){}, silent: map[string]string{},
 	}
@@ -57,7 +57,7 @@ func settled(n int) *fixture {
 }
 
 // input builds an Input with each node's view.
-func (b *fixture) input() World {
+func (b *fixture) input() Input {
 	var all []adminapi.NodeStatus
 	for _, node := range b.Nodes {
 		if node.ID != "" {
@@ -69,7 +69,7 @@ func (b *fixture) input() World {
 			all = append(all, adminapi.NodeStatus{ID: role.ID, Up: true})
 		}
 	}
-	in := b.World
+	in := b.Input
 	in.Nodes = slices.Clone(b.Nodes)
 	for i, node := range in.Nodes {
 		if why, is := b.silent[node.Name]; is {
@@ -136,19 +136,19 @@ func TestDecide(t *testing.T) {
 		"the first layout excludes a leaving node": {
 			given: func() *fixture {
 				b := fresh(4)
-				b.node(0).Goes, b.node(0).Held = true, "scaled down"
+				b.node(0).Leaving, b.node(0).Blocked = true, "scaled down"
 				return b
 			},
 			want: expected{does: "Apply 1: initial layout with g-storage-1, g-storage-2, g-storage-3"},
 		},
 		"a leaving node does not count towards the replication factor": {
-			given: func() *fixture { b := fresh(3); b.node(0).Goes = true; return b },
+			given: func() *fixture { b := fresh(3); b.node(0).Leaving = true; return b },
 			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; add a node, or keep g-storage-0"}},
 		},
 		"a leaving node may hold a newer layout": {
 			given: func() *fixture {
 				b := fresh(4)
-				b.node(3).Goes, b.node(3).Since, b.silent["g-storage-3"] = true, 5, "no answer"
+				b.node(3).Leaving, b.node(3).Since, b.silent["g-storage-3"] = true, 5, "no answer"
 				return b
 			},
 			want: expected{gates: []string{"NodesIdentified: g-storage-3 is being removed and may hold a newer layout: no answer"}},
@@ -167,7 +167,7 @@ func TestDecide(t *testing.T) {
 			want: expected{gates: []string{"NodesIdentified: g-storage-2 has not reported its node ID"}},
 		},
 		"the first layout waits for a blocked node": {
-			given: func() *fixture { b := fresh(3); b.node(0).Held = "its metadata volume has changed"; return b },
+			given: func() *fixture { b := fresh(3); b.node(0).Blocked = "its metadata volume has changed"; return b },
 			want:  expected{gates: []string{"NodesIdentified: g-storage-0: its metadata volume has changed"}},
 		},
 		"the first layout must meet the replication factor": {
@@ -288,19 +288,19 @@ func TestDecide(t *testing.T) {
 		"a blocked node keeps its role": {
 			given: func() *fixture {
 				b := settled(3)
-				b.node(1).Role.Zone, b.node(1).Held = "z2", "its metadata volume has changed"
+				b.node(1).Role.Zone, b.node(1).Blocked = "z2", "its metadata volume has changed"
 				return b
 			},
 			want: expected{upToDate: true},
 		},
 		"an undersized node blocks the first layout": {
-			given: func() *fixture { b := fresh(3); b.node(1).Cramped = "PVC is missing"; return b },
+			given: func() *fixture { b := fresh(3); b.node(1).Undersized = "PVC is missing"; return b },
 			want:  expected{gates: []string{"NodesIdentified: PVC is missing"}},
 		},
 		"an undersized node is not added": {
 			given: func() *fixture {
 				b := settled(4)
-				b.layout.Roles, b.node(3).Cramped = b.layout.Roles[:3], "PVC is expanding"
+				b.layout.Roles, b.node(3).Undersized = b.layout.Roles[:3], "PVC is expanding"
 				return b
 			},
 			want: expected{upToDate: true},
@@ -308,7 +308,7 @@ func TestDecide(t *testing.T) {
 		"an undersized node keeps its capacity": {
 			given: func() *fixture {
 				b := settled(3)
-				b.node(1).Role.Capacity, b.node(1).Cramped = adminapi.Bytes(2*gib), "PVC is expanding"
+				b.node(1).Role.Capacity, b.node(1).Undersized = adminapi.Bytes(2*gib), "PVC is expanding"
 				return b
 			},
 			want: expected{upToDate: true},
@@ -316,7 +316,7 @@ func TestDecide(t *testing.T) {
 		"an undersized first node keeps its capacity": {
 			given: func() *fixture {
 				b := settled(3)
-				b.node(0).Role.Capacity, b.node(0).Cramped = adminapi.Bytes(2*gib), "PVC is expanding"
+				b.node(0).Role.Capacity, b.node(0).Undersized = adminapi.Bytes(2*gib), "PVC is expanding"
 				return b
 			},
 			want: expected{upToDate: true},
@@ -324,7 +324,7 @@ func TestDecide(t *testing.T) {
 		"an undersized node changes zone": {
 			given: func() *fixture {
 				b := settled(3)
-				b.node(0).Role.Zone, b.node(0).Cramped = "z2", "PVC is expanding"
+				b.node(0).Role.Zone, b.node(0).Undersized = "z2", "PVC is expanding"
 				return b
 			},
 			want: expected{does: "Apply 5: updated roles for g-storage-0"},
@@ -332,8 +332,8 @@ func TestDecide(t *testing.T) {
 		"undersized nodes change zone or shrink": {
 			given: func() *fixture {
 				b := settled(3)
-				b.node(1).Role.Capacity, b.node(1).Role.Zone, b.node(1).Cramped = adminapi.Bytes(2*gib), "z2", "PVC is expanding"
-				b.node(2).Role.Capacity, b.node(2).Cramped = adminapi.Bytes(gib/2), "PVC is expanding"
+				b.node(1).Role.Capacity, b.node(1).Role.Zone, b.node(1).Undersized = adminapi.Bytes(2*gib), "z2", "PVC is expanding"
+				b.node(2).Role.Capacity, b.node(2).Undersized = adminapi.Bytes(gib/2), "PVC is expanding"
 				return b
 			},
 			want: expected{does: "Apply 5: updated roles for g-storage-1, g-storage-2"},
@@ -341,7 +341,7 @@ func TestDecide(t *testing.T) {
 		"capacity increases wait for expansion": {
 			given: func() *fixture {
 				b := settled(4)
-				b.Patient, b.layout.Roles = true, b.layout.Roles[:3]
+				b.Expanding, b.layout.Roles = true, b.layout.Roles[:3]
 				b.node(1).Role.Capacity = adminapi.Bytes(2 * gib)
 				return b
 			},
@@ -350,7 +350,7 @@ func TestDecide(t *testing.T) {
 		"a gateway becomes a storage node during expansion": {
 			given: func() *fixture {
 				b := settled(3)
-				b.Patient, b.layout.Roles[1].Capacity = true, adminapi.Gateway()
+				b.Expanding, b.layout.Roles[1].Capacity = true, adminapi.Gateway()
 				return b
 			},
 			want: expected{does: "Apply 5: updated roles for g-storage-1"},
@@ -613,7 +613,7 @@ func TestDecide(t *testing.T) {
 // Capacity increases wait for volume expansion. Other role changes do not.
 func TestCapacityWaitsForExpansion(t *testing.T) {
 	b := settled(4)
-	b.Patient, b.layout.Roles[0].Capacity = true, adminapi.Gateway()
+	b.Expanding, b.layout.Roles[0].Capacity = true, adminapi.Gateway()
 	for i := range 3 {
 		b.node(i).Role.Zone, b.node(i).Role.Capacity = "z2", adminapi.Bytes(2*gib)
 	}
@@ -657,11 +657,11 @@ func TestTheWriterIsInTheLayout(t *testing.T) {
 
 func TestFirstLayoutWriterIsUsable(t *testing.T) {
 	b := fresh(3)
-	b.node(0).Held, b.Factor = "identity conflict", 2
+	b.node(0).Blocked, b.Factor = "identity conflict", 2
 	if in := b.input(); in.chooseWriter().Name != "g-storage-1" {
 		t.Errorf("writer %+v", in.chooseWriter())
 	}
-	b.node(0).Held, b.silent["g-storage-0"] = "", "no answer"
+	b.node(0).Blocked, b.silent["g-storage-0"] = "", "no answer"
 	if in := b.input(); in.chooseWriter().Name != "g-storage-1" {
 		t.Errorf("unreachable node chosen as writer: %+v", in.chooseWriter())
 	}
@@ -690,16 +690,16 @@ func TestAtMost256StorageNodes(t *testing.T) {
 // Pending block resync closes a gate only when a layout change is wanted.
 func TestPendingResyncBlocksChanges(t *testing.T) {
 	b := settled(3)
-	b.Unmoved = "g-storage-0 still checks blocks"
-	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() || plan.Unmoved != b.Unmoved {
+	b.PendingResync = "g-storage-0 still checks blocks"
+	if plan := Decide(b.input()); !plan.Settled || plan.WaitsForBlocks() || plan.PendingResync != b.PendingResync {
 		t.Errorf("without a change: %+v", plan)
 	}
 	b.node(1).Role.Zone = "z2"
 	plan := Decide(b.input())
-	if plan.Action != nil || !plan.WaitsForBlocks() || plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.Unmoved}) {
+	if plan.Action != nil || !plan.WaitsForBlocks() || plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.PendingResync}) {
 		t.Errorf("with a change: %+v", plan)
 	}
-	b.Unmoved = ""
+	b.PendingResync = ""
 	if plan := Decide(b.input()); plan.Action == nil || plan.WaitsForBlocks() {
 		t.Errorf("after resync: %+v", plan)
 	}

@@ -44,7 +44,7 @@ func TestDrainBlocksLayoutChanges(t *testing.T) {
 	}
 	b := settled(4)
 	b.stage(removal)
-	b.Drained, b.Order = "g-storage-0", &Order{Kind: OrderRevert, Hash: Hash(removal)}
+	b.Drained, b.Request = "g-storage-0", &Request{Kind: RequestRevert, Hash: Hash(removal)}
 	if plan := Decide(b.input()); plan.Action == nil || plan.Action.Kind != Withdraw {
 		t.Errorf("with a revert request: %+v, gates %v", plan.Action, plan.Gates)
 	}
@@ -87,10 +87,10 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 // A node whose role cannot or should not be restored neither blocks changes nor gets a role.
 func TestUnrestorableRoleDoesNotBlock(t *testing.T) {
 	for name, change := range map[string]func(*fixture){
-		"blocked":          func(b *fixture) { b.node(3).Held = "scaled down" },
-		"leaving":          func(b *fixture) { b.node(3).Goes = true },
-		"new and leaving":  func(b *fixture) { b.node(3).Goes, b.node(3).Since = true, 0 },
-		"volume too small": func(b *fixture) { b.node(3).Cramped = "its disk is too small" },
+		"blocked":          func(b *fixture) { b.node(3).Blocked = "scaled down" },
+		"leaving":          func(b *fixture) { b.node(3).Leaving = true },
+		"new and leaving":  func(b *fixture) { b.node(3).Leaving, b.node(3).Since = true, 0 },
+		"volume too small": func(b *fixture) { b.node(3).Undersized = "its disk is too small" },
 		"no ID":            func(b *fixture) { b.node(3).ID = "" },
 		"unreachable":      func(b *fixture) { b.silent["g-storage-3"] = "no answer" },
 		"external and down": func(b *fixture) {

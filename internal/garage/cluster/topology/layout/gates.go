@@ -41,14 +41,14 @@ func unidentified(v view) (string, bool) {
 		switch {
 		case v.mayHaveNewerLayout(node):
 			why = append(why, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
-		case node.Goes:
+		case node.Leaving:
 			going = append(going, node.Name)
-		case node.Held != "":
-			why = append(why, node.Name+": "+node.Held)
+		case node.Blocked != "":
+			why = append(why, node.Name+": "+node.Blocked)
 		case node.ID == "":
 			why = append(why, node.Name+" has not reported its node ID")
-		case node.Cramped != "":
-			why = append(why, node.Cramped)
+		case node.Undersized != "":
+			why = append(why, node.Undersized)
 		default:
 			storage++
 		}
@@ -56,7 +56,7 @@ func unidentified(v view) (string, bool) {
 	if len(v.at.Roles) > 0 {
 		return "", false
 	}
-	if v.requested(OrderForce, Hash(v.change)) {
+	if v.requested(RequestForce, Hash(v.change)) {
 		why = nil // the missing nodes join later
 	}
 	if len(why) == 0 && storage < v.Factor {
@@ -72,7 +72,7 @@ func unidentified(v view) (string, bool) {
 // mayHaveNewerLayout reports whether a leaving, unreachable node once had a role. If it returned with a newer layout,
 // that layout would replace the initial one.
 func (v view) mayHaveNewerLayout(node Node) bool {
-	return node.Goes && node.Since > 0 && !v.reachable(node)
+	return node.Leaving && node.Since > 0 && !v.reachable(node)
 }
 
 // differing blocks until every member reports the same version and roles.

@@ -9,7 +9,7 @@ import (
 const MaxStorageRoles = 256
 
 // Input is the observed state that Decide works from.
-type World struct {
+type Input struct {
 	// Nodes are the GarageCluster's nodes, sorted by name.
 	Nodes []Node
 	// Redundancy is the desired zone redundancy.
@@ -18,17 +18,17 @@ type World struct {
 	Factor int
 	// Expanding reports whether volumes are still being expanded. Capacity increases wait, so that data moves only
 	// once.
-	Patient bool
+	Expanding bool
 	// Mixed explains why the nodes are not known to run the same Garage minor version. It is empty if they do.
 	Mixed string
 	// Replaced names the node whose Pod a rollout is replacing, if any.
 	Replaced string
 	// PendingResync explains why a layout change must wait for blocks to move between nodes, if it must.
-	Unmoved string
+	PendingResync string
 	// Drained names the node being drained, if any. Only the drain may change the layout until it ends.
 	Drained string
 	// Request is the user's pending layout request, or nil.
-	Order *Order
+	Request *Request
 	// Journal is the layout change recorded in status, or nil.
 	Journal *Journal
 }
@@ -45,15 +45,15 @@ type Node struct {
 	// that is missing from that version or a later one is restored by package drain.
 	Since uint64
 	// Leaving reports whether the user has requested the node's removal or deleted it. It is not assigned a role.
-	Goes bool
+	Leaving bool
 	// Blocked explains why the node must not be assigned a role now, such as an identity conflict. It is empty
 	// otherwise.
-	Held string
+	Blocked string
 	// Undersized explains why the node's volumes are not yet large enough for its role, if they are not. The node then
 	// gets no new role and no capacity increase.
-	Cramped string
+	Undersized string
 	// MayReturn explains why the node could come back if it is down. It is empty if it cannot.
-	Returns string
+	MayReturn string
 	// External reports whether the node is reachable only over RPC, and so has no View.
 	External bool
 	// View is the node's view of the cluster. It is unknown if the node is unreachable or replied with another ID.

@@ -12,20 +12,20 @@ import (
 )
 
 // RequestKind is a layout operation that the user can request by annotation.
-type OrderKind string
+type RequestKind string
 
 const (
 	// RequestRevert reverts all staged changes, including those of other writers.
-	OrderRevert OrderKind = "Revert"
+	RequestRevert RequestKind = "Revert"
 	// RequestForce applies the first layout without waiting for missing nodes.
-	OrderForce OrderKind = "Force"
+	RequestForce RequestKind = "Force"
 	// RequestSkip advances the layout without acknowledgement from dead nodes.
-	OrderSkip OrderKind = "Skip"
+	RequestSkip RequestKind = "Skip"
 )
 
 // Request is a layout operation requested by the user.
-type Order struct {
-	Kind OrderKind
+type Request struct {
+	Kind RequestKind
 	// AllowMissing is the layout version for which a RequestSkip accepts missing data, or 0.
 	AllowMissing uint64
 	// Hash identifies the state for which the request was accepted; it runs only against that state. It is empty before
@@ -44,20 +44,20 @@ type Verdict struct {
 }
 
 // Evaluate returns whether the input's Request is done, refused or executable. The Request must not be nil.
-func Judge(in World) Verdict {
-	v := view{World: in, writer: in.chooseWriter()}
+func Evaluate(in Input) Verdict {
+	v := view{Input: in, writer: in.chooseWriter()}
 	if v.writer == nil {
-		return in.Order.refuseIfNew("no node is reachable")
+		return in.Request.refuseIfNew("no node is reachable")
 	}
 	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
 	v.change, v.reason = in.next(v.at)
-	evaluator := map[OrderKind]func(view) Verdict{OrderRevert: evaluateRevert, OrderForce: evaluateForce, OrderSkip: evaluateSkip}[in.Order.Kind]
+	evaluator := map[RequestKind]func(view) Verdict{RequestRevert: evaluateRevert, RequestForce: evaluateForce, RequestSkip: evaluateSkip}[in.Request.Kind]
 	return evaluator(v)
 }
 
 // refuseIfNew refuses a new request. An accepted request keeps waiting, because the obstacle may be transient.
-func (o *Order) refuseIfNew(why string) Verdict {
+func (o *Request) refuseIfNew(why string) Verdict {
 	if o.Hash != "" {
 		return Verdict{Hash: o.Hash}
 	}
@@ -65,7 +65,7 @@ func (o *Order) refuseIfNew(why string) Verdict {
 }
 
 // bindTo accepts the request for the state with the given hash, unless it was accepted for a different state.
-func (o *Order) bindTo(hash, moved string) Verdict {
+func (o *Request) bindTo(hash, moved string) Verdict {
 	if o.Hash != "" && o.Hash != hash {
 		return Verdict{Refused: moved}
 	}
@@ -73,8 +73,8 @@ func (o *Order) bindTo(hash, moved string) Verdict {
 }
 
 // requested reports whether an accepted request has the given kind and hash.
-func (in World) requested(kind OrderKind, hash string) bool {
-	return in.Order != nil && in.Order.Kind == kind && in.Order.Hash != "" && in.Order.Hash == hash
+func (in Input) requested(kind RequestKind, hash string) bool {
+	return in.Request != nil && in.Request.Kind == kind && in.Request.Hash != "" && in.Request.Hash == hash
 }
 
 func evaluateRevert(v view) Verdict {
@@ -86,45 +86,45 @@ func evaluateRevert(v view) Verdict {
 		return Verdict{Refused: "the staged changes match the spec and would be staged again"}
 	}
 	if closed := gates.Closed(v, withdrawChecks); len(closed) > 0 {
-		return v.Order.refuseIfNew(closed[0].Why)
+		return v.Request.refuseIfNew(closed[0].Why)
 	}
-	return v.Order.bindTo(Hash(staged), "the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
+	return v.Request.bindTo(Hash(staged), "the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
 }
 
 func evaluateForce(v view) Verdict {
 	if len(v.at.Roles) > 0 {
-		if v.Order.Hash != "" {
+		if v.Request.Hash != "" {
 			return Verdict{Done: true}
 		}
 		return Verdict{Refused: "a layout already exists; force-layout-apply only affects the initial layout"}
 	}
 	hash := Hash(v.change)
 	forced := v
-	forced.Order = &Order{Kind: OrderForce, Hash: hash}
+	forced.Request = &Request{Kind: RequestForce, Hash: hash}
 	if closed := gates.Closed(forced, checks); len(closed) > 0 {
-		return v.Order.refuseIfNew(closed[0].Why)
+		return v.Request.refuseIfNew(closed[0].Why)
 	}
 	if j := v.Journal; j != nil && j.Version == v.at.Version+1 && j.Hash == hash && j.Refused != "" {
 		return Verdict{Refused: j.Refused}
 	}
-	return v.Order.bindTo(hash, "the set of nodes for the initial layout changed after the request was accepted")
+	return v.Request.bindTo(hash, "the set of nodes for the initial layout changed after the request was accepted")
 }
 
 // evaluateSkip refuses to skip a node that could return, unless the request allows missing data for this version.
 func evaluateSkip(v view) Verdict {
-	allow, current := v.Order.AllowMissing, v.at.Version
+	allow, current := v.Request.AllowMissing, v.at.Version
 	switch {
 	case allow != 0 && allow != current:
 		return Verdict{Refused: fmt.Sprintf("allow-missing-data names version %d, but the current layout version is %d", allow, current)}
-	case len(v.behind()) == 0 && v.Order.Hash != "":
+	case len(v.behind()) == 0 && v.Request.Hash != "":
 		return Verdict{Done: true}
 	case len(v.behind()) == 0:
 		return Verdict{Refused: "the layout is not waiting for any dead node"}
 	}
 	if why := v.unskippable(); why != "" {
-		return v.Order.refuseIfNew(why)
+		return v.Request.refuseIfNew(why)
 	}
-	return v.Order.bindTo(v.skipHash(), "the set of nodes to skip changed after the request was accepted")
+	return v.Request.bindTo(v.skipHash(), "the set of nodes to skip changed after the request was accepted")
 }
 
 // unskippable returns why skipping is unsafe now, or "".
@@ -146,7 +146,7 @@ func (v view) behind() []adminapi.NodeID {
 	for id, tracker := range seen.History.Trackers {
 		_, down := dead[id]
 		late := tracker.Ack < v.at.Version
-		if v.Order.AllowMissing != 0 && (late || tracker.Sync < v.at.Version) || down && late {
+		if v.Request.AllowMissing != 0 && (late || tracker.Sync < v.at.Version) || down && late {
 			found = append(found, id)
 		}
 	}
@@ -211,7 +211,7 @@ func deadNodeAlive(v view, dead map[adminapi.NodeID]string) string {
 
 // deadNodeNeeded returns a reason if a dead node could return or still has a role in the current layout.
 func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
-	if v.Order.AllowMissing != 0 {
+	if v.Request.AllowMissing != 0 {
 		return ""
 	}
 	const anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the current layout version"
@@ -220,8 +220,8 @@ func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
 			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" + v.removeRoleHint(id)
 		}
 		for _, node := range v.Nodes {
-			if node.ID == id && node.Returns != "" {
-				return fmt.Sprintf("%s could come back: %s%s", node.Name, node.Returns, anyway)
+			if node.ID == id && node.MayReturn != "" {
+				return fmt.Sprintf("%s could come back: %s%s", node.Name, node.MayReturn, anyway)
 			}
 		}
 	}
@@ -230,7 +230,7 @@ func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
 
 // removeRoleHint tells the user how to remove the role of a permanently lost node, or why that is impossible.
 func (v view) removeRoleHint(id adminapi.NodeID) string {
-	if StoringWithout(v.at.Roles, id) < v.Factor {
+	if StorageNodesExcept(v.at.Roles, id) < v.Factor {
 		return fmt.Sprintf(", and Garage requires at least %d storage nodes", v.Factor)
 	}
 	return fmt.Sprintf("; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove %.16s; /garage layout apply --version %d", id, v.at.Version+1)
@@ -238,16 +238,16 @@ func (v view) removeRoleHint(id adminapi.NodeID) string {
 
 // skipHash identifies a skip by its version, its allow-missing-data value and the affected nodes.
 func (v view) skipHash() string {
-	return digest.Of([]any{v.at.Version, v.Order.AllowMissing, v.behind(), slices.Sorted(maps.Keys(v.dead()))})
+	return digest.Of([]any{v.at.Version, v.Request.AllowMissing, v.behind(), slices.Sorted(maps.Keys(v.dead()))})
 }
 
 // skip returns the action for an accepted skip request that is safe to run now, or nil.
 func (v view) skip() *Action {
-	if v.Order == nil || v.Order.Kind != OrderSkip {
+	if v.Request == nil || v.Request.Kind != RequestSkip {
 		return nil
 	}
 	hash, late := v.skipHash(), v.behind()
-	if !v.requested(OrderSkip, hash) || len(late) == 0 || v.unskippable() != "" {
+	if !v.requested(RequestSkip, hash) || len(late) == 0 || v.unskippable() != "" {
 		return nil
 	}
 	var names []string
@@ -255,7 +255,7 @@ func (v view) skip() *Action {
 		names = append(names, fmt.Sprintf("%.16s", id))
 	}
 	return &Action{
-		Kind: Skip, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, AllowMissing: v.Order.AllowMissing != 0,
+		Kind: Skip, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, AllowMissing: v.Request.AllowMissing != 0,
 		For: "continuing without acknowledgement from " + msgfmt.Names(names),
 	}
 }

@@ -17,7 +17,7 @@ var theirs = adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(
 func losing() *fixture {
 	b := settled(4)
 	b.layout.Roles = b.layout.Roles[:3]
-	b.node(3).Held = "it is draining"
+	b.node(3).Blocked = "it is draining"
 	b.history = moved(4)
 	b.history.Trackers = map[adminapi.NodeID]adminapi.Tracker{
 		id(0): {Ack: 4, Sync: 3, SyncAck: 3}, id(1): {Ack: 4, Sync: 4, SyncAck: 3}, id(2): {Ack: 4, Sync: 4, SyncAck: 3}, id(3): {Ack: 3, Sync: 3, SyncAck: 3},
@@ -62,7 +62,7 @@ func TestEvaluate(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		given func() *fixture
-		order Order
+		order Request
 		// want is the refusal, "done", or the action that follows acceptance.
 		want string
 		// later is the verdict if the request was accepted for a different state.
@@ -70,37 +70,37 @@ func TestEvaluate(t *testing.T) {
 	}{
 		"no node reachable": {
 			given: func() *fixture { b := settled(1); b.silent["g-storage-0"] = "no answer"; return b },
-			order: Order{Kind: OrderRevert}, want: "no node is reachable", later: "waits",
+			order: Request{Kind: RequestRevert}, want: "no node is reachable", later: "waits",
 		},
 
 		"revert foreign changes": {
-			given: func() *fixture { b := settled(3); b.stage(theirs); return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := settled(3); b.stage(theirs); return b }, order: Request{Kind: RequestRevert},
 			want: "Withdraw 4: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
 		"revert before the first layout": {
-			given: func() *fixture { b := fresh(4); b.stage(theirs); b.node(3).Held = "identity conflict"; return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := fresh(4); b.stage(theirs); b.node(3).Blocked = "identity conflict"; return b }, order: Request{Kind: RequestRevert},
 			want: "Withdraw 0: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
-		"revert with nothing staged": {given: func() *fixture { return settled(3) }, order: Order{Kind: OrderRevert}, want: "done", later: "done"},
+		"revert with nothing staged": {given: func() *fixture { return settled(3) }, order: Request{Kind: RequestRevert}, want: "done", later: "done"},
 		"revert of the desired change": {
-			given: func() *fixture { b := grown(); b.stage(assigned(b, 3)); return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := grown(); b.stage(assigned(b, 3)); return b }, order: Request{Kind: RequestRevert},
 			want: "the staged changes match the spec and would be staged again", later: "the staged changes match the spec and would be staged again",
 		},
 		"revert with an unreachable member": {
-			given: func() *fixture { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b }, order: Order{Kind: OrderRevert},
+			given: func() *fixture { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b }, order: Request{Kind: RequestRevert},
 			want: "g-storage-2: no answer", later: "waits",
 		},
 
 		"force without a missing node": {
-			given: func() *fixture { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b }, order: Order{Kind: OrderForce},
+			given: func() *fixture { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b }, order: Request{Kind: RequestForce},
 			want: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2", later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
 		"force without a blocked node": {
-			given: func() *fixture { b := fresh(4); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
+			given: func() *fixture { b := fresh(4); b.node(1).Blocked = "identity conflict"; return b }, order: Request{Kind: RequestForce},
 			want: "Apply 1: initial layout with g-storage-0, g-storage-2, g-storage-3", later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
 		"force below the replication factor": {
-			given: func() *fixture { b := fresh(3); b.node(1).Held = "identity conflict"; return b }, order: Order{Kind: OrderForce},
+			given: func() *fixture { b := fresh(3); b.node(1).Blocked = "identity conflict"; return b }, order: Request{Kind: RequestForce},
 			want: "2 nodes are fewer than the replication factor of 3", later: "waits",
 		},
 		"force with foreign changes": {
@@ -108,7 +108,7 @@ func TestEvaluate(t *testing.T) {
 				b := fresh(3)
 				b.own["g-storage-1"] = func(v *View) { v.Layout.Staged = theirs.Roles }
 				return b
-			}, order: Order{Kind: OrderForce},
+			}, order: Request{Kind: RequestForce},
 			want: "g-storage-1 has staged layout changes that the operator did not make: removal of node 0202020202020202", later: "waits",
 		},
 		"force after Garage rejected the layout": {
@@ -117,26 +117,26 @@ func TestEvaluate(t *testing.T) {
 				b.Journal = &Journal{Version: 1, Hash: Hash(assigned(b, 0, 1, 2)), Refused: "too few zones"}
 				return b
 			},
-			order: Order{Kind: OrderForce}, want: "too few zones", later: "too few zones",
+			order: Request{Kind: RequestForce}, want: "too few zones", later: "too few zones",
 		},
 		"force with an existing layout": {
-			given: func() *fixture { return settled(3) }, order: Order{Kind: OrderForce},
+			given: func() *fixture { return settled(3) }, order: Request{Kind: RequestForce},
 			want: "a layout already exists; force-layout-apply only affects the initial layout", later: "done",
 		},
 
 		"skip a permanently lost node": {
-			given: losing, order: Order{Kind: OrderSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
+			given: losing, order: Request{Kind: RequestSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip all lagging nodes with allow-missing-data": {
-			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
+			given: losing, order: Request{Kind: RequestSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
 		"allow-missing-data for another version": {
-			given: losing, order: Order{Kind: OrderSkip, AllowMissing: 3}, want: "allow-missing-data names version 3, but the current layout version is 4",
+			given: losing, order: Request{Kind: RequestSkip, AllowMissing: 3}, want: "allow-missing-data names version 3, but the current layout version is 4",
 			later: "allow-missing-data names version 3, but the current layout version is 4",
 		},
-		"skip on a settled layout": {given: func() *fixture { return settled(3) }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done"},
+		"skip on a settled layout": {given: func() *fixture { return settled(3) }, order: Request{Kind: RequestSkip}, want: "the layout is not waiting for any dead node", later: "done"},
 		"skip when only live nodes lag": {
-			given: func() *fixture { b := settled(3); b.history = moved(3); return b }, order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
+			given: func() *fixture { b := settled(3); b.history = moved(3); return b }, order: Request{Kind: RequestSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
 		"skip when the dead node has acknowledged": {
 			given: func() *fixture {
@@ -144,7 +144,7 @@ func TestEvaluate(t *testing.T) {
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 3, SyncAck: 3}
 				return b
 			},
-			order: Order{Kind: OrderSkip}, want: "the layout is not waiting for any dead node", later: "done",
+			order: Request{Kind: RequestSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
 		"skip a lagging live node with allow-missing-data": {
 			given: func() *fixture {
@@ -152,14 +152,14 @@ func TestEvaluate(t *testing.T) {
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 4, SyncAck: 3}
 				return b
 			},
-			order: Order{Kind: OrderSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101", later: nodes,
+			order: Request{Kind: RequestSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101", later: nodes,
 		},
 		"skip a node that may return": {
-			given: func() *fixture { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); b.node(3).MayReturn = "its Pod still exists"; return b }, order: Request{Kind: RequestSkip},
 			want: "g-storage-3 could come back: its Pod still exists" + anyway, later: "waits",
 		},
 		"skip a node that may return with allow-missing-data": {
-			given: func() *fixture { b := losing(); b.node(3).Returns = "its Pod still exists"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
+			given: func() *fixture { b := losing(); b.node(3).MayReturn = "its Pod still exists"; return b }, order: Request{Kind: RequestSkip, AllowMissing: 4},
 			want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
 		"skip a node with a role": {
@@ -169,7 +169,7 @@ func TestEvaluate(t *testing.T) {
 				b.down(3)
 				return b
 			},
-			order: Order{Kind: OrderSkip},
+			order: Request{Kind: RequestSkip},
 			want:  "g-storage-3 still has a role in the current layout, so skipping it would not unblock the layout; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove 0404040404040404; /garage layout apply --version 5", later: "waits",
 		},
 		"skip a node needed for the replication factor": {
@@ -179,11 +179,11 @@ func TestEvaluate(t *testing.T) {
 				b.down(2)
 				return b
 			},
-			order: Order{Kind: OrderSkip},
+			order: Request{Kind: RequestSkip},
 			want:  "g-storage-2 still has a role in the current layout, so skipping it would not unblock the layout, and Garage requires at least 3 storage nodes", later: "waits",
 		},
 		"skip a node without a GarageNode": {
-			given: func() *fixture { b := losing(); b.Nodes = b.Nodes[:3]; return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); b.Nodes = b.Nodes[:3]; return b }, order: Request{Kind: RequestSkip},
 			want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip a node that a member sees": {
@@ -192,27 +192,27 @@ func TestEvaluate(t *testing.T) {
 				b.sees(2, func(v *View) { v.Status.Nodes[3].Up = true })
 				return b
 			},
-			order: Order{Kind: OrderSkip}, want: "g-storage-2 sees g-storage-3, which g-storage-0 does not", later: "waits",
+			order: Request{Kind: RequestSkip}, want: "g-storage-2 sees g-storage-3, which g-storage-0 does not", later: "waits",
 		},
 		"skip a reachable node": {
-			given: func() *fixture { b := losing(); delete(b.silent, "g-storage-3"); return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); delete(b.silent, "g-storage-3"); return b }, order: Request{Kind: RequestSkip},
 			want: "g-storage-3 is reachable, but disconnected from the other nodes", later: "waits",
 		},
 		"skip with an unreachable member": {
-			given: func() *fixture { b := losing(); b.silent["g-storage-1"] = "no answer"; return b }, order: Order{Kind: OrderSkip, AllowMissing: 4},
+			given: func() *fixture { b := losing(); b.silent["g-storage-1"] = "no answer"; return b }, order: Request{Kind: RequestSkip, AllowMissing: 4},
 			want: "g-storage-1: no answer", later: "waits",
 		},
 		"skip ignores joining nodes": {
 			given: func() *fixture {
 				b := losing()
-				b.Nodes = append(b.Nodes, Node{Name: "g-new", ID: id(7), Role: role("z1", gib), Held: "later"}, Node{Name: "g-far", ID: id(8), External: true, Held: "later"})
+				b.Nodes = append(b.Nodes, Node{Name: "g-new", ID: id(7), Role: role("z1", gib), Blocked: "later"}, Node{Name: "g-far", ID: id(8), External: true, Blocked: "later"})
 				b.silent["g-new"] = "no answer"
 				return b
 			},
-			order: Order{Kind: OrderSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
+			order: Request{Kind: RequestSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip with differing versions": {
-			given: func() *fixture { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b }, order: Order{Kind: OrderSkip},
+			given: func() *fixture { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b }, order: Request{Kind: RequestSkip},
 			want: "g-storage-1 and g-storage-0 report different layouts", later: "waits",
 		},
 		"skip with differing roles": {
@@ -220,7 +220,7 @@ func TestEvaluate(t *testing.T) {
 				b := losing()
 				b.sees(1, func(v *View) { v.Layout.Roles = v.Layout.Roles[1:] })
 				return b
-			}, order: Order{Kind: OrderSkip},
+			}, order: Request{Kind: RequestSkip},
 			want: "g-storage-1 and g-storage-0 report different layouts", later: "waits",
 		},
 	} {
@@ -237,10 +237,10 @@ func TestEvaluate(t *testing.T) {
 }
 
 // evaluate summarizes the verdict on a request, or the action that it leads to.
-func evaluate(in World, request Order, hash string) string {
+func evaluate(in Input, request Request, hash string) string {
 	request.Hash = hash
-	in.Order = &request
-	verdict := Judge(in)
+	in.Request = &request
+	verdict := Evaluate(in)
 	switch {
 	case verdict.Refused != "":
 		return verdict.Refused
@@ -248,7 +248,7 @@ func evaluate(in World, request Order, hash string) string {
 		return "done"
 	case hash != "":
 		ordered := describeAction(Decide(in))
-		in.Order = nil
+		in.Request = nil
 		if alone := describeAction(Decide(in)); alone != ordered {
 			return ordered
 		}
@@ -258,10 +258,10 @@ func evaluate(in World, request Order, hash string) string {
 }
 
 // accepted returns the input with its request accepted for the given hash.
-func accepted(in World, hash string) World {
-	request := *in.Order
+func accepted(in Input, hash string) Input {
+	request := *in.Request
 	request.Hash = hash
-	in.Order = &request
+	in.Request = &request
 	return in
 }
 
@@ -281,16 +281,16 @@ func TestRequestRequiresMatchingHash(t *testing.T) {
 	staged := settled(3)
 	staged.stage(theirs)
 	waiting := fresh(4)
-	waiting.node(3).Held = "identity conflict"
-	for kind, b := range map[OrderKind]*fixture{OrderRevert: staged, OrderForce: waiting, OrderSkip: losing()} {
+	waiting.node(3).Blocked = "identity conflict"
+	for kind, b := range map[RequestKind]*fixture{RequestRevert: staged, RequestForce: waiting, RequestSkip: losing()} {
 		in := b.input()
-		in.Order = &Order{Kind: kind}
-		hash := Judge(in).Hash
+		in.Request = &Request{Kind: kind}
+		hash := Evaluate(in).Hash
 		if describeAction(Decide(accepted(in, hash))) == "" {
 			t.Fatalf("accepted request %s produced no action", kind)
 		}
-		for _, request := range []*Order{nil, {Kind: kind}, {Kind: kind, Hash: "another"}, {Kind: "other", Hash: hash}} {
-			in.Order = request
+		for _, request := range []*Request{nil, {Kind: kind}, {Kind: kind, Hash: "another"}, {Kind: "other", Hash: hash}} {
+			in.Request = request
 			if got := describeAction(Decide(in)); got != "" {
 				t.Errorf("%s with %+v: %s", kind, request, got)
 			}
@@ -309,8 +309,8 @@ func TestActSkips(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			api := &writer{b: losing(), meanwhile: map[string]func(){}}
-			api.b.Order = &Order{Kind: OrderSkip, AllowMissing: 4}
-			api.b.Order.Hash = Judge(api.b.input()).Hash
+			api.b.Request = &Request{Kind: RequestSkip, AllowMissing: 4}
+			api.b.Request.Hash = Evaluate(api.b.input()).Hash
 			action := Decide(api.b.input()).Action
 			c.given(api)
 			out, err := api.act(t, *action)
@@ -327,7 +327,7 @@ func TestActSkips(t *testing.T) {
 func TestActRevertsOnRequest(t *testing.T) {
 	api := &writer{b: settled(3), meanwhile: map[string]func(){}}
 	api.b.stage(theirs)
-	api.b.Order = &Order{Kind: OrderRevert, Hash: Hash(theirs)}
+	api.b.Request = &Request{Kind: RequestRevert, Hash: Hash(theirs)}
 	if _, err := api.act(t, *Decide(api.b.input()).Action); err != nil || strings.Join(api.calls, " ") != "Get Revert" || len(api.b.layout.Staged) != 0 {
 		t.Errorf("%v: %v", api.calls, err)
 	}

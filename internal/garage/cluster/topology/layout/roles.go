@@ -15,7 +15,7 @@ func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {
 }
 
 // StorageNodesExcept counts the storage roles other than that of id.
-func StoringWithout(roles []adminapi.NodeRole, id adminapi.NodeID) int {
+func StorageNodesExcept(roles []adminapi.NodeRole, id adminapi.NodeID) int {
 	storing := 0
 	for _, role := range roles {
 		if _, stores := role.Capacity.Storage(); stores && role.ID != id {

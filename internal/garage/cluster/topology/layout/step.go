@@ -31,23 +31,23 @@ type Constraints struct {
 	// Shares is the available fraction of the requested capacity, for nodes whose PVCs cannot expand.
 	Shares map[string]float64
 	// Request is the layout operation that the user requested by annotation, if any.
-	Request *Order
+	Request *Request
 	// MayReturn explains why a node that is down could come back.
 	MayReturn map[string]string
 }
 
 // BuildInput returns the input of Decide, except for the state of block movement.
-func BuildInput(snap observe.Snapshot, c Constraints) World {
+func BuildInput(snap observe.Snapshot, c Constraints) Input {
 	atLeast, _ := render.ZoneRedundancy(snap.Cluster)
-	in := World{
+	in := Input{
 		Redundancy: adminapi.ZoneRedundancy{AtLeast: uint64(atLeast)},
 		Factor:     int(render.Factor(snap.Cluster)),
 		Mixed:      snap.MixedVersions(),
 		Journal:    JournalFromStatus(snap.Cluster.Status.LayoutChange),
 		Drained:    c.Blockers.Draining,
 		Replaced:   c.Blockers.Replacing,
-		Patient:    c.Expanding,
-		Order:      c.Request,
+		Expanding:  c.Expanding,
+		Request:    c.Request,
 	}
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, buildNode(snap, node, c))
@@ -62,18 +62,18 @@ func BuildInput(snap observe.Snapshot, c Constraints) World {
 }
 
 func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
-	name, response := node.Name(), snap.Processes.Own(node)
+	name, response := node.Name(), snap.Processes.Verified(node)
 	role, err := DesiredRole(snap, node, c.Shares)
 	built := Node{
 		Name: name, ID: observe.Recorded(node.GarageNode), External: node.External(), Role: role,
-		Held:    cmp.Or(c.Unverified[name], roleBlocker(snap, node, err)),
-		Goes:    isBeingRemoved(snap, node),
-		Since:   uint64(max(observe.RoleVersion(snap.Cluster, node), 0)),
-		Returns: c.MayReturn[name],
-		View:    fact.Unknown[View](response.Why()),
+		Blocked:   cmp.Or(c.Unverified[name], roleBlocker(snap, node, err)),
+		Leaving:   isBeingRemoved(snap, node),
+		Since:     uint64(max(observe.RoleVersion(snap.Cluster, node), 0)),
+		MayReturn: c.MayReturn[name],
+		View:      fact.Unknown[View](response.Why()),
 	}
 	if !joinsUndersized(node, c.Shares) {
-		built.Cramped = c.Undersized[name]
+		built.Undersized = c.Undersized[name]
 	}
 	if process, known := response.Get(); known {
 		built.View = fact.Known(View{Layout: process.Layout, History: process.History, Status: process.Status})
@@ -82,7 +82,7 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 }
 
 func isBeingRemoved(snap observe.Snapshot, node observe.Node) bool {
-	if node.Marked() || observe.IsSurplus(snap.Cluster, node.GarageNode) {
+	if node.DrainRequested() || observe.IsSurplus(snap.Cluster, node.GarageNode) {
 		return true
 	}
 	if node.GarageNode.DeletionTimestamp == nil {
@@ -129,7 +129,7 @@ type Step struct {
 	Env     step.Env
 	Journal step.Journal[Plan]
 	// Rebuild builds the input for the re-read before an action.
-	Rebuild func(context.Context, observe.Snapshot) World
+	Rebuild func(context.Context, observe.Snapshot) Input
 }
 
 // Run journals the plan and applies at most one layout version. The returned plan includes a rejection by Garage.
@@ -157,14 +157,14 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot, plan Plan) (Plan, 
 }
 
 func (s Step) act(ctx context.Context, snap observe.Snapshot, action Action) (outcome.Outcome, error) {
-	in, nodes, err := step.Reread(ctx, s.Env, snap, func(ctx context.Context, live observe.Snapshot) (World, error) {
+	in, nodes, err := step.Reread(ctx, s.Env, snap, func(ctx context.Context, live observe.Snapshot) (Input, error) {
 		return s.Rebuild(ctx, live), nil
 	})
 	if err != nil {
-		return outcome.Moved(err.Error()), nil //nolint:nilerr // the next reconcile decides again
+		return outcome.Stale(err.Error()), nil //nolint:nilerr // the next reconcile decides again
 	}
 	actor := Actor{
-		Reread: func(context.Context) World { return in },
+		Reread: func(context.Context) Input { return in },
 		Of:     func(id adminapi.NodeID) (API, error) { return s.Env.Admin.ByID(ctx, nodes, id) },
 	}
 	return actor.Act(ctx, action)

@@ -45,7 +45,7 @@ func TestNodeAnnotatedForDrainGetsNoRole(t *testing.T) {
 	} {
 		one := observe.Node{GarageNode: node.GarageNode.DeepCopy()}
 		c.change(one.GarageNode)
-		if got := buildNode(snap, one, Constraints{}); got.Held != "" || got.Goes != c.leaving || got.Since != c.since {
+		if got := buildNode(snap, one, Constraints{}); got.Blocked != "" || got.Leaving != c.leaving || got.Since != c.since {
 			t.Errorf("%s: %+v", label, got)
 		}
 	}
@@ -57,7 +57,7 @@ func TestSuspensionBlocksRoleChange(t *testing.T) {
 	node.GarageNode.Status = v1beta1.GarageNodeStatus{NodeID: "0a", EverInLayout: new(true)}
 	for _, suspended := range []bool{false, true} {
 		node.GarageNode.Spec.Maintenance.Suspended = &suspended
-		if got, want := buildNode(snap, node, Constraints{}).Held, map[bool]string{true: why}[suspended]; got != want {
+		if got, want := buildNode(snap, node, Constraints{}).Blocked, map[bool]string{true: why}[suspended]; got != want {
 			t.Errorf("suspended %t: blocked by %q, want %q", suspended, got, want)
 		}
 	}

@@ -51,7 +51,7 @@ func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 	if guard.PVC == "" {
 		return a.patch(ctx, node.GarageNode, func(node client.Object) { controllerutil.AddFinalizer(node, v1beta2.FinalizerGarageNode) })
 	}
-	return a.patch(ctx, node.Claim(guard.PVC), func(claim client.Object) {
+	return a.patch(ctx, node.PVC(guard.PVC), func(claim client.Object) {
 		controllerutil.AddFinalizer(claim, v1beta2.FinalizerClaim)
 		meta := &claim.(*corev1.PersistentVolumeClaim).ObjectMeta
 		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationClusterUID, guard.ClusterUID)
@@ -93,11 +93,11 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 	case Stop:
 		return node.Workload.Stop(ctx, a.Applier)
 	case DeletePVC:
-		claim := node.Claim(action.PVC)
+		claim := node.PVC(action.PVC)
 		return a.Applier.Delete(ctx, claim, apply.At(claim))
 	case FinalizePVC:
 		empty := in.empty(action)
-		return a.patch(ctx, node.Claim(action.PVC), func(claim client.Object) {
+		return a.patch(ctx, node.PVC(action.PVC), func(claim client.Object) {
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerClaim)
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout) // its journal may be gone
 			if empty {

@@ -28,7 +28,7 @@ func TestFinalizePVCRemovesRolloutFinalizer(t *testing.T) {
 			var claim corev1.PersistentVolumeClaim
 			err := api.Get(ctx, key, &claim)
 			in := Input{Nodes: []Node{{Name: "b", Guarded: true, Deleting: true, Marked: true, PVCs: []PVC{{Name: "data-b", Guarded: true}}}}}
-			node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, Claims: []corev1.PersistentVolumeClaim{claim}}
+			node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, PVCs: []corev1.PersistentVolumeClaim{claim}}
 			return in, Objects{Nodes: observe.Nodes{node}}, err
 		},
 	}
@@ -58,7 +58,7 @@ func TestDrainedPVCLosesClusterAnnotation(t *testing.T) {
 		actor := Actor{
 			Applier: &apply.Applier{Client: there, Reader: there, Owner: "test"},
 			Reread: func(context.Context) (Input, Objects, error) {
-				node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, Claims: []corev1.PersistentVolumeClaim{*claim}}
+				node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}}, PVCs: []corev1.PersistentVolumeClaim{*claim}}
 				return in, Objects{Nodes: observe.Nodes{node}}, nil
 			},
 		}

@@ -52,14 +52,14 @@ type Plan struct {
 	// Action is nil if there is nothing to do.
 	Action *Action
 	// Blocked explains, by node name, why a deleted node cannot be finalized.
-	Held map[string]string
+	Blocked map[string]string
 	// Waits describes the Pods that still have to terminate.
 	Waits []string
 }
 
 // Decide returns the missing finalizers and at most one removal action.
 func Decide(in Input) Plan {
-	plan := Plan{Held: map[string]string{}}
+	plan := Plan{Blocked: map[string]string{}}
 	if in.Cluster != nil && !in.Cluster.Deleting && !in.Cluster.Guarded {
 		plan.Guards = append(plan.Guards, Guard{})
 	}
@@ -78,7 +78,7 @@ func Decide(in Input) Plan {
 
 func (in Input) planRemoval(node Node, plan *Plan) {
 	if why := in.blocker(node); why != "" {
-		plan.Held[node.Name] = why
+		plan.Blocked[node.Name] = why
 		if in.mustRun(node) {
 			plan.Guards = append(plan.Guards, in.guards(node)...) // it keeps running and may have new PVCs
 		}

@@ -55,7 +55,7 @@ const (
 )
 
 func TestDecide(t *testing.T) {
-	held := func(why string) Plan { return Plan{Held: map[string]string{"b": why}} }
+	held := func(why string) Plan { return Plan{Blocked: map[string]string{"b": why}} }
 	does := func(kind Kind, names ...string) Plan {
 		names = append(names, "", "")
 		return Plan{Action: &Action{Kind: kind, Node: names[0], PVC: names[1]}}
@@ -104,7 +104,7 @@ func TestDecide(t *testing.T) {
 		},
 		"blocked node's PVCs get finalizers": {
 			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].PVCs[1] = true, PVC{Name: "metadata-b"} }),
-			want:  Plan{Held: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}}},
+			want:  Plan{Blocked: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}}},
 		},
 		"drained node's PVCs get none": {
 			world: deletingB(func(in *Input, b *Node) {
@@ -268,7 +268,7 @@ func TestClusterTeardownSequence(t *testing.T) {
 	var steps []string
 	for range 40 {
 		plan := Decide(in)
-		if len(plan.Guards)+len(plan.Held) > 0 {
+		if len(plan.Guards)+len(plan.Blocked) > 0 {
 			t.Fatalf("%+v", plan)
 		}
 		if len(plan.Waits) > 0 {

@@ -143,7 +143,7 @@ func actAndEmit(ctx context.Context, env step.Env, actor *Actor, objects Objects
 		FinalizeNode: "Removed the finalizer from the GarageNode",
 	}[action.Kind]
 	node, _ := objects.Nodes.Get(action.Node)
-	env.Events.Action(node.GarageNode, node.Claim(action.PVC), "NodeRemoval", string(action.Kind), note)
+	env.Events.Action(node.GarageNode, node.PVC(action.PVC), "NodeRemoval", string(action.Kind), note)
 	return nil
 }
 
@@ -168,8 +168,8 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 		if err := addUnlabelled(ctx, env, &nodes[i]); err != nil {
 			return observed{}, err
 		}
-		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Own(nodes[i]))
-		built.Unreachable = snap.Processes.Away(built.ID, env.Clock.Now())
+		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Verified(nodes[i]))
+		built.Unreachable = snap.Processes.Unreachable(built.ID, env.Clock.Now())
 		in.Nodes = append(in.Nodes, built)
 	}
 	return observed{in, Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
@@ -183,8 +183,8 @@ func addUnlabelled(ctx context.Context, env step.Env, node *observe.Node) error 
 			return err
 		}
 	}
-	for _, name := range render.OwnClaims(node.GarageNode) {
-		if node.Claim(name) != nil {
+	for _, name := range render.ManagedPVCNames(node.GarageNode) {
+		if node.PVC(name) != nil {
 			continue
 		}
 		var pvc corev1.PersistentVolumeClaim
@@ -192,7 +192,7 @@ func addUnlabelled(ctx context.Context, env step.Env, node *observe.Node) error 
 		case client.IgnoreNotFound(err) != nil:
 			return fmt.Errorf("reading PVC %s: %w", name, err)
 		case slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
-			node.Claims = append(slices.Clip(node.Claims), pvc)
+			node.PVCs = append(slices.Clip(node.PVCs), pvc)
 		}
 	}
 	return nil
@@ -218,12 +218,12 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		built.Orphaned = !built.Owned
 	}
 	if cluster != nil && (built.Proved() || !built.LossAccepted) { // the PVCs of a lost node are always retained
-		built.DeletePVCs = render.DropsClaims(cluster, isScaledDown(cluster, object, built.Proved()))
+		built.DeletePVCs = render.DeletesPVCs(cluster, isScaledDown(cluster, object, built.Proved()))
 	}
 	if process, known := response.Get(); known {
 		built.Layout = fact.Known(process.Layout)
 	}
-	for _, pvc := range node.OwnClaims() {
+	for _, pvc := range node.ManagedPVCs() {
 		built.PVCs = append(built.PVCs, PVC{
 			Name:       pvc.Name,
 			Deleting:   pvc.DeletionTimestamp != nil,

@@ -23,10 +23,10 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Mem
 	switch {
 	case current.Version < 2, oneReplicaStays(snap, current.Version): // the first layout moves no data
 		return ""
-	case !current.Taken:
+	case !current.SingleVersion:
 		return fmt.Sprintf("layout version %d is still syncing", current.Version)
 	}
-	progress, holders := memory.Look(snap.Cluster.UID, current.Version), dataHolders(snap)
+	progress, holders := memory.Progress(snap.Cluster.UID, current.Version), dataHolders(snap)
 	if len(holders) < 2 {
 		return ""
 	}
@@ -34,7 +34,7 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Mem
 	members := observe.Concurrently(pending, func(node observe.Node) Member {
 		return queryMember(ctx, env, snap, node, progress)
 	})
-	return Why(members, progress, env.Clock.Now())
+	return Decide(members, progress, env.Clock.Now())
 }
 
 func dataHolders(snap observe.Snapshot) observe.Nodes {
@@ -66,30 +66,30 @@ func oneReplicaStays(snap observe.Snapshot, layoutVersion uint64) bool {
 	return factor > 1 && joined < factor
 }
 
-func queryMember(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, progress Rest) Member {
+func queryMember(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, progress Progress) Member {
 	var (
 		api *adminapi.Client
 		err error
 	)
-	member, id, response := Member{Name: node.Name()}, observe.Recorded(node.GarageNode), snap.Processes.Own(node)
+	member, id, response := Member{Name: node.Name()}, observe.Recorded(node.GarageNode), snap.Processes.Verified(node)
 	switch process, known := response.Get(); {
 	case node.External():
 		api, _, err = env.Admin.Relay(ctx, snap.Nodes, snap.Processes, id)
 	case known:
-		member.Life, member.RPCTimeout = process.Incarnation(), snap.Plan.RPCTimeout()
+		member.Incarnation, member.RPCTimeout = process.Incarnation(), snap.Plan.RPCTimeout()
 		api, err = env.Admin.Client(ctx, node)
 	default:
 		err = errors.New(response.Why())
 	}
 	if err != nil {
-		member.Says = fact.Unknown[Says](err.Error())
+		member.State = fact.Unknown[MemberState](err.Error())
 		return member
 	}
-	member.Says = queryWorkers(ctx, api, id, progress.Due(member, env.Clock.Now()))
+	member.State = queryWorkers(ctx, api, id, progress.Due(member, env.Clock.Now()))
 	return member
 }
 
-func queryWorkers(ctx context.Context, api *adminapi.Client, id adminapi.NodeID, awaitIdle bool) fact.Fact[Says] {
+func queryWorkers(ctx context.Context, api *adminapi.Client, id adminapi.NodeID, awaitIdle bool) fact.Fact[MemberState] {
 	list, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
 		return awaitIdle && slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
 			return w.State != adminapi.WorkerIdle
@@ -98,9 +98,9 @@ func queryWorkers(ctx context.Context, api *adminapi.Client, id adminapi.NodeID,
 	response := observe.WorkersOf(id, list, err)
 	workers, known := response.Get()
 	if !known {
-		return fact.Unknown[Says](response.Why())
+		return fact.Unknown[MemberState](response.Why())
 	}
-	report := Says{Workers: workers}
+	report := MemberState{Workers: workers}
 	mayHaveErrors := slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
 		count, known := w.PersistentErrors.Get()
 		return !known || count > 0
@@ -110,11 +110,11 @@ func queryWorkers(ctx context.Context, api *adminapi.Client, id adminapi.NodeID,
 	}
 	blocks, err := api.ListBlockErrors(ctx)
 	if err != nil {
-		return fact.Unknown[Says](err.Error())
+		return fact.Unknown[MemberState](err.Error())
 	}
 	for _, block := range blocks.Value {
 		if block.References == 0 { // an error on a referenced block is a failed fetch, not a failed handover
-			report.Kept++
+			report.Untransferred++
 		}
 	}
 	return fact.Known(report)

@@ -27,21 +27,21 @@ import (
 type Member struct {
 	Name string
 	// Incarnation identifies one run of the Garage process.
-	Life string
+	Incarnation string
 	// RPCTimeout is the node's rpc_timeout_msec, or 0 if the operator does not set it.
 	RPCTimeout time.Duration
-	Says       fact.Fact[Says]
+	State      fact.Fact[MemberState]
 }
 
 // MemberState is the resync state that a node reports.
-type Says struct {
+type MemberState struct {
 	Workers []adminapi.Worker
 	// Untransferred is the number of blocks that the node no longer references but failed to send to their new owners.
-	Kept int
+	Untransferred int
 }
 
 // Progress records, by member name, what has been observed since a layout version settled.
-type Rest map[string]*memberProgress
+type Progress map[string]*memberProgress
 
 // memberProgress covers one run of a member's process.
 type memberProgress struct {
@@ -55,12 +55,12 @@ type memberProgress struct {
 }
 
 // Done reports whether the member was seen with no blocks left to move.
-func (r Rest) Done(name string) bool { return r[name] != nil && r[name].done }
+func (r Progress) Done(name string) bool { return r[name] != nil && r[name].done }
 
 // Due reports whether the member's delay has elapsed, so that polling it for idle workers is worthwhile.
-func (r Rest) Due(m Member, now time.Time) bool {
+func (r Progress) Due(m Member, now time.Time) bool {
 	s := r[m.Name]
-	return s != nil && s.incarnation == m.Life && !s.offloadedAt.IsZero() && !now.Before(s.offloadedAt.Add(m.due()))
+	return s != nil && s.incarnation == m.Incarnation && !s.offloadedAt.IsZero() && !now.Before(s.offloadedAt.Add(m.due()))
 }
 
 const (
@@ -68,7 +68,7 @@ const (
 	// to offload.
 	startupGrace = 30 * time.Second
 	// DeletionDelay is how long Garage waits to resync a block after the node loses its last reference to it.
-	Deletion = 610 * time.Second
+	DeletionDelay = 610 * time.Second
 	// Margin allows time for the resync itself.
 	Margin = 30 * time.Second
 	// defaultRPCTimeout is assumed when the operator does not set a node's RPC timeout.
@@ -77,25 +77,25 @@ const (
 
 // WriteCheckDelay returns how long Garage waits to resync a block after the node gains a reference to it. An rpcTimeout
 // of 0 means Garage's default.
-func Written(rpcTimeout time.Duration) time.Duration {
+func WriteCheckDelay(rpcTimeout time.Duration) time.Duration {
 	return 2 * cmp.Or(rpcTimeout, defaultRPCTimeout)
 }
 
 // Decide returns a message naming the members that may still have blocks to move, or "" if none has. It records its
 // observations in progress.
-func Why(members []Member, progress Rest, now time.Time) string {
+func Decide(members []Member, progress Progress, now time.Time) string {
 	var why []string
 	for _, member := range members {
 		if progress.Done(member.Name) {
 			continue
 		}
-		if _, known := member.Says.Get(); !known {
-			why = append(why, member.Name+" did not report whether it has blocks to move: "+member.Says.Why())
+		if _, known := member.State.Get(); !known {
+			why = append(why, member.Name+" did not report whether it has blocks to move: "+member.State.Why())
 			continue
 		}
 		s := progress[member.Name]
-		if s == nil || s.incarnation != member.Life {
-			s = &memberProgress{incarnation: member.Life, since: now, idle: map[uint64]bool{}}
+		if s == nil || s.incarnation != member.Incarnation {
+			s = &memberProgress{incarnation: member.Incarnation, since: now, idle: map[uint64]bool{}}
 			progress[member.Name] = s
 		}
 		pending := member.pendingWork(s, now)
@@ -108,11 +108,13 @@ func Why(members []Member, progress Rest, now time.Time) string {
 }
 
 // due returns the delay after which every block affected by the moved rows is due for resync.
-func (m Member) due() time.Duration { return max(Deletion, Written(m.RPCTimeout)) + Margin }
+func (m Member) due() time.Duration {
+	return max(DeletionDelay, WriteCheckDelay(m.RPCTimeout)) + Margin
+}
 
 func (m Member) pendingWork(s *memberProgress, now time.Time) string {
-	state, _ := m.Says.Get() // the caller has checked that it is known
-	if s.offloadedAt.IsZero() && !adminapi.SendsRows(state.Workers) && now.Sub(s.since) >= startupGrace {
+	state, _ := m.State.Get() // the caller has checked that it is known
+	if s.offloadedAt.IsZero() && !adminapi.TableSyncPending(state.Workers) && now.Sub(s.since) >= startupGrace {
 		s.offloadedAt = now
 	}
 	workers := adminapi.ResyncWorkers(state.Workers)
@@ -120,7 +122,7 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) string {
 	switch {
 	case s.offloadedAt.IsZero():
 		return "is offloading metadata or has just started"
-	case state.Kept > 0:
+	case state.Untransferred > 0:
 		return "failed to transfer blocks that may have no other replica. Expand the other nodes' volumes if they are full. Garage retries within " +
 			"about an hour; to retry now, run /garage block retry-now --all in its Pod"
 	case len(workers) == 0:
@@ -165,12 +167,12 @@ type Memory struct {
 
 type version struct {
 	number   uint64
-	progress Rest
+	progress Progress
 }
 
 // Progress returns the cluster's progress for a layout version, which the caller updates in place. A different version
 // starts empty. Only one reconcile at a time may use the result.
-func (m *Memory) Look(cluster types.UID, number uint64) Rest {
+func (m *Memory) Progress(cluster types.UID, number uint64) Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if was, found := m.found[cluster]; found && was.number == number {
@@ -179,7 +181,7 @@ func (m *Memory) Look(cluster types.UID, number uint64) Rest {
 	if m.found == nil {
 		m.found = map[types.UID]version{}
 	}
-	progress := Rest{}
+	progress := Progress{}
 	m.found[cluster] = version{number, progress}
 	return progress
 }

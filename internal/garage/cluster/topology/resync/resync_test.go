@@ -27,7 +27,7 @@ func resyncWorker(id uint64, state adminapi.WorkerState, queue uint64) adminapi.
 type observation struct {
 	at          int
 	incarnation string
-	state       Says
+	state       MemberState
 	want        string
 }
 
@@ -38,7 +38,7 @@ const (
 	offloading = "a is offloading metadata or has just started"
 )
 
-func withWorkers(workers ...adminapi.Worker) Says { return Says{Workers: workers} }
+func withWorkers(workers ...adminapi.Worker) MemberState { return MemberState{Workers: workers} }
 
 func TestDecide(t *testing.T) {
 	quiet, nothing := table(idle, 0), resyncWorker(1, idle, 0)
@@ -76,15 +76,15 @@ func TestDecide(t *testing.T) {
 		},
 		"failed block transfer": {
 			{0, "1", withWorkers(quiet), offloading},
-			{900, "1", Says{Workers: []adminapi.Worker{quiet, nothing}, Kept: 1}, "a failed to transfer blocks"},
+			{900, "1", MemberState{Workers: []adminapi.Worker{quiet, nothing}, Untransferred: 1}, "a failed to transfer blocks"},
 			{901, "1", withWorkers(quiet, nothing), ""},
 		},
 		"no resync workers": {{0, "1", withWorkers(quiet), offloading}, {30, "1", withWorkers(quiet), "a reported no resync workers"}},
 		"no table workers":  {{0, "1", withWorkers(nothing), offloading}, {30, "1", withWorkers(nothing), offloading}},
 	} {
-		progress := Rest{}
+		progress := Progress{}
 		for _, l := range observations {
-			got := Why([]Member{{Name: "a", Life: l.incarnation, Says: fact.Known(l.state)}}, progress, at(l.at))
+			got := Decide([]Member{{Name: "a", Incarnation: l.incarnation, State: fact.Known(l.state)}}, progress, at(l.at))
 			if !strings.HasPrefix(got, l.want) || l.want == "" && got != "" {
 				t.Errorf("%s, after %d s: %q, want %q", name, l.at, got, l.want)
 			}
@@ -96,8 +96,8 @@ func TestDecide(t *testing.T) {
 }
 
 func TestRPCTimeoutExtendsDelay(t *testing.T) {
-	member := Member{Name: "a", Life: "1", RPCTimeout: 10 * time.Minute, Says: fact.Known(withWorkers(table(idle, 0), resyncWorker(1, busy, 9)))}
-	progress := Rest{}
+	member := Member{Name: "a", Incarnation: "1", RPCTimeout: 10 * time.Minute, State: fact.Known(withWorkers(table(idle, 0), resyncWorker(1, busy, 9)))}
+	progress := Progress{}
 	for _, c := range []struct {
 		at   int
 		due  bool
@@ -108,21 +108,21 @@ func TestRPCTimeoutExtendsDelay(t *testing.T) {
 		if due := progress.Due(member, at(c.at)); due != c.due {
 			t.Errorf("after %d s: Due = %t", c.at, due)
 		}
-		if got := Why([]Member{member}, progress, at(c.at)); got != c.want {
+		if got := Decide([]Member{member}, progress, at(c.at)); got != c.want {
 			t.Errorf("after %d s: %q, want %q", c.at, got, c.want)
 		}
 	}
-	if member.Life = "2"; progress.Due(member, at(1260)) {
+	if member.Incarnation = "2"; progress.Due(member, at(1260)) {
 		t.Error("still due after a restart")
 	}
 }
 
 func TestDecideWithSeveralMembers(t *testing.T) {
-	progress := Rest{}
-	silent := fact.Unknown[Says]("no answer")
+	progress := Progress{}
+	silent := fact.Unknown[MemberState]("no answer")
 	done := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
 	for i, c := range []struct {
-		a, b fact.Fact[Says]
+		a, b fact.Fact[MemberState]
 		want string
 	}{
 		{done, done, "a is offloading metadata or has just started; b is offloading metadata or has just started"},
@@ -130,7 +130,7 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 		{silent, silent, "a did not report whether it has blocks to move: no answer"}, // b was done
 		{done, silent, ""},
 	} {
-		if got := Why([]Member{{Name: "a", Says: c.a}, {Name: "b", Says: c.b}}, progress, at(60*i)); got != c.want {
+		if got := Decide([]Member{{Name: "a", State: c.a}, {Name: "b", State: c.b}}, progress, at(60*i)); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
@@ -138,7 +138,7 @@ func TestDecideWithSeveralMembers(t *testing.T) {
 
 func TestFinishedMemberDoesNotHideOthers(t *testing.T) {
 	quiet := fact.Known(withWorkers(table(idle, 0), resyncWorker(1, idle, 0)))
-	got := Why([]Member{{Name: "a", Says: quiet}, {Name: "b", Says: quiet}}, Rest{"a": {done: true}}, at(0))
+	got := Decide([]Member{{Name: "a", State: quiet}, {Name: "b", State: quiet}}, Progress{"a": {done: true}}, at(0))
 	if want := "b is offloading metadata or has just started"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -146,7 +146,7 @@ func TestFinishedMemberDoesNotHideOthers(t *testing.T) {
 
 func TestWriteCheckDelay(t *testing.T) {
 	for timeout, want := range map[time.Duration]time.Duration{0: 10 * time.Minute, 10 * time.Second: 20 * time.Second} {
-		if got := Written(timeout); got != want {
+		if got := WriteCheckDelay(timeout); got != want {
 			t.Errorf("timeout %s: got %s, want %s", timeout, got, want)
 		}
 	}
@@ -154,13 +154,13 @@ func TestWriteCheckDelay(t *testing.T) {
 
 func TestMemory(t *testing.T) {
 	var m Memory
-	m.Look("a", 2)["x"] = &memberProgress{done: true}
+	m.Progress("a", 2)["x"] = &memberProgress{done: true}
 	for _, c := range []struct {
 		store   string
 		version uint64
 		done    bool
 	}{{"a", 2, true}, {"b", 2, false}, {"a", 3, false}, {"a", 2, false}} {
-		if got := m.Look(types.UID(c.store), c.version); got.Done("x") != c.done {
+		if got := m.Progress(types.UID(c.store), c.version); got.Done("x") != c.done {
 			t.Errorf("%+v: done is %t", c, got.Done("x"))
 		}
 	}

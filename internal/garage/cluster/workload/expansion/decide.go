@@ -17,7 +17,7 @@ import (
 type Resize struct {
 	// Node names the GarageNode, and PVC is the desired state.
 	Node string
-	PVC  render.Claim
+	PVC  render.PVC
 	// UID is the UID of the existing PVC.
 	UID types.UID
 	// From is the current storage request.
@@ -33,7 +33,7 @@ type Plan struct {
 	// Stuck has one message for each PVC that cannot reach the size in the spec.
 	Stuck []string
 	// Undersized explains, by node name, why a node's data PVCs are smaller than the spec requests.
-	Cramped map[string]string
+	Undersized map[string]string
 	// Share is the available fraction of the requested capacity, for nodes whose PVCs cannot expand.
 	Share map[string]float64
 }
@@ -56,7 +56,7 @@ const (
 
 type volume struct {
 	node  string
-	claim render.Claim
+	claim render.PVC
 	live  *corev1.PersistentVolumeClaim
 	at    state
 	why   string
@@ -64,13 +64,13 @@ type volume struct {
 
 // Decide returns the PVCs to expand now. Only the first node with a due, running or failed expansion may proceed.
 func Decide(in Input) Plan {
-	plan := Plan{Cramped: map[string]string{}, Share: map[string]float64{}}
+	plan := Plan{Undersized: map[string]string{}, Share: map[string]float64{}}
 	all := in.all()
 	turn := first(all, func(at state) bool { return at > blocked })
 	failed := first(all, func(at state) bool { return at == failing })
 	for _, one := range all {
-		if one.claim.Data && !hasCapacity(one.claim, one.live) && plan.Cramped[one.node] == "" {
-			plan.Cramped[one.node] = one.why
+		if one.claim.Data && !hasCapacity(one.claim, one.live) && plan.Undersized[one.node] == "" {
+			plan.Undersized[one.node] = one.why
 		}
 		switch {
 		case one.at == blocked || one.at == failing:
@@ -101,7 +101,7 @@ func (p *Plan) share(all []volume) {
 			wanted[one.node] += one.claim.Size.AsApproximateFloat64()
 		}
 	}
-	for node := range p.Cramped {
+	for node := range p.Undersized {
 		if has[node] > 0 {
 			p.Share[node] = has[node] / wanted[node]
 		}
@@ -134,7 +134,7 @@ func first(all []volume, is func(state) bool) string {
 }
 
 // classify returns the PVC's state and, unless it is complete, an explanation.
-func (in Input) classify(node Node, claim render.Claim, live *corev1.PersistentVolumeClaim) (state, string) {
+func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVolumeClaim) (state, string) {
 	if live == nil {
 		return blocked, fmt.Sprintf("PVC %s is missing or has lost its labels", claim.Name)
 	}
@@ -182,7 +182,7 @@ func (in Input) blocker(node Node, live *corev1.PersistentVolumeClaim) string {
 }
 
 // hasCapacity is false while a file system resize is pending, whatever capacity the PVC reports.
-func hasCapacity(claim render.Claim, live *corev1.PersistentVolumeClaim) bool {
+func hasCapacity(claim render.PVC, live *corev1.PersistentVolumeClaim) bool {
 	return live != nil && live.Status.Capacity.Storage().Cmp(claim.Size) >= 0 && condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
 }
 
@@ -194,7 +194,7 @@ func resizeProgress(live *corev1.PersistentVolumeClaim) (state, string) {
 	detail := ""
 	for _, kind := range []corev1.PersistentVolumeClaimConditionType{corev1.PersistentVolumeClaimControllerResizeError, corev1.PersistentVolumeClaimNodeResizeError} {
 		if found := condition(live, kind); found != nil && found.Message != "" {
-			detail = ": " + msgfmt.UpTo(found.Message, 256)
+			detail = ": " + msgfmt.Truncate(found.Message, 256)
 		}
 	}
 	switch {

@@ -55,13 +55,13 @@ func withCondition(kind corev1.PersistentVolumeClaimConditionType, value corev1.
 }
 
 func node(name string, live ...corev1.PersistentVolumeClaim) Node {
-	return Node{Name: name, Live: live, PVCs: []render.Claim{
+	return Node{Name: name, Live: live, PVCs: []render.PVC{
 		{Name: "data-" + name, Volume: "data", Size: resource.MustParse("2Gi"), Path: "spec.storage.data.size", Data: true},
 	}}
 }
 
 func withMetadata(n Node) Node {
-	n.PVCs = append([]render.Claim{{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")}}, n.PVCs...)
+	n.PVCs = append([]render.PVC{{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")}}, n.PVCs...)
 	return n
 }
 
@@ -106,7 +106,7 @@ func TestDecide(t *testing.T) {
 		"at size":           {nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi"))}},
 		"overprovisioned":   {nodes: []Node{node("a", claim("data-a", "2Gi", "3Gi"))}},
 		"external node":     {nodes: []Node{{Name: "a"}}},
-		"user-supplied PVC": {nodes: []Node{{Name: "a", PVCs: []render.Claim{{Name: "mine", Existing: true, Data: true}}}}},
+		"user-supplied PVC": {nodes: []Node{{Name: "a", PVCs: []render.PVC{{Name: "mine", Existing: true, Data: true}}}}},
 		"too small": {
 			nodes: one(owned("StatefulSet")),
 			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
@@ -127,7 +127,7 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"first problem is reported": {
-			nodes: []Node{{Name: "a", PVCs: []render.Claim{{Name: "x", Data: true}, {Name: "y", Data: true}}}},
+			nodes: []Node{{Name: "a", PVCs: []render.PVC{{Name: "x", Data: true}, {Name: "y", Data: true}}}},
 			want: expected{
 				stuck:   []string{"a: PVC x is missing or has lost its labels", "a: PVC y is missing or has lost its labels"},
 				cramped: map[string]string{"a": "a: PVC x is missing or has lost its labels"},
@@ -161,7 +161,7 @@ func TestDecide(t *testing.T) {
 		},
 
 		"after a user-supplied PVC": {
-			nodes: []Node{{Name: "a", Live: one()[0].Live, PVCs: append([]render.Claim{{Name: "mine", Existing: true}}, one()[0].PVCs...)}},
+			nodes: []Node{{Name: "a", Live: one()[0].Live, PVCs: append([]render.PVC{{Name: "mine", Existing: true}}, one()[0].PVCs...)}},
 			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
 		},
 
@@ -214,7 +214,7 @@ func TestDecide(t *testing.T) {
 			plan := Decide(Input{Nodes: c.nodes, Classes: map[string]fact.Fact[bool]{
 				"fast": fact.Known(true), "slow": fact.Known(false), "lost": fact.Unknown[bool]("no answer"), "": fact.Known(true),
 			}})
-			got := expected{growing: plan.Growing, stuck: plan.Stuck, cramped: plan.Cramped}
+			got := expected{growing: plan.Growing, stuck: plan.Stuck, cramped: plan.Undersized}
 			for _, one := range plan.Grow {
 				got.grow = append(got.grow, one.Node+" "+one.PVC.Name+" "+string(one.UID)+" "+one.From.String()+" "+one.PVC.Size.String())
 			}
@@ -241,7 +241,7 @@ func TestShare(t *testing.T) {
 	slow := node("a", claim("data-a", "1Gi", "1Gi", class("slow")))
 	classes := map[string]fact.Fact[bool]{"fast": fact.Known(true), "slow": fact.Known(false)}
 	paths := withMetadata(node("c", claim("metadata-c", "1Gi", "1Gi"), claim("data-c", "2Gi", "3Gi"), claim("x", "1Gi", "1Gi", class("slow"))))
-	paths.PVCs = append(paths.PVCs, render.Claim{Name: "x", Size: resource.MustParse("2Gi"), Data: true})
+	paths.PVCs = append(paths.PVCs, render.PVC{Name: "x", Size: resource.MustParse("2Gi"), Data: true})
 	unbound := node("d", claim("data-d", "2Gi", "2Gi", unbound))
 	for name, c := range map[string]struct {
 		nodes []Node
@@ -262,9 +262,9 @@ func TestClasses(t *testing.T) {
 	n := node("a", claim("data-a", "1Gi", "1Gi"), claim("x", "1Gi", "1Gi", class("x")), claim("whole", "2Gi", "2Gi", class("whole")),
 		claim("none", "1Gi", "1Gi", class("")), claim("unset", "1Gi", "1Gi", func(c *corev1.PersistentVolumeClaim) { c.Spec.StorageClassName = nil }))
 	for _, name := range []string{"whole", "none", "unset", "not-there"} {
-		n.PVCs = append(n.PVCs, render.Claim{Name: name, Size: resource.MustParse("2Gi")})
+		n.PVCs = append(n.PVCs, render.PVC{Name: name, Size: resource.MustParse("2Gi")})
 	}
-	n.PVCs = append(n.PVCs, render.Claim{Name: "x", Existing: true, Size: resource.MustParse("2Gi")})
+	n.PVCs = append(n.PVCs, render.PVC{Name: "x", Existing: true, Size: resource.MustParse("2Gi")})
 	if diff := cmp.Diff(map[string]bool{"fast": true}, Classes([]Node{n})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -23,7 +23,7 @@ type Input struct {
 type Node struct {
 	Name string
 	// PVCs are the desired PVCs.
-	PVCs []render.Claim
+	PVCs []render.PVC
 	// Live are the existing PVCs that carry the node's label.
 	Live []corev1.PersistentVolumeClaim
 	// Blocked explains why the node's PVCs must not be expanded now. It is empty if they may be.

@@ -80,7 +80,7 @@ func withActualCapacity(node observe.Node) *v1beta1.GarageNode {
 		if disk.Size == nil {
 			continue
 		}
-		actual := render.Has(node.Claims, node.Name(), i)
+		actual := render.DataPathSize(node.PVCs, node.Name(), i)
 		if actual != nil && actual.Cmp(*cmp.Or(disk.Capacity, disk.Size)) < 0 {
 			disk.Capacity = actual
 		}
@@ -91,8 +91,8 @@ func withActualCapacity(node observe.Node) *v1beta1.GarageNode {
 func buildNodes(snap observe.Snapshot) []Node {
 	var nodes []Node
 	for _, node := range snap.Nodes {
-		desired, err := render.Claims(node.GarageNode)
-		built := Node{Name: node.Name(), PVCs: desired, Live: node.Claims}
+		desired, err := render.PVCs(node.GarageNode)
+		built := Node{Name: node.Name(), PVCs: desired, Live: node.PVCs}
 		switch {
 		case err != nil:
 			built.Blocked = err.Error()

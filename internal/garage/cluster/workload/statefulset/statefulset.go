@@ -121,5 +121,5 @@ func (w Workload) Stop(ctx context.Context, applier *apply.Applier) error {
 
 // updated keeps the existing volumeClaimTemplates, which are immutable. Package expansion resizes the PVCs directly.
 func (w Workload) updated(desired render.Node) *appsv1.StatefulSet {
-	return render.WithClaimsOf(desired.StatefulSet, w.Set)
+	return render.WithPVCTemplatesOf(desired.StatefulSet, w.Set)
 }
