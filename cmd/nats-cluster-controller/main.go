@@ -67,11 +67,14 @@ func run(ctx context.Context, args []string) error {
 }
 
 func parse(args []string) (manager.Options, render.ExporterDefaults, error) {
-	options := manager.Options{Scheme: runtime.NewScheme(), FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached()}
+	options := manager.Options{
+		Scheme: runtime.NewScheme(), FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(),
+	}
 	exporter := render.ExporterDefaults{}
 	flags := flag.NewFlagSet("nats-cluster-controller", flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
-	flags.StringVar(&exporter.Repository, "exporter-repository", exporterRepository, "repository of the Prometheus exporter's image")
+	flags.StringVar(&exporter.Repository, "exporter-repository", exporterRepository,
+		"repository of the Prometheus exporter's image")
 	flags.StringVar(&exporter.Tag, "exporter-tag", exporterTag, "tag of the Prometheus exporter's image")
 	flags.StringVar(&exporter.Digest, "exporter-digest", "", "digest of the Prometheus exporter's image (default none)")
 	if err := flags.Parse(args); err != nil {
@@ -80,5 +83,6 @@ func parse(args []string) (manager.Options, render.ExporterDefaults, error) {
 	if flags.NArg() > 0 {
 		return options, exporter, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	}
-	return options, exporter, errors.Join(clientgoscheme.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme))
+	return options, exporter, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
+		v1beta1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme))
 }

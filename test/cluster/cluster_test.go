@@ -53,7 +53,8 @@ func TestMain(m *testing.M) {
 
 func expectNameInUse(t *testing.T, name string) {
 	t.Helper()
-	if out, err := exec.Command(tool, "up", "--name", name).CombinedOutput(); err == nil || !strings.Contains(string(out), "--replace") {
+	if out, err := exec.Command(tool, "up", "--name", name).CombinedOutput(); err == nil ||
+		!strings.Contains(string(out), "--replace") {
 		t.Fatalf("up did not refuse to replace a running cluster: %v, %s", err, out)
 	}
 }
@@ -91,7 +92,8 @@ func TestTwoClusters(t *testing.T) {
 		if logs := kubectl(t, big, "", "logs", "daemonset/nats"); !strings.Contains(logs, "Server is ready") {
 			t.Errorf("the logs lack the ready message:\n%s", logs)
 		}
-		if out := kubectl(t, big, "", "exec", "daemonset/nats", "--", "/nats-server", "--version"); !strings.Contains(out, "2.15.3") {
+		if out := kubectl(t, big, "", "exec", "daemonset/nats", "--", "/nats-server",
+			"--version"); !strings.Contains(out, "2.15.3") {
 			t.Errorf("exec printed %q", out)
 		}
 	})
@@ -164,7 +166,8 @@ func follow(t *testing.T, c *cluster.Cluster, node string, steps []step) {
 		g.Eventually(func() (cluster.NodeStatus, error) { return statusOf(t, c, node) }, "60s", "100ms").Should(
 			gomega.And(gomega.HaveField("Ready", step.ready), gomega.HaveField("Running", step.running)), step.name)
 		g.Eventually(func() string {
-			return kubectl(t, c, "", "get", "pods", "--field-selector=spec.nodeName="+node, "-o=jsonpath={.items[0].status.containerStatuses[0].restartCount}")
+			return kubectl(t, c, "", "get", "pods", "--field-selector=spec.nodeName="+node,
+				"-o=jsonpath={.items[0].status.containerStatuses[0].restartCount}")
 		}, "60s", "200ms").Should(gomega.Equal(step.restarts), "%s: restarts of the container", step.name)
 	}
 }
@@ -175,7 +178,9 @@ func TestErrors(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no such cluster":           {[]string{"status", "--name", "test-none"}, "start it with make up or holdfast-cluster up"},
+		"no such cluster": {
+			[]string{"status", "--name", "test-none"}, "start it with make up or holdfast-cluster up",
+		},
 		"name":                      {[]string{"up", "--name", "No"}, "lower-case letters"},
 		"nodes":                     {[]string{"up", "--name", "test-none", "--nodes", "51"}, "1 to 50"},
 		"grace":                     {[]string{"up", "--name", "test-none", "--node-monitor-grace", "1s"}, "4s or more"},

@@ -22,7 +22,8 @@ func writeCredentials(c *layout.Cluster) error {
 	if err != nil {
 		return err
 	}
-	apiserver, err := authority.Server("kube-apiserver", "127.0.0.1", layout.HubIP, layout.FirstSvcIP, "localhost", "kubernetes",
+	apiserver, err := authority.Server("kube-apiserver", "127.0.0.1", layout.HubIP, layout.FirstSvcIP,
+		"localhost", "kubernetes",
 		"kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc."+layout.Domain)
 	if err != nil {
 		return err

@@ -154,7 +154,8 @@ func lockDir(dir string, create bool) (func(), error) {
 			return nil, err
 		}
 		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-			return nil, errors.Join(fmt.Errorf("another process is starting or removing the cluster in %s: wait for it to finish", dir), f.Close())
+			return nil, errors.Join(fmt.Errorf(
+				"another process is starting or removing the cluster in %s: wait for it to finish", dir), f.Close())
 		}
 		if sameFile(f, dir) {
 			return func() { _ = f.Close() }, nil

@@ -133,7 +133,9 @@ func leftBehind(t *testing.T, before hoststate.State, names ...string) []string 
 	defer again.Stop()
 	end := time.After(30 * time.Second)
 	for {
-		lines := slices.DeleteFunc(hoststate.Diff(before, capture(t)), func(line string) bool { return !belongsTo(line, names) })
+		lines := slices.DeleteFunc(hoststate.Diff(before, capture(t)), func(line string) bool {
+			return !belongsTo(line, names)
+		})
 		if len(lines) == 0 {
 			return nil
 		}

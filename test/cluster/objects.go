@@ -45,7 +45,9 @@ func bootstrapObjects(c *layout.Cluster) []runtime.Object {
 			}},
 		},
 		&discoveryv1.EndpointSlice{
-			ObjectMeta:  metav1.ObjectMeta{Name: dnsName, Namespace: metav1.NamespaceSystem, Labels: map[string]string{discoveryv1.LabelServiceName: dnsName}},
+			ObjectMeta: metav1.ObjectMeta{
+				Name: dnsName, Namespace: metav1.NamespaceSystem, Labels: map[string]string{discoveryv1.LabelServiceName: dnsName},
+			},
 			AddressType: discoveryv1.AddressTypeIPv4,
 			Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{layout.HubIP}}},
 			Ports: []discoveryv1.EndpointPort{

@@ -46,7 +46,9 @@ func (c *Cluster) Status(ctx context.Context) ([]NodeStatus, error) {
 	}
 	var out []NodeStatus
 	for _, n := range c.state.AllNodes() {
-		status := NodeStatus{Name: n.Name, Running: states[n.Name].Running, Cut: states[n.Name].Cut, Ready: readyOf(objects.Items, n.Name)}
+		status := NodeStatus{
+			Name: n.Name, Running: states[n.Name].Running, Cut: states[n.Name].Cut, Ready: readyOf(objects.Items, n.Name),
+		}
 		if status.Running {
 			if status.PID, err = hostPID(c.state.HubPID, states[n.Name].PID); err != nil {
 				return nil, err
@@ -87,7 +89,8 @@ func (c *Cluster) checkReady(ctx context.Context, client kubernetes.Interface) e
 			return fmt.Errorf("%s is not ready (see %s/kubelet.log)", n.Name, n.Name)
 		}
 	}
-	if _, err := client.CoreV1().ServiceAccounts(metav1.NamespaceDefault).Get(ctx, "default", metav1.GetOptions{}); err != nil {
+	if _, err := client.CoreV1().ServiceAccounts(metav1.NamespaceDefault).Get(ctx, "default",
+		metav1.GetOptions{}); err != nil {
 		return fmt.Errorf("%w (see kube-controller-manager.log)", err)
 	}
 	if _, err := client.StorageV1().StorageClasses().Get(ctx, storageClass, metav1.GetOptions{}); err != nil {

@@ -135,11 +135,13 @@ func (u *upRun) startHub(socket *os.File) error {
 	}
 	defer write.Close()
 	cmd := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{initd.HubName, u.state.Dir}, Dir: "/", Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
+		Path: "/proc/self/exe", Args: []string{initd.HubName, u.state.Dir}, Dir: "/",
+		Env:    []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
 		Stdout: output, Stderr: output, ExtraFiles: []*os.File{socket, read},
 		SysProcAttr: &syscall.SysProcAttr{
-			Setsid:     true,
-			Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
+			Setsid: true,
+			Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
+				syscall.CLONE_NEWIPC,
 		},
 	}
 	err = cmd.Start()
@@ -191,7 +193,8 @@ func (u *upRun) credentials(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				if err := u.c.callHub(ctx, "Import", initd.ImportRequest{Node: n.Name, Archive: archive}, &initd.None{}); err != nil {
+				if err := u.c.callHub(ctx, "Import", initd.ImportRequest{Node: n.Name, Archive: archive},
+					&initd.None{}); err != nil {
 					return err
 				}
 			}
@@ -287,7 +290,9 @@ func (u *upRun) nodes(ctx context.Context) error {
 }
 
 func (u *upRun) ready(ctx context.Context) error {
-	if err := poll(ctx, "nodes and service accounts", func(ctx context.Context) error { return u.c.checkReady(ctx, u.client) }); err != nil {
+	if err := poll(ctx, "nodes and service accounts", func(ctx context.Context) error {
+		return u.c.checkReady(ctx, u.client)
+	}); err != nil {
 		return err
 	}
 	return eachNode(u.state, func(n layout.Node) error {

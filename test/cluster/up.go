@@ -51,7 +51,9 @@ func Up(ctx context.Context, config Config) (*Cluster, error) {
 	defer unlock()
 	ctx, hubExited := context.WithCancelCause(ctx)
 	defer hubExited(nil)
-	run := &upRun{config: config, state: wanted, c: &Cluster{wanted}, hubExited: hubExited, nodesBooted: make(chan error, 1)}
+	run := &upRun{
+		config: config, state: wanted, c: &Cluster{wanted}, hubExited: hubExited, nodesBooted: make(chan error, 1),
+	}
 	if err := runPhases(ctx, run.phases(), config.Progress); err != nil {
 		return nil, fmt.Errorf("starting cluster %s: %w (logs are in %s)", config.Name, err, wanted.Path("logs"))
 	}

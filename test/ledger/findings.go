@@ -26,7 +26,9 @@ const (
 )
 
 // bySeverity is the order of kinds in a report.
-var bySeverity = []Kind{Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, OutOfOrder, Unseen, Foreign}
+var bySeverity = []Kind{
+	Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, OutOfOrder, Unseen, Foreign,
+}
 
 // Finding is one fault.
 type Finding struct {

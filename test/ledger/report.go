@@ -99,7 +99,8 @@ func Judge(r Report) []string {
 	}
 	for _, change := range r.Changes {
 		if change.Acknowledged < uint64(max(r.Minimum, 0)) {
-			reasons = append(reasons, fmt.Sprintf("change %s: %d %s acknowledged, at least %d are required", change.Name, change.Acknowledged, r.Unit, r.Minimum))
+			reasons = append(reasons, fmt.Sprintf("change %s: %d %s acknowledged, at least %d are required",
+				change.Name, change.Acknowledged, r.Unit, r.Minimum))
 		}
 	}
 	return append(reasons, r.Problems...)

@@ -19,7 +19,9 @@ func TestGaps(t *testing.T) {
 		"never acknowledged":            {from: 1 * s, to: 4 * s, want: []time.Duration{3 * s}},
 		"a gap that spans the interval": {acks: acks, from: 3 * s, to: 4 * s, want: []time.Duration{3 * s}},
 		"begins on an acknowledgement":  {acks: acks, from: 2 * s, to: 5 * s, want: []time.Duration{3 * s}},
-		"ends between two":              {acks: acks, from: 1500 * time.Millisecond, to: 3 * s, want: []time.Duration{1 * s, 3 * s}},
+		"ends between two": {
+			acks: acks, from: 1500 * time.Millisecond, to: 3 * s, want: []time.Duration{1 * s, 3 * s},
+		},
 		"no earlier one":                {acks: acks, from: 0, to: 2 * s, want: []time.Duration{1 * s, 1 * s}},
 		"no later one, open to the end": {acks: acks, from: 5 * s, to: 10 * s, want: []time.Duration{1 * s, 4 * s}},
 		"all before":                    {acks: acks, from: 8 * s, to: 9 * s, want: []time.Duration{3 * s}},
@@ -96,7 +98,8 @@ func TestFindingsMergeDuplicates(t *testing.T) {
 	if diff := cmp.Diff(want, f.Sorted()); diff != "" {
 		t.Errorf("findings (-want +got):\n%s", diff)
 	}
-	if want, got := "stale: b, sequence 2, id k: through a; through c, at 2026-03-01T12:00:00Z", f.Sorted()[3].String(); got != want {
+	if want, got := "stale: b, sequence 2, id k: through a; through c, at 2026-03-01T12:00:00Z",
+		f.Sorted()[3].String(); got != want {
 		t.Errorf("as a line:\n%s\nwant\n%s", got, want)
 	}
 }
@@ -106,15 +109,22 @@ func TestJudge(t *testing.T) {
 		spoil func(*Report)
 		want  []string
 	}{
-		"good":                 {spoil: func(*Report) {}},
-		"not finished":         {spoil: func(r *Report) { r.Finished = false }, want: []string{"the ledger is not finished: POST /finish re-reads and compares"}},
+		"good": {spoil: func(*Report) {}},
+		"not finished": {
+			spoil: func(r *Report) { r.Finished = false },
+			want:  []string{"the ledger is not finished: POST /finish re-reads and compares"},
+		},
 		"nothing acknowledged": {spoil: func(r *Report) { r.Acknowledged = 0 }, want: []string{"nothing was acknowledged"}},
 		"every kind, all listed": {
 			spoil: func(r *Report) {
-				r.Faults = map[Kind]uint64{Lost: 1, Doubled: 2, OutOfOrder: 3, Unseen: 4, Foreign: 5, Stale: 6, Corrupted: 7, Returned: 8, Unreadable: 9, Unlisted: 10, StillListed: 11}
+				r.Faults = map[Kind]uint64{
+					Lost: 1, Doubled: 2, OutOfOrder: 3, Unseen: 4, Foreign: 5, Stale: 6, Corrupted: 7, Returned: 8,
+					Unreadable: 9, Unlisted: 10, StillListed: 11,
+				}
 			},
 			want: []string{
-				"1 lost", "6 stale", "7 corrupted", "8 returned", "11 still listed", "9 unreadable", "10 unlisted", "2 doubled", "3 out of order", "4 unseen", "5 foreign",
+				"1 lost", "6 stale", "7 corrupted", "8 returned", "11 still listed", "9 unreadable", "10 unlisted",
+				"2 doubled", "3 out of order", "4 unseen", "5 foreign",
 			},
 		},
 		"exactly the minimum": {spoil: func(r *Report) { r.Changes = []Change{{Name: "memory", Acknowledged: 10}} }},
@@ -124,7 +134,9 @@ func TestJudge(t *testing.T) {
 			},
 			want: []string{"change quick: 9 messages acknowledged, at least 10 are required"},
 		},
-		"verification incomplete": {spoil: func(r *Report) { r.Problems = []string{"stream s: no answer"} }, want: []string{"stream s: no answer"}},
+		"verification incomplete": {
+			spoil: func(r *Report) { r.Problems = []string{"stream s: no answer"} }, want: []string{"stream s: no answer"},
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -142,9 +154,19 @@ func TestWriteTable(t *testing.T) {
 		Finished: true, Unit: "messages", Acknowledged: 1200, Reasons: []string{"1 lost"},
 		Faults:   map[Kind]uint64{Lost: 1, Doubled: 0, OutOfOrder: 0, Unseen: 0, Foreign: 0},
 		Harmless: []Count{{Name: "redelivered", Number: 2}},
-		Findings: []Finding{{Kind: Lost, Stream: "demo-0", Sequence: 7, ID: "demo-0/7", Count: 1, Detail: "acknowledged, not in the stream"}},
-		Changes:  []Change{{Name: "memory-change", Seconds: 12.34, Acknowledged: 600, Gaps: GapSummary{LongestMillis: 280, P99Millis: 21}, Latency: LatencySummary{P50Millis: 1.25, P99Millis: 70}, Retries: 3, Errors: 1}},
-		Whole:    Change{Name: "(whole run)", Seconds: 30, Acknowledged: 1200, Counts: []Count{{Name: "counter increments", Number: 80}}, Gaps: GapSummary{LongestMillis: 280, P99Millis: 20}},
+		Findings: []Finding{
+			{Kind: Lost, Stream: "demo-0", Sequence: 7, ID: "demo-0/7", Count: 1, Detail: "acknowledged, not in the stream"},
+		},
+		Changes: []Change{
+			{
+				Name: "memory-change", Seconds: 12.34, Acknowledged: 600, Gaps: GapSummary{LongestMillis: 280, P99Millis: 21},
+				Latency: LatencySummary{P50Millis: 1.25, P99Millis: 70}, Retries: 3, Errors: 1,
+			},
+		},
+		Whole: Change{
+			Name: "(whole run)", Seconds: 30, Acknowledged: 1200, Counts: []Count{{Name: "counter increments", Number: 80}},
+			Gaps: GapSummary{LongestMillis: 280, P99Millis: 20},
+		},
 	}
 	const finished = `messages acknowledged   1200
 counter increments      80
@@ -175,7 +197,10 @@ not ok: 1 lost
 	if err := WriteTable(&table, report); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"lost                    1 so far\n", "doubled                 known after the finish\n", "memory-change (open)  12.3"} {
+	for _, want := range []string{
+		"lost                    1 so far\n", "doubled                 known after the finish\n",
+		"memory-change (open)  12.3",
+	} {
 		if !strings.Contains(table.String(), want) {
 			t.Errorf("the table of a running ledger lacks %q:\n%s", want, table.String())
 		}

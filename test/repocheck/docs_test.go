@@ -32,7 +32,8 @@ func code(page string) string {
 
 func TestDocumentedMakeTargetsExist(t *testing.T) {
 	var targets []string
-	for _, found := range regexp.MustCompile(`(?m)^([a-z0-9-]+):.* ## .+$`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
+	for _, found := range regexp.MustCompile(`(?m)^([a-z0-9-]+):.* ## .+$`).
+		FindAllStringSubmatch(read(t, "Makefile"), -1) {
 		targets = append(targets, found[1])
 	}
 	const expected = "help demo up down test test-unit test-integration test-e2e test-full compat verify lint " +
@@ -190,7 +191,8 @@ func TestReasonsAreListedInPriorityOrder(t *testing.T) {
 				both := func(other []string) func(string) bool {
 					return func(s string) bool { return !slices.Contains(other, s) }
 				}
-				want, got := slices.DeleteFunc(slices.Clone(block), both(shown)), slices.DeleteFunc(slices.Clone(shown), both(block))
+				want, got := slices.DeleteFunc(slices.Clone(block), both(shown)),
+					slices.DeleteFunc(slices.Clone(shown), both(block))
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s, %.20s: order (-constants +page):\n%s", page, table, diff)
 				}
@@ -201,7 +203,10 @@ func TestReasonsAreListedInPriorityOrder(t *testing.T) {
 
 func TestGarageGatesAreDocumented(t *testing.T) {
 	page, n := read(t, "docs/troubleshooting/garage.md"), 0
-	for _, pkg := range []string{"internal/garage/cluster/rollout", "internal/garage/cluster/topology/drain", "internal/garage/cluster/topology/layout"} {
+	for _, pkg := range []string{
+		"internal/garage/cluster/rollout", "internal/garage/cluster/topology/drain",
+		"internal/garage/cluster/topology/layout",
+	} {
 		for name, value := range constants(t, pkg) {
 			if !strings.HasPrefix(name, "Gate") {
 				continue
@@ -257,7 +262,8 @@ func blocks(t *testing.T, pkgs ...string) (all [][]string) {
 func blocksOf(t *testing.T, pkg string) (all [][]string) {
 	t.Helper()
 	values := constants(t, pkg)
-	for _, block := range regexp.MustCompile(`(?s)const \((.*?)\n\)`).FindAllStringSubmatch(read(t, pkg+"/conditions.go"), -1) {
+	for _, block := range regexp.MustCompile(`(?s)const \((.*?)\n\)`).
+		FindAllStringSubmatch(read(t, pkg+"/conditions.go"), -1) {
 		var one []string
 		for _, found := range regexp.MustCompile(`(?m)^\t(Reason\w+) +=`).FindAllStringSubmatch(block[1], -1) {
 			one = append(one, values[found[1]])
@@ -283,7 +289,8 @@ func constants(t *testing.T, pkg string) map[string]string {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			spec, ok := n.(*ast.ValueSpec)
-			if !ok || !regexp.MustCompile(`^(Condition|Reason|Gate)[A-Z]`).MatchString(spec.Names[0].Name) || len(spec.Values) != 1 {
+			if !ok || !regexp.MustCompile(`^(Condition|Reason|Gate)[A-Z]`).MatchString(spec.Names[0].Name) ||
+				len(spec.Values) != 1 {
 				return true
 			}
 			if literal, ok := spec.Values[0].(*ast.BasicLit); ok && literal.Kind == token.STRING {

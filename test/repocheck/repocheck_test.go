@@ -156,7 +156,8 @@ func TestModulesShareDependencyVersions(t *testing.T) {
 }
 
 // words matches local paths, tracker references and notes about unfinished work.
-var words = regexp.MustCompile(`(?i)/(root|work|home/[a-z]+)/|\b(issue|ticket|task) #?[0-9]|\b(this|the last|a previous|an earlier) session\b|\bfor now\b|\b(TODO|FIXME|XXX)\b`)
+var words = regexp.MustCompile(`(?i)/(root|work|home/[a-z]+)/|\b(issue|ticket|task) #?[0-9]|\b(this|the last|a ` +
+	`previous|an earlier) session\b|\bfor now\b|\b(TODO|FIXME|XXX)\b`)
 
 func TestNoLocalPathsOrWorkNotes(t *testing.T) {
 	const here = "test/repocheck/repocheck_test.go" // has the words themselves
@@ -182,7 +183,9 @@ func TestADRsAreNumberedAndComplete(t *testing.T) {
 			t.Errorf("%s: want a name that starts with %s", name, want)
 		}
 		text := read(t, "docs/adr/"+name)
-		for _, part := range []string{"# ", "\n## Context\n", "\n## Decision\n", "\n## Alternatives\n", "\n## Consequences\n"} {
+		for _, part := range []string{
+			"# ", "\n## Context\n", "\n## Decision\n", "\n## Alternatives\n", "\n## Consequences\n",
+		} {
 			if !strings.Contains(text, part) {
 				t.Errorf("%s has no part %q", name, strings.TrimSpace(part))
 			}

@@ -52,7 +52,8 @@ func rules(t *testing.T, file string, env *environment.EnvSet) int {
 	}
 	for _, served := range crd.Spec.Versions {
 		var internal apiextensions.JSONSchemaProps
-		if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(served.Schema.OpenAPIV3Schema, &internal, nil); err != nil {
+		if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(
+			served.Schema.OpenAPIV3Schema, &internal, nil); err != nil {
 			t.Fatal(err)
 		}
 		structural, err := schema.NewStructural(&internal)
@@ -87,7 +88,8 @@ func compile(t *testing.T, at string, s *schema.Structural, of *apiservercel.Dec
 		n += compile(t, at+"[]", s.Items, model.SchemaDeclType(s.Items, s.Items.XEmbeddedResource), env)
 	}
 	if s.AdditionalProperties != nil && s.AdditionalProperties.Structural != nil {
-		n += compile(t, at+"{}", s.AdditionalProperties.Structural, model.SchemaDeclType(s.AdditionalProperties.Structural, false), env)
+		n += compile(t, at+"{}", s.AdditionalProperties.Structural,
+			model.SchemaDeclType(s.AdditionalProperties.Structural, false), env)
 	}
 	return n
 }

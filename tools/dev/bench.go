@@ -42,8 +42,8 @@ var goals = map[string]float64{
 	"CRD/GarageNode bytes":                   262_144,
 }
 
-// benchCommand runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings depend
-// on the host.
+// benchCommand runs the benchmarks and prints one metric per line. A missed goal is not an error, because timings
+// depend on the host.
 func benchCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("bench", flag.ContinueOnError)
 	pattern := set.String("run", ".", "only benchmarks that match this pattern")
@@ -92,7 +92,8 @@ func (r *repo) benchPackages() ([]string, error) {
 // bench runs each benchmark of a directory once; the benchmarks repeat their own measurements. It deletes the reported
 // metrics from left.
 func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, left map[string]float64) error {
-	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags=integration", "-run=^$", "-bench="+pattern, "-benchtime=1x", "-vet=off", "-timeout=30m", ".")
+	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags=integration", "-run=^$", "-bench="+pattern,
+		"-benchtime=1x", "-vet=off", "-timeout=30m", ".")
 	stream, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

@@ -27,7 +27,8 @@ PASS
 		got = append(got, strings.Join(strings.Fields(line), " "))
 	}
 	want := []string{
-		"Verdict decoding-s 1.016", "Verdict verdict/decoding 1.071 goal 1.5, met", "Verdict verdict/decoding 1.571 goal 1.5, NOT MET",
+		"Verdict decoding-s 1.016", "Verdict verdict/decoding 1.071 goal 1.5, met",
+		"Verdict verdict/decoding 1.571 goal 1.5, NOT MET",
 		"AtRest/500 heap-MiB 120.5",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {

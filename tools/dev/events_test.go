@@ -15,8 +15,10 @@ func line(action, test, more string) string {
 func TestFailureMessagesAreRecorded(t *testing.T) {
 	output := func(text string) string { return line("output", "T", `,"Output":"`+text+`\n"`) }
 	r := newReader(&bytes.Buffer{}, false)
-	if err := r.read(strings.NewReader(line("run", "T", "") + output("=== RUN   T") + output("    a_test.go:7: not ready") + output("        and so on") +
-		output("    a_test.go:8: "+strings.Repeat("x", maxMessageBytes)) + line("fail", "T", "") + line("fail", "", ""))); err != nil {
+	if err := r.read(strings.NewReader(line("run", "T", "") + output("=== RUN   T") +
+		output("    a_test.go:7: not ready") + output("        and so on") +
+		output("    a_test.go:8: "+strings.Repeat("x", maxMessageBytes)) + line("fail", "T", "") + line("fail", "",
+		""))); err != nil {
 		t.Fatal(err)
 	}
 	messages := r.tally.messages[testID{"p", "T"}]
@@ -40,16 +42,19 @@ func TestTally(t *testing.T) {
 			passed: []string{"p T/a", "p T/a"},
 		},
 		"a failed subtest is one failure": {
-			stream: line("run", "T", "") + line("run", "T/a", "") + line("fail", "T/a", "") + line("fail", "T", "") + line("fail", "", ""),
+			stream: line("run", "T", "") + line("run", "T/a", "") + line("fail", "T/a", "") + line("fail", "T", "") +
+				line("fail", "", ""),
 			failed: []string{"p T/a"},
 		},
 		"a test that fails beside its subtests": {
-			stream: line("run", "T", "") + line("run", "T/a", "") + line("pass", "T/a", "") + line("fail", "T", "") + line("fail", "", ""),
+			stream: line("run", "T", "") + line("run", "T/a", "") + line("pass", "T/a", "") + line("fail", "T", "") +
+				line("fail", "", ""),
 			passed: []string{"p T/a"},
 			failed: []string{"p T"},
 		},
 		"a package that does not build": {
-			stream: `{"Action":"build-output","ImportPath":"p","Output":"undefined: x\n"}` + "\n" + line("fail", "", `,"FailedBuild":"p"`),
+			stream: `{"Action":"build-output","ImportPath":"p","Output":"undefined: x\n"}` + "\n" + line("fail", "",
+				`,"FailedBuild":"p"`),
 			failed: []string{"p"},
 		},
 		"a skipped test": {
@@ -68,7 +73,8 @@ func TestTally(t *testing.T) {
 				t.Fatal(err)
 			}
 			for kind, pair := range map[string][2][]string{
-				"passed": {names(r.tally.passed), c.passed}, "failed": {names(r.tally.failed), c.failed}, "skipped": {names(r.tally.skipped), c.skipped},
+				"passed": {names(r.tally.passed), c.passed}, "failed": {names(r.tally.failed), c.failed},
+				"skipped": {names(r.tally.skipped), c.skipped},
 			} {
 				if !slices.Equal(pair[0], pair[1]) {
 					t.Errorf("%s: got %q, want %q", kind, pair[0], pair[1])
@@ -90,7 +96,8 @@ func TestOutputOfWhatFailedOnly(t *testing.T) {
 	var out bytes.Buffer
 	stream := line("output", "Good", `,"Output":"chatter\n"`) + line("pass", "Good", "") +
 		line("output", "Bad", `,"Output":"want 1\n"`) + line("fail", "Bad", "") +
-		`{"Action":"build-output","ImportPath":"q","Output":"undefined: x\n"}` + "\n" + `{"Action":"fail","Package":"q","FailedBuild":"q"}` + "\n" +
+		`{"Action":"build-output","ImportPath":"q","Output":"undefined: x\n"}` + "\n" +
+		`{"Action":"fail","Package":"q","FailedBuild":"q"}` + "\n" +
 		"not an event\n"
 	if err := newReader(&out, false).read(strings.NewReader(stream)); err != nil {
 		t.Fatal(err)

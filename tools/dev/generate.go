@@ -26,8 +26,8 @@ var groupsOfCharts = map[string][]string{
 // sharedTemplates are copied into every chart, so that each chart is self-contained.
 const sharedTemplates = "charts/shared"
 
-// generateCommand writes what is made from the types: deep copies, CRDs, and the charts' copies of those. And their copies of the
-// policies and of the templates that they share.
+// generateCommand writes what is made from the types: deep copies, CRDs, and the charts' copies of those. And their
+// copies of the policies and of the templates that they share.
 func generateCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("generate", flag.ContinueOnError), args); err != nil {
 		return err
@@ -85,7 +85,8 @@ func (r *repo) narrowQuantities() error {
 // CRDs would exceed the size limit of kubectl apply. See ADR 12.
 var foreignTypes = map[string][]string{
 	"garage.rajsingh.info": {
-		"affinity", "conditions", "containerSecurityContext", "env", "envFrom", "imagePullSecrets", "resources", "securityContext",
+		"affinity", "conditions", "containerSecurityContext", "env", "envFrom", "imagePullSecrets", "resources",
+		"securityContext",
 		"selector", "tolerations", "topologySpreadConstraints",
 	},
 }
@@ -153,7 +154,9 @@ func (p *position) dropped(line string) bool {
 
 func (r *repo) copyToCharts() error {
 	var folders [3][]string
-	for i, pattern := range []string{r.path(crdFolder, "*.yaml"), r.path(policyFolder, "*.yaml"), r.path(sharedTemplates, "*.tpl")} {
+	for i, pattern := range []string{
+		r.path(crdFolder, "*.yaml"), r.path(policyFolder, "*.yaml"), r.path(sharedTemplates, "*.tpl"),
+	} {
 		var err error
 		if folders[i], err = filepath.Glob(pattern); err != nil {
 			return err
@@ -162,7 +165,8 @@ func (r *repo) copyToCharts() error {
 	crds, policies, templates := folders[0], folders[1], folders[2]
 	for chart, groups := range groupsOfCharts {
 		err := errors.Join(
-			fill(r.path(chart, "files", "crds"), ofGroups(crds, groups)), fill(r.path(chart, "files", "admission"), ofGroups(policies, groups)),
+			fill(r.path(chart, "files", "crds"), ofGroups(crds, groups)),
+			fill(r.path(chart, "files", "admission"), ofGroups(policies, groups)),
 			fill(r.path(chart, "templates", "shared"), templates),
 		)
 		if err != nil {

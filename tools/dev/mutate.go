@@ -72,7 +72,9 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisio
 		return nil, err
 	}
 	// Paths are relative to the package, so excluding "/" excludes subpackages.
-	args := []string{"unleash", "--output", report.Name(), "--output-statuses", "l", "--timeout-coefficient", "20", "--exclude-files", "/"}
+	args := []string{
+		"unleash", "--output", report.Name(), "--output-statuses", "l", "--timeout-coefficient", "20", "--exclude-files", "/",
+	}
 	for _, name := range mutators {
 		args = append(args, "--"+name)
 	}

@@ -10,8 +10,12 @@ import (
 )
 
 func TestMutantReasons(t *testing.T) {
-	lived := mutant{file: "a/decide.go", mutator: "INVERT_LOGICAL", status: "LIVED", line: 7, source: "if x || y { // a | b"}
-	missed := mutant{file: "a/decide.go", mutator: "ARITHMETIC_BASE", status: "NOT COVERED", line: 9, source: "return a + b"}
+	lived := mutant{
+		file: "a/decide.go", mutator: "INVERT_LOGICAL", status: "LIVED", line: 7, source: "if x || y { // a | b",
+	}
+	missed := mutant{
+		file: "a/decide.go", mutator: "ARITHMETIC_BASE", status: "NOT COVERED", line: 9, source: "return a + b",
+	}
 	killed := mutant{file: "a/decide.go", mutator: "INVERT_LOGICAL", status: "KILLED", line: 8, source: "if p && q {"}
 	const explained = "# comment\n\na/decide.go | INVERT_LOGICAL | if x || y { // a | b | x implies y\n"
 	cases := map[string]struct {
@@ -20,12 +24,16 @@ func TestMutantReasons(t *testing.T) {
 		dir     string
 		want    string // in the error; empty for none
 	}{
-		"all killed":                      {mutants: []mutant{killed}},
-		"one lives":                       {mutants: []mutant{killed, lived}, want: "1 mutants live"},
-		"one without a status":            {mutants: []mutant{{file: "a/decide.go", status: "TIMED OUT"}}, want: "1 mutants live"},
-		"one is not covered":              {mutants: []mutant{missed}, want: "1 mutants live"},
-		"one lives, and is explained":     {mutants: []mutant{lived}, reasons: explained},
-		"explained, and killed":           {mutants: []mutant{killed}, reasons: explained, want: "explains a mutant that does not live: a/decide.go"},
+		"all killed": {mutants: []mutant{killed}},
+		"one lives":  {mutants: []mutant{killed, lived}, want: "1 mutants live"},
+		"one without a status": {
+			mutants: []mutant{{file: "a/decide.go", status: "TIMED OUT"}}, want: "1 mutants live",
+		},
+		"one is not covered":          {mutants: []mutant{missed}, want: "1 mutants live"},
+		"one lives, and is explained": {mutants: []mutant{lived}, reasons: explained},
+		"explained, and killed": {
+			mutants: []mutant{killed}, reasons: explained, want: "explains a mutant that does not live: a/decide.go",
+		},
 		"explained, in another package":   {mutants: []mutant{killed}, reasons: explained, dir: "b"},
 		"an explanation without a reason": {reasons: "a/decide.go | INVERT_LOGICAL | x\n", want: "want `file | mutator"},
 	}
@@ -48,7 +56,8 @@ func TestReadMutants(t *testing.T) {
 	r := &repo{box: &toolbox.Box{Root: t.TempDir()}}
 	write(t, r.path("a/decide.go"), "package a\n\n\tif x {\n")
 	write(t, r.path("report.json"), `{"files":[{"file_name":"decide.go","mutations":[
-		{"type":"CONDITIONALS_NEGATION","status":"LIVED","line":3,"column":9},{"type":"INVERT_LOGICAL","status":"KILLED","line":1,"column":2}]}]}`)
+		{"type":"CONDITIONALS_NEGATION","status":"LIVED","line":3,"column":9},{"type":"INVERT_LOGICAL",
+			"status":"KILLED","line":1,"column":2}]}]}`)
 	got, err := r.readMutants(r.path("report.json"), "a")
 	if err != nil {
 		t.Fatal(err)
@@ -90,12 +99,14 @@ func TestTryMutant(t *testing.T) {
 	r := &repo{box: &toolbox.Box{Root: t.TempDir()}}
 	write(t, r.path("go.mod"), "module example.com/x\n\ngo 1.26.0\n")
 	write(t, r.path("a/decide.go"), "package a\n\nfunc Decide(n int) bool { return n > 1 }\n")
-	write(t, r.path("a/decide_test.go"), "package a\n\nimport \"testing\"\n\nfunc TestDecide(t *testing.T) {\n\tif !Decide(3) {\n\t\tt.Fatal()\n\t}\n}\n")
+	write(t, r.path("a/decide_test.go"),
+		"package a\n\nimport \"testing\"\n\nfunc TestDecide(t *testing.T) {\n\tif !Decide(3) {\n\t\tt.Fatal()\n\t}\n}\n")
 	for text, want := range map[string]string{
 		"package a\n\nfunc Decide(n int) bool { return n >= 1 }\n": "LIVED",
 		"package a\n\nfunc Decide(n int) bool { return n <= 1 }\n": "KILLED",
 	} {
-		if got, err := r.tryMutant(t.Context(), "a/decide.go", text, []string{"GOFLAGS=-mod=mod", "GOWORK=off"}); got != want || err != nil {
+		if got, err := r.tryMutant(t.Context(), "a/decide.go", text,
+			[]string{"GOFLAGS=-mod=mod", "GOWORK=off"}); got != want || err != nil {
 			t.Errorf("%q: got %s, %v, want %s", text, got, err, want)
 		}
 	}

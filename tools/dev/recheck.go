@@ -78,7 +78,8 @@ func (r *repo) tryMutant(ctx context.Context, file, text string, env []string) (
 	if err := errors.Join(os.WriteFile(changed, []byte(text), 0o600), os.WriteFile(overlay, content, 0o600)); err != nil {
 		return "", err
 	}
-	cmd := exec.CommandContext(ctx, "go", "test", "-overlay", overlay, "-failfast", "-vet=off", "-timeout", "1m", "./"+filepath.Dir(file))
+	cmd := exec.CommandContext(ctx, "go", "test", "-overlay", overlay, "-failfast", "-vet=off", "-timeout", "1m",
+		"./"+filepath.Dir(file))
 	cmd.Dir, cmd.Env = r.box.Root, append(os.Environ(), env...)
 	err = cmd.Run()
 	var exit *exec.ExitError

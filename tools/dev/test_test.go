@@ -55,8 +55,12 @@ func TestReport(t *testing.T) {
 			results: []result{ran("unit", testID{"p", "A"}, testID{"p", "B"}), ran("e2e", testID{"s", "C"})},
 			want:    []string{"3 passed, 0 failed"},
 		},
-		"a tier without tests":   {results: []result{ran("integration")}, want: []string{"no integration test ran"}, bad: true},
-		"none matches a pattern": {results: []result{ran("integration")}, partial: true, want: []string{"check RUN"}, bad: true},
+		"a tier without tests": {
+			results: []result{ran("integration")}, want: []string{"no integration test ran"}, bad: true,
+		},
+		"none matches a pattern": {
+			results: []result{ran("integration")}, partial: true, want: []string{"check RUN"}, bad: true,
+		},
 		"failure messages are repeated at the end": {
 			results: []result{{tier: "unit", tally: tally{
 				failed: []testID{{"p", "A"}}, messages: map[testID][]string{{"p", "A"}: {"a_test.go:1: one is not two"}},

@@ -45,7 +45,8 @@ func tidyCommand(ctx context.Context, r *repo, args []string) error {
 	}
 	for i, dir := range dirs {
 		// go work sync raises each go directive to the highest in the workspace. Restore it.
-		if err := errors.Join(r.run(ctx, dir, "go", "mod", "edit", "-go="+languages[i]), r.run(ctx, dir, "go", "mod", "tidy")); err != nil {
+		if err := errors.Join(r.run(ctx, dir, "go", "mod", "edit", "-go="+languages[i]),
+			r.run(ctx, dir, "go", "mod", "tidy")); err != nil {
 			return err
 		}
 	}

@@ -42,7 +42,8 @@ func (b *Box) buildGo(ctx context.Context, tool Tool, tmp string) error {
 		args := append([]string{"build"}, buildFlags(tool)...)
 		cmd := exec.CommandContext(ctx, "go", append(args, "-o", filepath.Join(tmp, program), tool.Programs[program])...)
 		cmd.Dir = filepath.Join(b.Root, tool.SourceDir())
-		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=readonly -buildvcs=false", "GOWORK=off", "CGO_ENABLED="+map[bool]string{true: "1", false: "0"}[tool.CGO])
+		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=readonly -buildvcs=false", "GOWORK=off",
+			"CGO_ENABLED="+map[bool]string{true: "1", false: "0"}[tool.CGO])
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("building %s of tools/%s: %w\n%s", program, tool.Name, err, tail(out))
 		}

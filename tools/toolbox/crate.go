@@ -98,7 +98,9 @@ func buildCargo(crate Crate) []string {
 }
 
 // profile selects light optimization, which builds in two thirds of the time.
-var profile = []string{"CARGO_PROFILE_RELEASE_OPT_LEVEL=1", "CARGO_PROFILE_RELEASE_LTO=off", "CARGO_PROFILE_RELEASE_STRIP=true"}
+var profile = []string{
+	"CARGO_PROFILE_RELEASE_OPT_LEVEL=1", "CARGO_PROFILE_RELEASE_LTO=off", "CARGO_PROFILE_RELEASE_STRIP=true",
+}
 
 // cargo runs cargo in dir.
 func (b *Box) cargo(ctx context.Context, dir string, args ...string) error {
@@ -151,7 +153,8 @@ func (c Patch) apply(crate Crate, target string) error {
 		return err
 	}
 	if n := bytes.Count(content, []byte(c.Old)); n != 1 {
-		return fmt.Errorf("%s %s has %q %d times in %s, not once: the patch is for another version", c.Crate, crate.Version, c.Old, n, c.File)
+		return fmt.Errorf("%s %s has %q %d times in %s, not once: the patch is for another version", c.Crate,
+			crate.Version, c.Old, n, c.File)
 	}
 	return os.WriteFile(file, bytes.Replace(content, []byte(c.Old), []byte(c.New), 1), 0o644)
 }

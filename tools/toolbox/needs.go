@@ -50,7 +50,8 @@ func EnsureNeeds(ctx context.Context, progress io.Writer, needs ...Need) error {
 	}
 	command := "apt-get install -y --no-install-recommends " + strings.Join(missing, " ")
 	if _, err := exec.LookPath("apt-get"); err != nil || os.Geteuid() != 0 {
-		return fmt.Errorf("missing prerequisites: %s; on Debian or Ubuntu, run: sudo %s", strings.Join(missing, ", "), command)
+		return fmt.Errorf("missing prerequisites: %s; on Debian or Ubuntu, run: sudo %s",
+			strings.Join(missing, ", "), command)
 	}
 	fmt.Fprintf(progress, "installing Debian packages: %s\n", strings.Join(missing, " "))
 	if err := install(ctx, needs, command); err != nil {

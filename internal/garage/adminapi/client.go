@@ -81,10 +81,12 @@ func New(base, token string, transport http.RoundTripper) (*Client, error) {
 		return nil, errors.New("the address of a Garage Admin API must be like http://10.0.0.7:3903")
 	}
 	if address.User != nil || strings.Trim(address.Path, "/") != "" || address.RawQuery != "" || address.Fragment != "" {
-		return nil, fmt.Errorf("the address of the Garage Admin API at %s must not have a user, a path or a query", address.Host)
+		return nil, fmt.Errorf("the address of the Garage Admin API at %s must not have a user, a path or a query",
+			address.Host)
 	}
 	if !bearer.MatchString(token) {
-		return nil, fmt.Errorf("the token for the Garage Admin API at %s must be letters, digits, \"-\", \"_\" and \"~\", and not empty", address.Host)
+		return nil, fmt.Errorf("the token for the Garage Admin API at %s must be letters, digits, \"-\", \"_\" and "+
+			"\"~\", and not empty", address.Host)
 	}
 	if transport == nil {
 		transport = direct

@@ -44,42 +44,66 @@ func client(t *testing.T, base string, transport http.RoundTripper) *Client {
 
 // calls invokes each client method and discards its result.
 var calls = map[string]func(context.Context, *Client) error{
-	"GetClusterStatus":            func(ctx context.Context, c *Client) error { _, err := c.GetClusterStatus(ctx); return err },
-	"GetClusterHealth":            func(ctx context.Context, c *Client) error { _, err := c.GetClusterHealth(ctx); return err },
-	"GetClusterLayout":            func(ctx context.Context, c *Client) error { _, err := c.GetClusterLayout(ctx); return err },
-	"GetClusterLayoutHistory":     func(ctx context.Context, c *Client) error { _, err := c.GetClusterLayoutHistory(ctx); return err },
-	"PreviewClusterLayoutChanges": func(ctx context.Context, c *Client) error { _, err := c.PreviewClusterLayoutChanges(ctx); return err },
-	"GetNodeInfo":                 func(ctx context.Context, c *Client) error { _, err := c.GetNodeInfo(ctx); return err },
-	"GetNodeStatistics":           func(ctx context.Context, c *Client) error { _, err := c.GetNodeStatistics(ctx); return err },
-	"ListWorkers":                 func(ctx context.Context, c *Client) error { _, err := c.ListWorkers(ctx); return err },
-	"GetWorkerVariable":           func(ctx context.Context, c *Client) error { _, err := c.GetWorkerVariable(ctx, "v"); return err },
-	"ListBlockErrors":             func(ctx context.Context, c *Client) error { _, err := c.ListBlockErrors(ctx); return err },
+	"GetClusterStatus": func(ctx context.Context, c *Client) error { _, err := c.GetClusterStatus(ctx); return err },
+	"GetClusterHealth": func(ctx context.Context, c *Client) error { _, err := c.GetClusterHealth(ctx); return err },
+	"GetClusterLayout": func(ctx context.Context, c *Client) error { _, err := c.GetClusterLayout(ctx); return err },
+	"GetClusterLayoutHistory": func(ctx context.Context, c *Client) error {
+		_, err := c.GetClusterLayoutHistory(ctx)
+		return err
+	},
+	"PreviewClusterLayoutChanges": func(ctx context.Context, c *Client) error {
+		_, err := c.PreviewClusterLayoutChanges(ctx)
+		return err
+	},
+	"GetNodeInfo":       func(ctx context.Context, c *Client) error { _, err := c.GetNodeInfo(ctx); return err },
+	"GetNodeStatistics": func(ctx context.Context, c *Client) error { _, err := c.GetNodeStatistics(ctx); return err },
+	"ListWorkers":       func(ctx context.Context, c *Client) error { _, err := c.ListWorkers(ctx); return err },
+	"GetWorkerVariable": func(ctx context.Context, c *Client) error {
+		_, err := c.GetWorkerVariable(ctx, "v")
+		return err
+	},
+	"ListBlockErrors": func(ctx context.Context, c *Client) error { _, err := c.ListBlockErrors(ctx); return err },
 	"UpdateClusterLayout": func(ctx context.Context, c *Client) error {
 		_, err := c.UpdateClusterLayout(ctx, LayoutChange{Roles: []RoleChange{Remove(nodeA)}})
 		return err
 	},
-	"ApplyClusterLayout":  func(ctx context.Context, c *Client) error { _, err := c.ApplyClusterLayout(ctx, 7); return err },
+	"ApplyClusterLayout": func(ctx context.Context, c *Client) error {
+		_, err := c.ApplyClusterLayout(ctx, 7)
+		return err
+	},
 	"RevertClusterLayout": func(ctx context.Context, c *Client) error { _, err := c.RevertClusterLayout(ctx); return err },
 	"ClusterLayoutSkipDeadNodes": func(ctx context.Context, c *Client) error {
 		_, err := c.ClusterLayoutSkipDeadNodes(ctx, SkipDeadNodes{Version: 7})
 		return err
 	},
-	"ConnectClusterNodes":    func(ctx context.Context, c *Client) error { _, err := c.ConnectClusterNodes(ctx, "a@b:1"); return err },
-	"CreateMetadataSnapshot": func(ctx context.Context, c *Client) error { _, err := c.CreateMetadataSnapshot(ctx); return err },
+	"ConnectClusterNodes": func(ctx context.Context, c *Client) error {
+		_, err := c.ConnectClusterNodes(ctx, "a@b:1")
+		return err
+	},
+	"CreateMetadataSnapshot": func(ctx context.Context, c *Client) error {
+		_, err := c.CreateMetadataSnapshot(ctx)
+		return err
+	},
 	"LaunchRepairOperation": func(ctx context.Context, c *Client) error {
 		_, err := c.LaunchRepairOperation(ctx, RepairBlocks)
 		return err
 	},
-	"SetWorkerVariable": func(ctx context.Context, c *Client) error { _, err := c.SetWorkerVariable(ctx, "v", "1"); return err },
+	"SetWorkerVariable": func(ctx context.Context, c *Client) error {
+		_, err := c.SetWorkerVariable(ctx, "v", "1")
+		return err
+	},
 }
 
 // changing lists the mutating calls.
 var changing = map[string]bool{
-	"UpdateClusterLayout": true, "ApplyClusterLayout": true, "RevertClusterLayout": true, "ClusterLayoutSkipDeadNodes": true,
-	"ConnectClusterNodes": true, "CreateMetadataSnapshot": true, "LaunchRepairOperation": true, "SetWorkerVariable": true,
+	"UpdateClusterLayout": true, "ApplyClusterLayout": true, "RevertClusterLayout": true,
+	"ClusterLayoutSkipDeadNodes": true,
+	"ConnectClusterNodes":        true, "CreateMetadataSnapshot": true, "LaunchRepairOperation": true,
+	"SetWorkerVariable": true,
 }
 
-const nodeA, nodeB = NodeID("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"), NodeID("bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb")
+const nodeA, nodeB = NodeID("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"), NodeID(
+	"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb")
 
 func TestRequests(t *testing.T) {
 	type sent struct{ Method, URL, Body, Token string }
@@ -95,32 +119,53 @@ func TestRequests(t *testing.T) {
 		"read of the cluster": {calls["GetClusterStatus"], sent{Method: "GET", URL: "/v2/GetClusterStatus"}},
 		"read of the node":    {calls["GetNodeInfo"], sent{Method: "GET", URL: "/v2/GetNodeInfo?node=self"}},
 		"empty filter":        {calls["ListWorkers"], sent{Method: "POST", URL: "/v2/ListWorkers?node=self", Body: `{}`}},
-		"variable":            {calls["GetWorkerVariable"], sent{Method: "POST", URL: "/v2/GetWorkerVariable?node=self", Body: `{"variable":"v"}`}},
-		"another node": {func(ctx context.Context, c *Client) error { return calls["ListBlockErrors"](ctx, Through(c, nodeB)) },
-			sent{Method: "GET", URL: "/v2/ListBlockErrors?node=" + string(nodeB)}},
-		"cluster-wide call ignores Through": {func(ctx context.Context, c *Client) error { return calls["GetClusterStatus"](ctx, Through(c, nodeB)) },
-			sent{Method: "GET", URL: "/v2/GetClusterStatus"}},
-		"no body":                         {calls["RevertClusterLayout"], sent{Method: "POST", URL: "/v2/RevertClusterLayout"}},
-		"version":                         {calls["ApplyClusterLayout"], sent{Method: "POST", URL: "/v2/ApplyClusterLayout", Body: `{"version":7}`}},
-		"allowMissingData is always sent": {calls["ClusterLayoutSkipDeadNodes"], sent{Method: "POST", URL: "/v2/ClusterLayoutSkipDeadNodes", Body: `{"version":7,"allowMissingData":false}`}},
-		"nodes":                           {calls["ConnectClusterNodes"], sent{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `["a@b:1"]`}},
+		"variable": {
+			calls["GetWorkerVariable"], sent{Method: "POST", URL: "/v2/GetWorkerVariable?node=self", Body: `{"variable":"v"}`},
+		},
+		"another node": {
+			func(ctx context.Context, c *Client) error { return calls["ListBlockErrors"](ctx, Through(c, nodeB)) },
+			sent{Method: "GET", URL: "/v2/ListBlockErrors?node=" + string(nodeB)},
+		},
+		"cluster-wide call ignores Through": {
+			func(ctx context.Context, c *Client) error { return calls["GetClusterStatus"](ctx, Through(c, nodeB)) },
+			sent{Method: "GET", URL: "/v2/GetClusterStatus"},
+		},
+		"no body": {calls["RevertClusterLayout"], sent{Method: "POST", URL: "/v2/RevertClusterLayout"}},
+		"version": {
+			calls["ApplyClusterLayout"], sent{Method: "POST", URL: "/v2/ApplyClusterLayout", Body: `{"version":7}`},
+		},
+		"allowMissingData is always sent": {
+			calls["ClusterLayoutSkipDeadNodes"], sent{
+				Method: "POST", URL: "/v2/ClusterLayoutSkipDeadNodes", Body: `{"version":7,"allowMissingData":false}`,
+			},
+		},
+		"nodes": {calls["ConnectClusterNodes"], sent{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `["a@b:1"]`}},
 		"no nodes": {func(ctx context.Context, c *Client) error { _, err := c.ConnectClusterNodes(ctx); return err },
 			sent{Method: "POST", URL: "/v2/ConnectClusterNodes", Body: `[]`}},
-		"repair": {calls["LaunchRepairOperation"], sent{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":"blocks"}`}},
+		"repair": {
+			calls["LaunchRepairOperation"],
+			sent{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":"blocks"}`},
+		},
 		"scrub": {func(ctx context.Context, c *Client) error {
 			_, err := c.LaunchRepairOperation(ctx, ScrubPause)
 			return err
 		},
 			sent{Method: "POST", URL: "/v2/LaunchRepairOperation?node=self", Body: `{"repairType":{"scrub":"pause"}}`}},
-		"roles have all fields": {func(ctx context.Context, c *Client) error { _, err := c.UpdateClusterLayout(ctx, roles); return err },
-			sent{Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":{"atLeast":2}},"roles":[` +
-				`{"id":"` + string(nodeA) + `","zone":"z","tags":["t"],"capacity":4096},` +
-				`{"id":"` + string(nodeB) + `","zone":"z","tags":[],"capacity":null},` +
-				`{"id":"` + string(nodeB) + `","remove":true}]}`}},
+		"roles have all fields": {
+			func(ctx context.Context, c *Client) error { _, err := c.UpdateClusterLayout(ctx, roles); return err },
+			sent{
+				Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":{"atLeast":2}},"roles":[` +
+					`{"id":"` + string(nodeA) + `","zone":"z","tags":["t"],"capacity":4096},` +
+					`{"id":"` + string(nodeB) + `","zone":"z","tags":[],"capacity":null},` +
+					`{"id":"` + string(nodeB) + `","remove":true}]}`,
+			},
+		},
 		"redundancy alone": {func(ctx context.Context, c *Client) error {
 			_, err := c.UpdateClusterLayout(ctx, LayoutChange{Redundancy: &ZoneRedundancy{}})
 			return err
-		}, sent{Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":"maximum"},"roles":[]}`}},
+		}, sent{
+			Method: "POST", URL: "/v2/UpdateClusterLayout", Body: `{"parameters":{"zoneRedundancy":"maximum"},"roles":[]}`,
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got sent
@@ -204,7 +249,9 @@ func TestFaults(t *testing.T) {
 	}
 	broken := func(body string, err error) transport {
 		return func(r *http.Request) (*http.Response, error) {
-			return &http.Response{StatusCode: http.StatusOK, Request: r, Body: io.NopCloser(io.MultiReader(strings.NewReader(body), failing{err}))}, nil
+			return &http.Response{
+				StatusCode: http.StatusOK, Request: r, Body: io.NopCloser(io.MultiReader(strings.NewReader(body), failing{err})),
+			}, nil
 		}
 	}
 	failed := func(err error) transport {
@@ -215,29 +262,69 @@ func TestFaults(t *testing.T) {
 		reads, changes  Class
 		mayHaveHappened bool // for mutating calls
 	}{
-		"connection refused":          {with: failed(&net.OpError{Op: "dial", Err: errors.New("refused")}), reads: Unavailable, changes: Unavailable},
-		"the connection breaks":       {with: failed(&net.OpError{Op: "read", Err: errors.New("reset")}), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"error echoes the header":     {with: failed(errors.New("bad header Bearer " + secret)), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"the body is cut":             {with: broken(`{"version":1`, io.ErrUnexpectedEOF), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"the body ends early":         {with: replying(200, `{"version":1`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"an empty body":               {with: replying(200, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"null":                        {with: replying(200, `null`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"an empty object":             {with: replying(200, `{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"more than one value":         {with: replying(200, `{}{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a web page":                  {with: replying(200, `<html>`+secret), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a redirect":                  {with: replying(307, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"no content":                  {with: replying(204, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"another service's 404":       {with: replying(404, `not found`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"another token's 403":         {with: replying(403, garage("AccessDenied", "Forbidden: Invalid bearer token "+secret)), reads: AccessDenied, changes: AccessDenied},
-		"403 without a body":          {with: replying(403, ``), reads: AccessDenied, changes: AccessDenied},
-		"a bad request":               {with: replying(400, garage("InvalidRequest", "Bad request: "+secret)), reads: Refused, changes: Refused},
-		"a success with an error":     {with: replying(201, garage("InternalError", "x")), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"internal error":              {with: replying(500, garage("InternalError", "Internal error: IO error: disk "+strings.Repeat("x\n", 900))), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a 500 that refuses":          {with: replying(500, garage("InternalError", "Internal error: Invalid new layout version")), reads: Refused, changes: Refused},
-		"a 500 that quotes a refusal": {with: replying(500, garage("InternalError", "Internal error: after Invalid new layout version")), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a 503 that quotes a refusal": {with: replying(503, garage("ServiceUnavailable", "Internal error: Invalid new layout version")), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"500 without a body":          {with: replying(500, ``), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"a gateway's 502":             {with: replying(502, `<html>`+secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"connection refused": {
+			with: failed(&net.OpError{Op: "dial", Err: errors.New("refused")}), reads: Unavailable, changes: Unavailable,
+		},
+		"the connection breaks": {
+			with: failed(&net.OpError{Op: "read", Err: errors.New("reset")}), reads: Unavailable, changes: Ambiguous,
+			mayHaveHappened: true,
+		},
+		"error echoes the header": {
+			with: failed(errors.New("bad header Bearer " + secret)), reads: Unavailable, changes: Ambiguous,
+			mayHaveHappened: true,
+		},
+		"the body is cut": {
+			with: broken(`{"version":1`, io.ErrUnexpectedEOF), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true,
+		},
+		"the body ends early": {
+			with: replying(200, `{"version":1`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"an empty body":   {with: replying(200, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"null":            {with: replying(200, `null`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"an empty object": {with: replying(200, `{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"more than one value": {
+			with: replying(200, `{}{}`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"a web page": {
+			with: replying(200, `<html>`+secret), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"a redirect": {with: replying(307, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"no content": {with: replying(204, ``), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"another service's 404": {
+			with: replying(404, `not found`), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"another token's 403": {
+			with:  replying(403, garage("AccessDenied", "Forbidden: Invalid bearer token "+secret)),
+			reads: AccessDenied, changes: AccessDenied,
+		},
+		"403 without a body": {with: replying(403, ``), reads: AccessDenied, changes: AccessDenied},
+		"a bad request": {
+			with: replying(400, garage("InvalidRequest", "Bad request: "+secret)), reads: Refused, changes: Refused,
+		},
+		"a success with an error": {
+			with: replying(201, garage("InternalError", "x")), reads: NotUnderstood, changes: NotUnderstood,
+			mayHaveHappened: true,
+		},
+		"internal error": {
+			with:  replying(500, garage("InternalError", "Internal error: IO error: disk "+strings.Repeat("x\n", 900))),
+			reads: Unavailable, changes: Ambiguous, mayHaveHappened: true,
+		},
+		"a 500 that refuses": {
+			with:  replying(500, garage("InternalError", "Internal error: Invalid new layout version")),
+			reads: Refused, changes: Refused,
+		},
+		"a 500 that quotes a refusal": {
+			with:  replying(500, garage("InternalError", "Internal error: after Invalid new layout version")),
+			reads: Unavailable, changes: Ambiguous, mayHaveHappened: true,
+		},
+		"a 503 that quotes a refusal": {
+			with:  replying(503, garage("ServiceUnavailable", "Internal error: Invalid new layout version")),
+			reads: Unavailable, changes: Ambiguous, mayHaveHappened: true,
+		},
+		"500 without a body": {with: replying(500, ``), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"a gateway's 502": {
+			with: replying(502, `<html>`+secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true,
+		},
 	} {
 		for call, do := range calls {
 			t.Run(name+"/"+call, func(t *testing.T) {
@@ -271,25 +358,51 @@ func TestPerNodeErrors(t *testing.T) {
 		reads, changes  Class
 		mayHaveHappened bool
 	}{
-		"a bad request":               {body: failed("InvalidRequest (400): Bad request: no"), reads: Refused, changes: Refused},
-		"no such worker":              {body: failed("NoSuchWorker (404): Worker not found: 7"), reads: Refused, changes: Refused},
-		"no access":                   {body: failed("AccessDenied (403): Forbidden: no"), reads: AccessDenied, changes: AccessDenied},
-		"a refusal":                   {body: failed("InternalError (500): Internal error: variable does not exist"), reads: Refused, changes: Refused},
-		"internal error":              {body: failed("InternalError (500): Internal error: DB error\n" + secret), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"timeout":                     {body: failed("ServiceUnavailable (503): Internal error: Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"plain text":                  {body: failed("Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"no text":                     {body: failed(""), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
-		"no node":                     {body: `{"success":{},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"no list of errors":           {body: `{"success":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"success is null":             {body: `{"success":null,"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"one of each":                 {body: fmt.Sprintf(`{"success":{%q:null},"error":{%q:"x"}}`, nodeA, nodeB), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"two nodes":                   {body: fmt.Sprintf(`{"success":{%q:null,%q:null},"error":{}}`, nodeA, nodeB), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"a node with no id":           {body: `{"success":{"self":null},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"an id in capitals":           {body: fmt.Sprintf(`{"success":{%q:null},"error":{}}`, strings.ToUpper(string(nodeA))), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
-		"error with a success status": {body: failed("Fine (200): x"), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"a bad request":  {body: failed("InvalidRequest (400): Bad request: no"), reads: Refused, changes: Refused},
+		"no such worker": {body: failed("NoSuchWorker (404): Worker not found: 7"), reads: Refused, changes: Refused},
+		"no access":      {body: failed("AccessDenied (403): Forbidden: no"), reads: AccessDenied, changes: AccessDenied},
+		"a refusal": {
+			body: failed("InternalError (500): Internal error: variable does not exist"), reads: Refused, changes: Refused,
+		},
+		"internal error": {
+			body: failed("InternalError (500): Internal error: DB error\n" + secret), reads: Unavailable,
+			changes: Ambiguous, mayHaveHappened: true,
+		},
+		"timeout": {
+			body: failed("ServiceUnavailable (503): Internal error: Timeout"), reads: Unavailable,
+			changes: Ambiguous, mayHaveHappened: true,
+		},
+		"plain text": {body: failed("Timeout"), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"no text":    {body: failed(""), reads: Unavailable, changes: Ambiguous, mayHaveHappened: true},
+		"no node": {
+			body: `{"success":{},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"no list of errors": {body: `{"success":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true},
+		"success is null": {
+			body: `{"success":null,"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"one of each": {
+			body: fmt.Sprintf(`{"success":{%q:null},"error":{%q:"x"}}`, nodeA, nodeB), reads: NotUnderstood,
+			changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"two nodes": {
+			body: fmt.Sprintf(`{"success":{%q:null,%q:null},"error":{}}`, nodeA, nodeB), reads: NotUnderstood,
+			changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"a node with no id": {
+			body: `{"success":{"self":null},"error":{}}`, reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"an id in capitals": {
+			body:  fmt.Sprintf(`{"success":{%q:null},"error":{}}`, strings.ToUpper(string(nodeA))),
+			reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
+		"error with a success status": {
+			body: failed("Fine (200): x"), reads: NotUnderstood, changes: NotUnderstood, mayHaveHappened: true,
+		},
 	} {
 		for call, do := range calls {
-			if !strings.Contains(call, "Node") && !strings.Contains(call, "Worker") && !strings.Contains(call, "Block") && !strings.Contains(call, "Repair") ||
+			if !strings.Contains(call, "Node") && !strings.Contains(call, "Worker") &&
+				!strings.Contains(call, "Block") && !strings.Contains(call, "Repair") ||
 				strings.HasSuffix(call, "Nodes") {
 				continue
 			}
@@ -315,7 +428,8 @@ func TestRefusals(t *testing.T) {
 		"The number of nodes with positive             capacity (2) is smaller than the replication factor (3).",
 		"The number of zones with non-gateway             nodes (1) is smaller than the redundancy parameter (2)",
 		"There are more than 256 non-gateway nodes in the new                             layout. This is not allowed.",
-		"The storage capacity of the cluster is too small. It is                        impossible to store partitions of size 1.",
+		"The storage capacity of the cluster is too small. It is                        impossible to store " +
+			"partitions of size 1.",
 		"Layout check returned an error: x\nOriginal result of computation: <<<<\n>>>>",
 		"Cannot acquire lock, another snapshot might be in progress", "scrub worker is not running",
 		"variable does not exist", "Cannot set value of scrub-next-run", "invalid value: x",
@@ -343,7 +457,10 @@ func TestInvalidChangesAreNotSent(t *testing.T) {
 		"no zone":           change(Assign(nodeA, Role{Capacity: Bytes(4096)})),
 		"a prefix of an id": change(Remove("aaaa")),
 		"a good and a bad":  change(Remove(nodeA), Assign(nodeB, Role{Zone: "z"})),
-		"an unknown repair": func(c *Client) error { _, err := c.LaunchRepairOperation(t.Context(), "clearResyncQueue"); return err },
+		"an unknown repair": func(c *Client) error {
+			_, err := c.LaunchRepairOperation(t.Context(), "clearResyncQueue")
+			return err
+		},
 		"cancelled context": func(c *Client) error { return calls["ApplyClusterLayout"](ended(t), c) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -398,8 +515,13 @@ func TestOverTheNetwork(t *testing.T) {
 		want       fault
 		cause      error
 	}{
-		"a read that hangs":       {base: server.URL, call: "GetNodeStatistics", want: fault{Class: Unavailable}, cause: context.DeadlineExceeded},
-		"a change that hangs":     {base: server.URL, call: "ApplyClusterLayout", want: fault{Class: Ambiguous, MayHaveHappened: true}, cause: context.DeadlineExceeded},
+		"a read that hangs": {
+			base: server.URL, call: "GetNodeStatistics", want: fault{Class: Unavailable}, cause: context.DeadlineExceeded,
+		},
+		"a change that hangs": {
+			base: server.URL, call: "ApplyClusterLayout", want: fault{Class: Ambiguous, MayHaveHappened: true},
+			cause: context.DeadlineExceeded,
+		},
 		"a body that is cut":      {base: server.URL, call: "GetClusterLayout", want: fault{Class: Unavailable}},
 		"a redirect":              {base: server.URL, call: "GetClusterStatus", want: fault{Class: NotUnderstood}},
 		"read from a closed port": {base: closed, call: "GetClusterStatus", want: fault{Class: Unavailable}},
@@ -427,7 +549,8 @@ func TestDialTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = syscall.Close(listener) })
-	if err := errors.Join(syscall.Bind(listener, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}), syscall.Listen(listener, 0)); err != nil {
+	if err := errors.Join(syscall.Bind(listener, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}),
+		syscall.Listen(listener, 0)); err != nil {
 		t.Fatal(err)
 	}
 	at, err := syscall.Getsockname(listener)
@@ -451,7 +574,8 @@ func TestDialTimeout(t *testing.T) {
 }
 
 func TestReplyIsBounded(t *testing.T) {
-	const body = `{"version":1,"roles":[],"parameters":{"zoneRedundancy":"maximum"},"partitionSize":0,"stagedRoleChanges":[],"stagedParameters":null}`
+	const body = `{"version":1,"roles":[],"parameters":{"zoneRedundancy":"maximum"},"partitionSize":0,` +
+		`"stagedRoleChanges":[],"stagedParameters":null}`
 	c := client(t, "http://member:3903", replying(200, body))
 	if c.bound != 10<<20 {
 		t.Errorf("the response limit is %d bytes", c.bound)
@@ -462,7 +586,8 @@ func TestReplyIsBounded(t *testing.T) {
 	}
 	c.bound--
 	_, err := c.GetClusterLayout(t.Context())
-	if diff := cmp.Diff(fault{Class: NotUnderstood}, faultOf(t, err)); diff != "" || !strings.Contains(err.Error(), "is larger than") {
+	if diff := cmp.Diff(fault{Class: NotUnderstood}, faultOf(t, err)); diff != "" ||
+		!strings.Contains(err.Error(), "is larger than") {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	_, err = c.ApplyClusterLayout(t.Context(), 1)
@@ -476,7 +601,8 @@ func TestPrintsWithoutItsToken(t *testing.T) {
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 		for _, value := range []any{c, *c, struct{ c *Client }{c}, struct{ C Client }{*c}, []*Client{c}} {
 			text := fmt.Sprintf(verb, value)
-			if strings.Contains(text, secret) || strings.Contains(text, fmt.Sprintf("%x", secret)) || bytes.Contains([]byte(text), []byte("Bearer")) {
+			if strings.Contains(text, secret) || strings.Contains(text, fmt.Sprintf("%x", secret)) ||
+				bytes.Contains([]byte(text), []byte("Bearer")) {
 				t.Errorf("%s of %T has the token: %s", verb, value, text)
 			}
 		}

@@ -149,7 +149,9 @@ type Connection struct {
 	Problem string
 }
 
-var connectClusterNodes = call{endpoint: "ConnectClusterNodes", method: http.MethodPost, mutates: true, timeout: connectNodesTimeout}
+var connectClusterNodes = call{
+	endpoint: "ConnectClusterNodes", method: http.MethodPost, mutates: true, timeout: connectNodesTimeout,
+}
 
 // ConnectClusterNodes makes the member connect to each "<id>@<host>:<RPC port>" and returns the results in order. An
 // existing connection counts as success. This is a single attempt and does not change bootstrap_peers.

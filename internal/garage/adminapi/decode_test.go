@@ -19,7 +19,8 @@ import (
 
 // inside lets cmp compare unexported fields.
 var inside = cmp.Exporter(func(of reflect.Type) bool {
-	return strings.HasPrefix(of.String(), "fact.Fact[") || of == reflect.TypeFor[Capacity]() || of == reflect.TypeFor[RoleChange]()
+	return strings.HasPrefix(of.String(), "fact.Fact[") || of == reflect.TypeFor[Capacity]() ||
+		of == reflect.TypeFor[RoleChange]()
 })
 
 func notReported[T any](field string) fact.Fact[T] {
@@ -53,8 +54,10 @@ type shape struct {
 }
 
 const layoutBody = `{"version":2,"roles":[
-	{"id":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","zone":"a","tags":["t"],"capacity":1000000000,"storedPartitions":256,"usableCapacity":999999744},
-	{"id":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb","zone":"b","tags":[],"capacity":null,"storedPartitions":0,"usableCapacity":0}],
+	{"id":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","zone":"a","tags":["t"],
+			"capacity":1000000000,"storedPartitions":256,"usableCapacity":999999744},
+	{"id":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb","zone":"b","tags":[],"capacity":null,
+			"storedPartitions":0,"usableCapacity":0}],
 	"parameters":{"zoneRedundancy":"maximum"},"partitionSize":3906249,
 	"stagedRoleChanges":[{"id":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb","remove":true},
 	{"id":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","zone":"a","tags":[],"capacity":2000000000}],
@@ -63,8 +66,14 @@ const layoutBody = `{"version":2,"roles":[
 var layout = Layout{
 	Version: 2, PartitionSize: 3906249, StagedRedundancy: &ZoneRedundancy{AtLeast: 2},
 	Roles: []NodeRole{
-		{ID: nodeA, Role: Role{Zone: "a", Tags: []string{"t"}, Capacity: Bytes(1000000000)}, StoredPartitions: fact.Known(uint64(256)), UsableCapacity: fact.Known(uint64(999999744))},
-		{ID: nodeB, Role: Role{Zone: "b", Tags: []string{}, Capacity: Gateway()}, StoredPartitions: fact.Known(uint64(0)), UsableCapacity: fact.Known(uint64(0))},
+		{
+			ID: nodeA, Role: Role{Zone: "a", Tags: []string{"t"}, Capacity: Bytes(1000000000)},
+			StoredPartitions: fact.Known(uint64(256)), UsableCapacity: fact.Known(uint64(999999744)),
+		},
+		{
+			ID: nodeB, Role: Role{Zone: "b", Tags: []string{}, Capacity: Gateway()},
+			StoredPartitions: fact.Known(uint64(0)), UsableCapacity: fact.Known(uint64(0)),
+		},
 	},
 	Staged: []RoleChange{Remove(nodeB), Assign(nodeA, Role{Zone: "a", Tags: []string{}, Capacity: Bytes(2000000000)})},
 }
@@ -91,89 +100,189 @@ var (
 	})
 )
 
-const nodeInfo23 = `"nodeId":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","garageVersion":"cargo:2.3.0","garageFeatures":["k2v"],"rustVersion":"1.95.0","dbEngine":"LMDB (using Heed crate)","hostname":"h"`
+const nodeInfo23 = `"nodeId":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",` +
+	`"garageVersion":"cargo:2.3.0","garageFeatures":["k2v"],"rustVersion":"1.95.0","dbEngine":"LMDB (using Heed ` +
+	`crate)","hostname":"h"`
 
 var shapes = map[string]shape{
 	"status": {call: get((*Client).GetClusterStatus), body: `{"layoutVersion":3,"nodes":[
-		{"id":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","garageVersion":"v2.3.0","addr":"127.0.0.1:3901","hostname":"h","isUp":true,"lastSeenSecsAgo":0,
-		"role":{"zone":"z","tags":["t"],"capacity":4096},"draining":false,"dataPartition":{"available":1,"total":2},"metadataPartition":{"available":3,"total":4}}]}`,
+		{"id":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","garageVersion":"v2.3.0",
+			"addr":"127.0.0.1:3901","hostname":"h","isUp":true,"lastSeenSecsAgo":0,
+		"role":{"zone":"z","tags":["t"],"capacity":4096},"draining":false,"dataPartition":{"available":1,"total":2},
+			"metadataPartition":{"available":3,"total":4}}]}`,
 		want: ClusterStatus{LayoutVersion: 3, Nodes: []NodeStatus{{
-			ID: nodeA, GarageVersion: fact.Known("v2.3.0"), Addr: fact.Known("127.0.0.1:3901"), Hostname: fact.Known("h"), Up: true,
+			ID: nodeA, GarageVersion: fact.Known("v2.3.0"), Addr: fact.Known("127.0.0.1:3901"),
+			Hostname: fact.Known("h"), Up: true,
 			LastSeenSecondsAgo: fact.Known(uint64(0)), Role: &Role{Zone: "z", Tags: []string{"t"}, Capacity: Bytes(4096)},
 			Data: fact.Known(Space{Available: 1, Total: 2}), Metadata: fact.Known(Space{Available: 3, Total: 4}),
 		}}},
 		optional: "garageVersion addr hostname lastSeenSecsAgo dataPartition metadataPartition", nullable: "role capacity"},
 	"status of a node that was never seen": {call: get((*Client).GetClusterStatus), body: `{"layoutVersion":0,"nodes":[
-		{"id":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb","garageVersion":null,"addr":null,"hostname":null,"isUp":false,"lastSeenSecsAgo":null,"role":null,"draining":true}]}`,
+		{"id":"bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb","garageVersion":null,"addr":null,
+			"hostname":null,"isUp":false,"lastSeenSecsAgo":null,"role":null,"draining":true}]}`,
 		want: ClusterStatus{Nodes: []NodeStatus{{
-			ID: nodeB, GarageVersion: notKnown[string]("garageVersion"), Addr: notKnown[string]("addr"), Hostname: notKnown[string]("hostname"),
+			ID: nodeB, GarageVersion: notKnown[string]("garageVersion"), Addr: notKnown[string]("addr"),
+			Hostname:           notKnown[string]("hostname"),
 			LastSeenSecondsAgo: notKnown[uint64]("lastSeenSecsAgo"), Draining: true,
 			Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
 		}}},
 		optional: "garageVersion addr hostname lastSeenSecsAgo", nullable: "role"},
 	"health of 2.0": {call: get((*Client).GetClusterHealth),
-		body: `{"status":"healthy","knownNodes":1,"connectedNodes":2,"storageNodes":3,"storageNodesOk":4,"partitions":256,"partitionsQuorum":0,"partitionsAllOk":0}`,
-		want: ClusterHealth{Status: Healthy, KnownNodes: 1, ConnectedNodes: 2, StorageNodes: 3, StorageNodesUp: 4, Partitions: 256}},
+		body: `{"status":"healthy","knownNodes":1,"connectedNodes":2,"storageNodes":3,"storageNodesOk":4,` +
+			`"partitions":256,"partitionsQuorum":0,"partitionsAllOk":0}`,
+		want: ClusterHealth{
+			Status: Healthy, KnownNodes: 1, ConnectedNodes: 2, StorageNodes: 3, StorageNodesUp: 4, Partitions: 256,
+		}},
 	"health since 2.1": {call: get((*Client).GetClusterHealth),
-		body: `{"status":"degraded","knownNodes":1,"connectedNodes":2,"storageNodes":3,"storageNodesUp":4,"partitions":256,"partitionsQuorum":255,"partitionsAllOk":7}`,
-		want: ClusterHealth{Status: Degraded, KnownNodes: 1, ConnectedNodes: 2, StorageNodes: 3, StorageNodesUp: 4, Partitions: 256, PartitionsQuorum: 255, PartitionsAllOK: 7}},
-	"layout":           {call: get((*Client).GetClusterLayout), body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"update":           {call: changingLayout, body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"revert":           {call: get((*Client).RevertClusterLayout), body: layoutBody, want: layout, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"apply":            {call: applying, body: `{"message":["m",""],"layout":` + layoutBody + `}`, want: Computation{Message: []string{"m", ""}, Layout: layout, MovedPartitions: notReported[uint64]("statistics")}, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"preview":          {call: get((*Client).PreviewClusterLayoutChanges), body: `{"message":["m"],"newLayout":` + layoutBody + `}`, want: Computation{Message: []string{"m"}, Layout: layout, MovedPartitions: notReported[uint64]("statistics")}, optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"2.4":              {call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":9},"layout":` + layoutBody + `}`, want: Computation{Message: []string{}, Layout: layout, MovedPartitions: fact.Known(uint64(9))}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
-	"2.4 first layout": {call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":null},"layout":` + layoutBody + `}`, want: Computation{Message: []string{}, Layout: layout, MovedPartitions: notKnown[uint64]("totalMovedPartitions")}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters"},
+		body: `{"status":"degraded","knownNodes":1,"connectedNodes":2,"storageNodes":3,"storageNodesUp":4,` +
+			`"partitions":256,"partitionsQuorum":255,"partitionsAllOk":7}`,
+		want: ClusterHealth{
+			Status: Degraded, KnownNodes: 1, ConnectedNodes: 2, StorageNodes: 3, StorageNodesUp: 4, Partitions: 256,
+			PartitionsQuorum: 255, PartitionsAllOK: 7,
+		}},
+	"layout": {
+		call: get((*Client).GetClusterLayout), body: layoutBody, want: layout,
+		optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters",
+	},
+	"update": {
+		call: changingLayout, body: layoutBody, want: layout, optional: "storedPartitions usableCapacity",
+		nullable: "capacity stagedParameters",
+	},
+	"revert": {
+		call: get((*Client).RevertClusterLayout), body: layoutBody, want: layout,
+		optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters",
+	},
+	"apply": {
+		call: applying, body: `{"message":["m",""],"layout":` + layoutBody + `}`,
+		want:     Computation{Message: []string{"m", ""}, Layout: layout, MovedPartitions: notReported[uint64]("statistics")},
+		optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters",
+	},
+	"preview": {
+		call: get((*Client).PreviewClusterLayoutChanges), body: `{"message":["m"],"newLayout":` + layoutBody + `}`,
+		want:     Computation{Message: []string{"m"}, Layout: layout, MovedPartitions: notReported[uint64]("statistics")},
+		optional: "storedPartitions usableCapacity", nullable: "capacity stagedParameters",
+	},
+	"2.4": {
+		call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":9},"layout":` + layoutBody + `}`,
+		want:     Computation{Message: []string{}, Layout: layout, MovedPartitions: fact.Known(uint64(9))},
+		optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters",
+	},
+	"2.4 first layout": {
+		call: applying, body: `{"message":[],"statistics":{"totalMovedPartitions":null},"layout":` + layoutBody + `}`,
+		want: Computation{
+			Message: []string{}, Layout: layout, MovedPartitions: notKnown[uint64]("totalMovedPartitions"),
+		}, optional: "statistics totalMovedPartitions storedPartitions usableCapacity", nullable: "capacity stagedParameters",
+	},
 	"history that is settled": {call: get((*Client).GetClusterLayoutHistory),
-		body: `{"currentVersion":2,"minAck":2,"versions":[{"version":2,"status":"Current","storageNodes":3,"gatewayNodes":1},{"version":1,"status":"Historical","storageNodes":2,"gatewayNodes":0}],"updateTrackers":null}`,
-		want: LayoutHistory{CurrentVersion: 2, MinAck: 2, Versions: []LayoutVersion{{Version: 2, Status: Current, StorageNodes: 3, GatewayNodes: 1}, {Version: 1, Status: Historical, StorageNodes: 2}}},
+		body: `{"currentVersion":2,"minAck":2,"versions":[{"version":2,"status":"Current","storageNodes":3,` +
+			`"gatewayNodes":1},{"version":1,"status":"Historical","storageNodes":2,"gatewayNodes":0}],"updateTrackers":null}`,
+		want: LayoutHistory{
+			CurrentVersion: 2, MinAck: 2, Versions: []LayoutVersion{
+				{Version: 2, Status: Current, StorageNodes: 3, GatewayNodes: 1}, {Version: 1, Status: Historical, StorageNodes: 2},
+			},
+		},
 	},
-	"history that is draining": {call: get((*Client).GetClusterLayoutHistory),
-		body: `{"currentVersion":2,"minAck":1,"versions":[{"version":2,"status":"Current","storageNodes":3,"gatewayNodes":1},{"version":1,"status":"Draining","storageNodes":2,"gatewayNodes":0}],
-			"updateTrackers":{"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa":{"ack":3,"sync":2,"syncAck":1}}}`,
-		want: LayoutHistory{CurrentVersion: 2, MinAck: 1, Versions: []LayoutVersion{{Version: 2, Status: Current, StorageNodes: 3, GatewayNodes: 1}, {Version: 1, Status: Draining, StorageNodes: 2}},
-			Trackers: map[NodeID]Tracker{nodeA: {Ack: 3, Sync: 2, SyncAck: 1}}},
+	"history that is draining": {
+		call: get((*Client).GetClusterLayoutHistory),
+		body: `{"currentVersion":2,"minAck":1,"versions":[{"version":2,"status":"Current","storageNodes":3,
+			"gatewayNodes":1},{"version":1,"status":"Draining","storageNodes":2,"gatewayNodes":0}],
+			"updateTrackers":{"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa":{"ack":3,"sync":2,
+			"syncAck":1}}}`,
+		want: LayoutHistory{
+			CurrentVersion: 2, MinAck: 1, Versions: []LayoutVersion{
+				{Version: 2, Status: Current, StorageNodes: 3, GatewayNodes: 1}, {Version: 1, Status: Draining, StorageNodes: 2},
+			},
+			Trackers: map[NodeID]Tracker{nodeA: {Ack: 3, Sync: 2, SyncAck: 1}},
+		},
 	},
-	"skipped":   {call: skipping, body: `{"ackUpdated":["aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"],"syncUpdated":[]}`, want: SkippedNodes{Ack: []NodeID{nodeA}, Sync: []NodeID{}}},
-	"connected": {call: connecting, body: `[{"success":true,"error":null},{"success":false,"error":"no route"}]`, want: []Connection{{Connected: true}, {Problem: "no route"}}, nullable: "error"},
-	"info of 2.0": {call: get((*Client).GetNodeInfo), body: of(`{"nodeId":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa","garageVersion":"git:deadbeef","garageFeatures":null,"rustVersion":"1","dbEngine":"sqlite3"}`),
+	"skipped": {
+		call: skipping, body: `{"ackUpdated":["aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"],` +
+			`"syncUpdated":[]}`, want: SkippedNodes{Ack: []NodeID{nodeA}, Sync: []NodeID{}},
+	},
+	"connected": {
+		call: connecting, body: `[{"success":true,"error":null},{"success":false,"error":"no route"}]`,
+		want: []Connection{{Connected: true}, {Problem: "no route"}}, nullable: "error",
+	},
+	"info of 2.0": {
+		call: get((*Client).GetNodeInfo),
+		body: of(`{"nodeId":"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",` +
+			`"garageVersion":"git:deadbeef","garageFeatures":null,"rustVersion":"1","dbEngine":"sqlite3"}`),
 		want: Answer[NodeInfo]{Node: nodeA, Value: NodeInfo{
-			GarageVersion: "git:deadbeef", Version: fact.Unknown[Version](`"git:deadbeef" has no version in it`), DBEngine: "sqlite3",
-			Hostname: notReported[string]("hostname"), Addr: notReported[string]("addr"), Draining: notReported[bool]("draining"), Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
-		}}, ignored: "garageFeatures rustVersion"},
+			GarageVersion: "git:deadbeef", Version: fact.Unknown[Version](`"git:deadbeef" has no version in it`),
+			DBEngine: "sqlite3",
+			Hostname: notReported[string]("hostname"), Addr: notReported[string]("addr"),
+			Draining: notReported[bool]("draining"), Data: notReported[Space]("dataPartition"),
+			Metadata: notReported[Space]("metadataPartition"),
+		}}, ignored: "garageFeatures rustVersion",
+	},
 	"info of 2.3": {call: get((*Client).GetNodeInfo), body: of(`{` + nodeInfo23 + `}`),
 		want: Answer[NodeInfo]{Node: nodeA, Value: NodeInfo{
 			GarageVersion: "cargo:2.3.0", Version: fact.Known(Version{2, 3, 0}), DBEngine: "LMDB (using Heed crate)",
-			Hostname: fact.Known("h"), Addr: notReported[string]("addr"), Draining: notReported[bool]("draining"), Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
+			Hostname: fact.Known("h"), Addr: notReported[string]("addr"), Draining: notReported[bool]("draining"),
+			Data: notReported[Space]("dataPartition"), Metadata: notReported[Space]("metadataPartition"),
 		}}, optional: "hostname", ignored: "garageFeatures rustVersion"},
-	"info of 2.4": {call: get((*Client).GetNodeInfo), body: of(`{` + nodeInfo23 + `,"addr":"127.0.0.1:3901","isUp":true,"draining":false,"dataPartition":{"available":1,"total":2},"metadataPartition":{"available":3,"total":4}}`),
+	"info of 2.4": {
+		call: get((*Client).GetNodeInfo),
+		body: of(`{` + nodeInfo23 + `,"addr":"127.0.0.1:3901","isUp":true,"draining":false,` +
+			`"dataPartition":{"available":1,"total":2},"metadataPartition":{"available":3,"total":4}}`),
 		want: Answer[NodeInfo]{Node: nodeA, Value: NodeInfo{
-			GarageVersion: "cargo:2.3.0", Version: fact.Known(Version{2, 3, 0}), DBEngine: "LMDB (using Heed crate)", Hostname: fact.Known("h"),
-			Addr: fact.Known("127.0.0.1:3901"), Draining: fact.Known(false), Data: fact.Known(Space{Available: 1, Total: 2}), Metadata: fact.Known(Space{Available: 3, Total: 4}),
-		}}, optional: "hostname addr draining dataPartition metadataPartition", ignored: "garageFeatures rustVersion isUp"},
+			GarageVersion: "cargo:2.3.0", Version: fact.Known(Version{2, 3, 0}), DBEngine: "LMDB (using Heed crate)",
+			Hostname: fact.Known("h"),
+			Addr:     fact.Known("127.0.0.1:3901"), Draining: fact.Known(false),
+			Data: fact.Known(Space{Available: 1, Total: 2}), Metadata: fact.Known(Space{Available: 3, Total: 4}),
+		}}, optional: "hostname addr draining dataPartition metadataPartition", ignored: "garageFeatures rustVersion isUp",
+	},
 	"statistics before 2.3": {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"text"}`),
-		want: Answer[NodeStatistics]{Node: nodeA, Value: NodeStatistics{Tables: notReported[map[string]TableStatistics]("tableStats"), Blocks: notReported[BlockStatistics]("blockManagerStats")}}},
+		want: Answer[NodeStatistics]{
+			Node: nodeA, Value: NodeStatistics{
+				Tables: notReported[map[string]TableStatistics]("tableStats"),
+				Blocks: notReported[BlockStatistics]("blockManagerStats"),
+			},
+		}},
 	"statistics since 2.3": {call: get((*Client).GetNodeStatistics),
-		body: of(`{"freeform":"","tableStats":[{"tableName":"object","items":1,"merkleItems":2,"merkleQueueLen":3,"insertQueueLen":4,"gcQueueLen":5}],"blockManagerStats":{"rcEntries":6,"resyncQueueLen":7,"resyncErrors":8}}`),
+		body: of(`{"freeform":"","tableStats":[{"tableName":"object","items":1,"merkleItems":2,"merkleQueueLen":3,` +
+			`"insertQueueLen":4,"gcQueueLen":5}],"blockManagerStats":{"rcEntries":6,"resyncQueueLen":7,"resyncErrors":8}}`),
 		want: Answer[NodeStatistics]{Node: nodeA, Value: NodeStatistics{
-			Tables: fact.Known(map[string]TableStatistics{"object": {Items: 1, MerkleItems: 2, MerkleQueue: 3, InsertQueue: 4, GCQueue: 5}}),
+			Tables: fact.Known(map[string]TableStatistics{
+				"object": {Items: 1, MerkleItems: 2, MerkleQueue: 3, InsertQueue: 4, GCQueue: 5},
+			}),
 			Blocks: fact.Known(BlockStatistics{RCEntries: 6, ResyncQueue: 7, ResyncErrors: 8}),
 		}}, optional: "tableStats blockManagerStats"},
 	"snapshot": {call: get((*Client).CreateMetadataSnapshot), body: of(`null`), want: nodeA},
 	"repair":   {call: repairing, body: of(`null`), want: nodeA},
 	"workers": {call: get((*Client).ListWorkers), body: of(`[
-		{"id":1,"name":"Block resync worker #1","state":"idle","errors":2,"consecutiveErrors":3,"lastError":{"message":"m","secsAgo":4},"tranquility":5,"progress":"6%","queueLength":7,"persistentErrors":8,"freeform":["f"]},
-		{"id":2,"name":"w","state":{"throttled":{"durationSecs":1.5}},"errors":0,"consecutiveErrors":0,"lastError":null,"tranquility":null,"progress":null,"queueLength":null,"persistentErrors":null,"freeform":[]}]`),
+		{"id":1,"name":"Block resync worker #1","state":"idle","errors":2,"consecutiveErrors":3,"lastError":
+			{"message":"m","secsAgo":4},"tranquility":5,"progress":"6%","queueLength":7,"persistentErrors":8,"freeform":["f"]},
+		{"id":2,"name":"w","state":{"throttled":{"durationSecs":1.5}},"errors":0,"consecutiveErrors":0,
+			"lastError":null,"tranquility":null,"progress":null,"queueLength":null,"persistentErrors":null,"freeform":[]}]`),
 		want: Answer[[]Worker]{Node: nodeA, Value: []Worker{
-			{ID: 1, Name: "Block resync worker #1", State: WorkerIdle, Errors: 2, ConsecutiveErrors: 3, LastError: &WorkerError{Message: "m", SecondsAgo: 4},
-				QueueLength: fact.Known(uint64(7)), PersistentErrors: fact.Known(uint64(8)), Tranquility: fact.Known(uint64(5)), Progress: fact.Known("6%"), Freeform: []string{"f"}},
-			{ID: 2, Name: "w", State: WorkerThrottled, QueueLength: notKnown[uint64]("queueLength"), PersistentErrors: notKnown[uint64]("persistentErrors"),
-				Tranquility: notKnown[uint64]("tranquility"), Progress: notKnown[string]("progress"), Freeform: []string{}},
+			{
+				ID: 1, Name: "Block resync worker #1", State: WorkerIdle, Errors: 2, ConsecutiveErrors: 3,
+				LastError:   &WorkerError{Message: "m", SecondsAgo: 4},
+				QueueLength: fact.Known(uint64(7)), PersistentErrors: fact.Known(uint64(8)), Tranquility: fact.Known(
+					uint64(5)), Progress: fact.Known("6%"), Freeform: []string{"f"},
+			},
+			{
+				ID: 2, Name: "w", State: WorkerThrottled, QueueLength: notKnown[uint64]("queueLength"),
+				PersistentErrors: notKnown[uint64]("persistentErrors"),
+				Tranquility:      notKnown[uint64]("tranquility"), Progress: notKnown[string]("progress"), Freeform: []string{},
+			},
 		}}, optional: "tranquility progress queueLength persistentErrors", nullable: "lastError", ignored: "durationSecs"},
-	"variable":     {call: variable, body: of(`{"resync-worker-count":"1"}`), want: Answer[string]{Node: nodeA, Value: "1"}},
-	"set variable": {call: setting, body: of(`{"variable":"resync-tranquility","value":"0"}`), want: nodeA, ignored: "value"},
-	"block errors": {call: get((*Client).ListBlockErrors), body: of(`[{"blockHash":"cc","refcount":1,"errorCount":2,"lastTrySecsAgo":3,"nextTryInSecs":60}]`),
-		want: Answer[[]BlockError]{Node: nodeA, Value: []BlockError{{Hash: "cc", References: 1, Errors: 2, LastTryAgo: 3 * time.Second, NextTryIn: time.Minute}}}},
+	"variable": {
+		call: variable, body: of(`{"resync-worker-count":"1"}`), want: Answer[string]{Node: nodeA, Value: "1"},
+	},
+	"set variable": {
+		call: setting, body: of(`{"variable":"resync-tranquility","value":"0"}`), want: nodeA, ignored: "value",
+	},
+	"block errors": {
+		call: get((*Client).ListBlockErrors),
+		body: of(`[{"blockHash":"cc","refcount":1,"errorCount":2,"lastTrySecsAgo":3,"nextTryInSecs":60}]`),
+		want: Answer[[]BlockError]{
+			Node: nodeA, Value: []BlockError{
+				{Hash: "cc", References: 1, Errors: 2, LastTryAgo: 3 * time.Second, NextTryIn: time.Minute},
+			},
+		},
+	},
 }
 
 func TestShapes(t *testing.T) {
@@ -275,32 +384,56 @@ func TestContradictions(t *testing.T) {
 	history := func(text string) shape {
 		return shape{call: get((*Client).GetClusterLayoutHistory), body: `{"currentVersion":2,"minAck":2,` + text + `}`}
 	}
-	const current, draining = `{"version":2,"status":"Current","storageNodes":3,"gatewayNodes":0}`, `{"version":1,"status":"Draining","storageNodes":3,"gatewayNodes":0}`
+	const current, draining = `{"version":2,"status":"Current","storageNodes":3,"gatewayNodes":0}`, `{"version":1,` +
+		`"status":"Draining","storageNodes":3,"gatewayNodes":0}`
 	layoutWith := func(old, replacement string) shape {
 		return shape{call: get((*Client).GetClusterLayout), body: strings.Replace(layoutBody, old, replacement, 1)}
 	}
 	for name, tc := range map[string]shape{
-		"settled and draining":            history(`"versions":[` + current + `,` + draining + `],"updateTrackers":null`),
-		"trackers for one version":        history(`"versions":[` + current + `],"updateTrackers":{}`),
-		"no version is current":           history(`"versions":[],"updateTrackers":null`),
-		"two versions are current":        history(`"versions":[` + current + `,` + current + `],"updateTrackers":null`),
-		"another one is current":          history(`"versions":[{"version":3,"status":"Current","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
-		"tracker with an invalid node ID": history(`"versions":[` + current + `,` + draining + `],"updateTrackers":{"x":{"ack":1,"sync":1,"syncAck":1}}`),
-		"remove false":                    layoutWith(`"remove":true`, `"remove":false`),
-		"another redundancy":              layoutWith(`"maximum"`, `"minimum"`),
-		"redundancy of 0":                 layoutWith(`"atLeast":2`, `"atLeast":0`),
-		"a node with another id":          {call: get((*Client).GetNodeInfo), body: strings.Replace(shapes["info of 2.3"].body, `"nodeId":"aa`, `"nodeId":"ab`, 1)},
-		"another variable":                {call: variable, body: of(`{"resync-tranquility":"1"}`)},
-		"another one was set":             {call: setting, body: of(`{"variable":"scrub-tranquility","value":"0"}`)},
-		"one result for two nodes":        {call: connecting, body: `[{"success":true,"error":null}]`},
-		"unknown health status":           {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "healthy", "fine", 1)},
-		"no tables":                       {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"","tableStats":[]}`)},
-		"a table twice":                   {call: get((*Client).GetNodeStatistics), body: strings.Replace(shapes["statistics since 2.3"].body, `"tableStats":[`, `"tableStats":[{"tableName":"object","items":0,"merkleItems":2,"merkleQueueLen":3,"insertQueueLen":4,"gcQueueLen":5},`, 1)},
-		"unknown worker state":            {call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `"idle"`, `"hidden"`, 1)},
-		"unknown structured worker state": {call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `{"throttled":`, `{"rested":`, 1)},
-		"a name in other case":            {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "storageNodesOk", "storageNodesOK", 1)},
-		"a number that is too large":      {call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, `"knownNodes":1`, `"knownNodes":99999999999999999999`, 1)},
-		"unknown layout status":           history(`"versions":[` + current + `,{"version":1,"status":"Gone","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
+		"settled and draining":     history(`"versions":[` + current + `,` + draining + `],"updateTrackers":null`),
+		"trackers for one version": history(`"versions":[` + current + `],"updateTrackers":{}`),
+		"no version is current":    history(`"versions":[],"updateTrackers":null`),
+		"two versions are current": history(`"versions":[` + current + `,` + current + `],"updateTrackers":null`),
+		"another one is current": history(
+			`"versions":[{"version":3,"status":"Current","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
+		"tracker with an invalid node ID": history(`"versions":[` + current + `,` + draining +
+			`],"updateTrackers":{"x":{"ack":1,"sync":1,"syncAck":1}}`),
+		"remove false":       layoutWith(`"remove":true`, `"remove":false`),
+		"another redundancy": layoutWith(`"maximum"`, `"minimum"`),
+		"redundancy of 0":    layoutWith(`"atLeast":2`, `"atLeast":0`),
+		"a node with another id": {
+			call: get((*Client).GetNodeInfo),
+			body: strings.Replace(shapes["info of 2.3"].body, `"nodeId":"aa`, `"nodeId":"ab`, 1),
+		},
+		"another variable":         {call: variable, body: of(`{"resync-tranquility":"1"}`)},
+		"another one was set":      {call: setting, body: of(`{"variable":"scrub-tranquility","value":"0"}`)},
+		"one result for two nodes": {call: connecting, body: `[{"success":true,"error":null}]`},
+		"unknown health status": {
+			call: get((*Client).GetClusterHealth), body: strings.Replace(shapes["health of 2.0"].body, "healthy", "fine", 1),
+		},
+		"no tables": {call: get((*Client).GetNodeStatistics), body: of(`{"freeform":"","tableStats":[]}`)},
+		"a table twice": {
+			call: get((*Client).GetNodeStatistics),
+			body: strings.Replace(shapes["statistics since 2.3"].body, `"tableStats":[`,
+				`"tableStats":[{"tableName":"object","items":0,"merkleItems":2,"merkleQueueLen":3,`+
+					`"insertQueueLen":4,"gcQueueLen":5},`, 1),
+		},
+		"unknown worker state": {
+			call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `"idle"`, `"hidden"`, 1),
+		},
+		"unknown structured worker state": {
+			call: get((*Client).ListWorkers), body: strings.Replace(shapes["workers"].body, `{"throttled":`, `{"rested":`, 1),
+		},
+		"a name in other case": {
+			call: get((*Client).GetClusterHealth),
+			body: strings.Replace(shapes["health of 2.0"].body, "storageNodesOk", "storageNodesOK", 1),
+		},
+		"a number that is too large": {
+			call: get((*Client).GetClusterHealth),
+			body: strings.Replace(shapes["health of 2.0"].body, `"knownNodes":1`, `"knownNodes":99999999999999999999`, 1),
+		},
+		"unknown layout status": history(`"versions":[` + current +
+			`,{"version":1,"status":"Gone","storageNodes":3,"gatewayNodes":0}],"updateTrackers":null`),
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := tc.call(t.Context(), client(t, "http://member:3903", replying(200, tc.body)))
@@ -316,7 +449,8 @@ func TestContradictions(t *testing.T) {
 
 // Garage rejects a preview with status 200.
 func TestRefusedPreview(t *testing.T) {
-	c := client(t, "http://member:3903", replying(200, `{"error":"The number of nodes with positive capacity (2) is smaller than the replication factor (3)."}`))
+	c := client(t, "http://member:3903", replying(200,
+		`{"error":"The number of nodes with positive capacity (2) is smaller than the replication factor (3)."}`))
 	_, err := c.PreviewClusterLayoutChanges(t.Context())
 	if diff := cmp.Diff(fault{Class: Refused}, faultOf(t, err)); diff != "" {
 		t.Error(diff)
@@ -345,7 +479,8 @@ func TestGarbage(t *testing.T) {
 
 func TestParseVersion(t *testing.T) {
 	for text, want := range map[string]string{
-		"v2.3.0": "2.3.0", "cargo:2.3.0": "2.3.0", "git:v2.4.1-12-g0a1b2c3": "2.4.1", "2.10.3": "2.10.3", "v2.3.0-rc1": "2.3.0",
+		"v2.3.0": "2.3.0", "cargo:2.3.0": "2.3.0", "git:v2.4.1-12-g0a1b2c3": "2.4.1", "2.10.3": "2.10.3",
+		"v2.3.0-rc1":  "2.3.0",
 		"git:0a1b2c3": "", "": "", "v2.3": "", "99999999999999999999.1.2": "",
 	} {
 		v, known := ParseVersion(text).Get()
@@ -369,18 +504,22 @@ func TestCompareVersions(t *testing.T) {
 func TestRoles(t *testing.T) {
 	storage := Role{Zone: "z", Tags: []string{"t"}, Capacity: Bytes(4096)}
 	for name, other := range map[string]RoleChange{
-		"another node": Assign(nodeB, storage), "a removal": Remove(nodeA), "a gateway": Assign(nodeA, Role{Zone: "z", Tags: []string{"t"}, Capacity: Gateway()}),
-		"another zone": Assign(nodeA, Role{Zone: "y", Tags: []string{"t"}, Capacity: Bytes(4096)}), "another capacity": Assign(nodeA, Role{Zone: "z", Tags: []string{"t"}, Capacity: Bytes(4097)}),
-		"no tags": Assign(nodeA, Role{Zone: "z", Capacity: Bytes(4096)}),
+		"another node": Assign(nodeB, storage), "a removal": Remove(nodeA),
+		"a gateway":        Assign(nodeA, Role{Zone: "z", Tags: []string{"t"}, Capacity: Gateway()}),
+		"another zone":     Assign(nodeA, Role{Zone: "y", Tags: []string{"t"}, Capacity: Bytes(4096)}),
+		"another capacity": Assign(nodeA, Role{Zone: "z", Tags: []string{"t"}, Capacity: Bytes(4097)}),
+		"no tags":          Assign(nodeA, Role{Zone: "z", Capacity: Bytes(4096)}),
 	} {
 		if Assign(nodeA, storage).Equal(other) {
 			t.Errorf("%s is the same", name)
 		}
 	}
-	if !Assign(nodeA, Role{Zone: "z", Tags: []string{}, Capacity: Gateway()}).Equal(Assign(nodeA, Role{Zone: "z", Capacity: Gateway()})) {
+	if !Assign(nodeA, Role{Zone: "z", Tags: []string{}, Capacity: Gateway()}).
+		Equal(Assign(nodeA, Role{Zone: "z", Capacity: Gateway()})) {
 		t.Error("nil and empty tags are not equal")
 	}
-	if role, assigned := Assign(nodeA, storage).Role(); !assigned || !role.Equal(storage) || Remove(nodeB).Node() != nodeB {
+	if role, assigned := Assign(nodeA, storage).Role(); !assigned || !role.Equal(storage) ||
+		Remove(nodeB).Node() != nodeB {
 		t.Error("the accessors do not return the constructor's arguments")
 	}
 	if _, assigned := Remove(nodeA).Role(); assigned {
@@ -394,7 +533,8 @@ func TestRoles(t *testing.T) {
 func TestWorkersOfRepairs(t *testing.T) {
 	for repair := range repairTypes {
 		name, starts := repair.Worker()
-		if starts == (repair == RepairTables || repair == RepairAliases || strings.HasPrefix(string(repair), "scrub")) || starts != strings.HasSuffix(name, "worker") {
+		if starts == (repair == RepairTables || repair == RepairAliases || strings.HasPrefix(string(repair), "scrub")) ||
+			starts != strings.HasSuffix(name, "worker") {
 			t.Errorf("%s starts %q", repair, name)
 		}
 	}

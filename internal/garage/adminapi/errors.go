@@ -66,7 +66,9 @@ func (c *Client) fail(op call, class Class, message string) *Error {
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
 	}
-	return &Error{Class: class, Call: op.endpoint, Base: c.base, Message: cmp.Or(message, "no error message"), mutates: op.mutates}
+	return &Error{
+		Class: class, Call: op.endpoint, Base: c.base, Message: cmp.Or(message, "no error message"), mutates: op.mutates,
+	}
 }
 
 // transportError classifies a request that got no complete response.

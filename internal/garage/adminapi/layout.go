@@ -136,7 +136,9 @@ func readTrackers(o *object) map[NodeID]Tracker {
 			o.errorf("updateTrackers: %v", err)
 		}
 		trackers[node] = nested(o, field, func(o *object) Tracker {
-			return Tracker{Ack: required[uint64](o, "ack"), Sync: required[uint64](o, "sync"), SyncAck: required[uint64](o, "syncAck")}
+			return Tracker{
+				Ack: required[uint64](o, "ack"), Sync: required[uint64](o, "sync"), SyncAck: required[uint64](o, "syncAck"),
+			}
 		})
 	}
 	return trackers
@@ -160,7 +162,8 @@ func (h LayoutHistory) check(o *object) {
 		}
 	}
 	if current != 1 || (draining == 0) != h.Settled() {
-		o.errorf("%d versions are current and %d are draining, and updateTrackers is null: %t", current, draining, h.Settled())
+		o.errorf("%d versions are current and %d are draining, and updateTrackers is null: %t", current,
+			draining, h.Settled())
 	}
 }
 
@@ -171,7 +174,9 @@ type LayoutChange struct {
 	Redundancy *ZoneRedundancy
 }
 
-var updateClusterLayout = call{endpoint: "UpdateClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout}
+var updateClusterLayout = call{
+	endpoint: "UpdateClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout,
+}
 
 // UpdateClusterLayout stages a change and returns the resulting layout. An empty change or an invalid role is Refused
 // without sending a request.
@@ -219,7 +224,9 @@ func readComputation(field string) func(*object) Computation {
 	}
 }
 
-var previewClusterLayoutChanges = call{endpoint: "PreviewClusterLayoutChanges", method: http.MethodPost, timeout: slowTimeout}
+var previewClusterLayoutChanges = call{
+	endpoint: "PreviewClusterLayoutChanges", method: http.MethodPost, timeout: slowTimeout,
+}
 
 // PreviewClusterLayoutChanges returns the layout that ApplyClusterLayout would create, without changing anything. The
 // error is Refused if the staged layout is invalid.
@@ -239,7 +246,9 @@ func (c *Client) PreviewClusterLayoutChanges(ctx context.Context) (Computation, 
 	return computed, err
 }
 
-var applyClusterLayout = call{endpoint: "ApplyClusterLayout", method: http.MethodPost, mutates: true, timeout: slowTimeout}
+var applyClusterLayout = call{
+	endpoint: "ApplyClusterLayout", method: http.MethodPost, mutates: true, timeout: slowTimeout,
+}
 
 // ApplyClusterLayout commits the member's staged changes as version, which must be the current version plus one. It
 // creates a version even if nothing is staged. Success applies only to this member, so query the others to confirm that
@@ -251,7 +260,9 @@ func (c *Client) ApplyClusterLayout(ctx context.Context, version uint64) (Comput
 	return invoke(ctx, c, applyClusterLayout, body, readComputation("layout"))
 }
 
-var revertClusterLayout = call{endpoint: "RevertClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout}
+var revertClusterLayout = call{
+	endpoint: "RevertClusterLayout", method: http.MethodPost, mutates: true, timeout: quickTimeout,
+}
 
 // RevertClusterLayout discards all staged changes in the cluster, including those of other clients, and returns the
 // resulting layout.
@@ -270,7 +281,9 @@ type SkipDeadNodes struct {
 // SkippedNodes lists the nodes whose Ack and Sync trackers were advanced.
 type SkippedNodes struct{ Ack, Sync []NodeID }
 
-var clusterLayoutSkipDeadNodes = call{endpoint: "ClusterLayoutSkipDeadNodes", method: http.MethodPost, mutates: true, timeout: quickTimeout}
+var clusterLayoutSkipDeadNodes = call{
+	endpoint: "ClusterLayoutSkipDeadNodes", method: http.MethodPost, mutates: true, timeout: quickTimeout,
+}
 
 // ClusterLayoutSkipDeadNodes advances the trackers of nodes that are disconnected from the member, so that a layout
 // change stops waiting for their acknowledgement.

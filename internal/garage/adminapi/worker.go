@@ -42,8 +42,8 @@ type Worker struct {
 	Errors, ConsecutiveErrors uint64
 	// LastError is nil when there was none.
 	LastError *WorkerError
-	// QueueLength, PersistentErrors, Tranquility and Progress are unknown for workers that have none, and for resync workers
-	// that are not enabled.
+	// QueueLength, PersistentErrors, Tranquility and Progress are unknown for workers that have none, and for resync
+	// workers that are not enabled.
 	QueueLength, PersistentErrors, Tranquility fact.Fact[uint64]
 	Progress                                   fact.Fact[string]
 	// Freeform has human-readable status lines.
@@ -79,7 +79,8 @@ func (w Worker) Syncing() bool {
 // sync workers, because the state is then unknown.
 func TableSyncPending(workers []Worker) bool {
 	tables := SyncWorkers(workers)
-	return len(tables) == 0 || slices.ContainsFunc(tables, func(w Worker) bool { return w.Syncing() || w.ConsecutiveErrors > 0 })
+	return len(tables) == 0 ||
+		slices.ContainsFunc(tables, func(w Worker) bool { return w.Syncing() || w.ConsecutiveErrors > 0 })
 }
 
 var listWorkers = call{endpoint: "ListWorkers", method: http.MethodPost, node: true, timeout: quickTimeout}
@@ -140,7 +141,9 @@ func (c *Client) GetWorkerVariable(ctx context.Context, name string) (Answer[str
 // long as it worked. Zero disables throttling.
 const ResyncTranquility = "resync-tranquility"
 
-var setWorkerVariable = call{endpoint: "SetWorkerVariable", method: http.MethodPost, node: true, mutates: true, timeout: quickTimeout}
+var setWorkerVariable = call{
+	endpoint: "SetWorkerVariable", method: http.MethodPost, node: true, mutates: true, timeout: quickTimeout,
+}
 
 // SetWorkerVariable changes a worker setting and returns the node's ID. Resync settings persist across restarts.
 func (c *Client) SetWorkerVariable(ctx context.Context, name, value string) (NodeID, error) {
@@ -174,7 +177,8 @@ func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], err
 	return invokeNode(ctx, c, listBlockErrors, nil, func(o *object) []BlockError {
 		return list(o, o.raw, "the reply", func(o *object) BlockError {
 			return BlockError{
-				Hash: required[string](o, "blockHash"), References: required[uint64](o, "refcount"), Errors: required[uint64](o, "errorCount"),
+				Hash: required[string](o, "blockHash"), References: required[uint64](o, "refcount"),
+				Errors:     required[uint64](o, "errorCount"),
 				LastTryAgo: seconds(o, "lastTrySecsAgo"), NextTryIn: seconds(o, "nextTryInSecs"),
 			}
 		})

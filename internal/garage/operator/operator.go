@@ -56,10 +56,13 @@ type images struct {
 }
 
 func parse(args []string) (options manager.Options, images images, err error) {
-	options = manager.Options{Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached()}
+	options = manager.Options{
+		Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(),
+	}
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
-	flags.StringVar(&images.garage, "default-garage-image", defaultImage, "Garage image for GarageClusters that do not specify one.")
+	flags.StringVar(&images.garage, "default-garage-image", defaultImage,
+		"Garage image for GarageClusters that do not specify one.")
 	flags.StringVar(&images.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
 	allowUnelected := flags.Bool("unsafe-allow-no-leader-election", false,
 		"Allow --leader-elect=false. Safe only if two replicas can never run at once, because both would write layouts.")
@@ -75,7 +78,8 @@ func parse(args []string) (options manager.Options, images images, err error) {
 		return options, images, errors.New("--leader-elect=false lets two replicas write one layout: " +
 			"run one replica with --unsafe-allow-no-leader-election, or leave leader election on")
 	}
-	return options, images, errors.Join(clientgoscheme.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme), v1beta2.AddToScheme(options.Scheme))
+	return options, images, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
+		v1beta1.AddToScheme(options.Scheme), v1beta2.AddToScheme(options.Scheme))
 }
 
 const terminationLog = "/dev/termination-log"

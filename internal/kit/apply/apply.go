@@ -128,7 +128,9 @@ func (a *Applier) Unfinished(live client.Object) bool {
 
 // Delete deletes obj if it matches at, and returns a Conflict error otherwise. A missing object is not an error.
 func (a *Applier) Delete(ctx context.Context, obj client.Object, at Precondition) error {
-	if err := a.Client.Delete(ctx, obj, client.Preconditions{UID: &at.UID, ResourceVersion: &at.ResourceVersion}); client.IgnoreNotFound(err) != nil {
+	if err := a.Client.Delete(ctx, obj, client.Preconditions{
+		UID: &at.UID, ResourceVersion: &at.ResourceVersion,
+	}); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("deleting %s: %w", obj.GetName(), err)
 	}
 	return nil
@@ -136,7 +138,9 @@ func (a *Applier) Delete(ctx context.Context, obj client.Object, at Precondition
 
 // ApplyAll applies the rendered objects, then deletes each optional object that was not rendered and that owner
 // controls. It continues after errors, so the joined error names every foreign object.
-func (a *Applier) ApplyAll(ctx context.Context, owner client.Object, rendered []client.Object, optional ...client.Object) error {
+func (a *Applier) ApplyAll(
+	ctx context.Context, owner client.Object, rendered []client.Object, optional ...client.Object,
+) error {
 	var errs []error
 	for _, object := range rendered {
 		_, err := a.Apply(ctx, owner, object)
@@ -266,7 +270,10 @@ func (a *Applier) convertToApply(ctx context.Context, want *rendered, live clien
 // patch sends one patch and returns the new resourceVersion. It uses the typed object because the client tracks
 // read-your-writes consistency per Go type. labels must be the labels after the patch: the client uses them to
 // determine whether the write will appear in the cache.
-func (a *Applier) patch(ctx context.Context, want *rendered, labels map[string]string, kind types.PatchType, body []byte, options ...client.PatchOption) (string, error) {
+func (a *Applier) patch(
+	ctx context.Context, want *rendered, labels map[string]string, kind types.PatchType, body []byte,
+	options ...client.PatchOption,
+) (string, error) {
 	response, err := a.empty(want.object)
 	if err != nil {
 		return "", err
@@ -281,7 +288,8 @@ func (a *Applier) patch(ctx context.Context, want *rendered, labels map[string]s
 
 func (a *Applier) conflict(want *rendered, why string) error {
 	gvk := want.object.GetObjectKind().GroupVersionKind()
-	return apierrors.NewConflict(schema.GroupResource{Group: gvk.Group, Resource: gvk.Kind}, want.object.GetName(), errors.New(why))
+	return apierrors.NewConflict(schema.GroupResource{Group: gvk.Group, Resource: gvk.Kind}, want.object.GetName(),
+		errors.New(why))
 }
 
 // uncached reports whether obj's kind must be read directly from the API server.

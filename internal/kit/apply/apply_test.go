@@ -77,9 +77,11 @@ func TestApplyFollowsTheRendering(t *testing.T) {
 func TestApplyRevertsDrift(t *testing.T) {
 	for name, change := range map[string]func(*appsv1.StatefulSet){
 		"zero to another value": func(s *appsv1.StatefulSet) { s.Spec.Replicas = new(int32(2)) },
-		"false to true":         func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.AutomountServiceAccountToken = new(true) },
-		"field removed":         func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.AutomountServiceAccountToken = nil },
-		"label changed":         func(s *appsv1.StatefulSet) { s.Labels["test.holdfast.dev/part"] = "mine" },
+		"false to true": func(s *appsv1.StatefulSet) {
+			s.Spec.Template.Spec.AutomountServiceAccountToken = new(true)
+		},
+		"field removed": func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.AutomountServiceAccountToken = nil },
+		"label changed": func(s *appsv1.StatefulSet) { s.Labels["test.holdfast.dev/part"] = "mine" },
 		"every label changed": func(s *appsv1.StatefulSet) {
 			s.Labels = map[string]string{"test.holdfast.dev/app": "x", "test.holdfast.dev/part": "y"}
 		},
@@ -92,11 +94,14 @@ func TestApplyRevertsDrift(t *testing.T) {
 		"item removed": func(s *appsv1.StatefulSet) {
 			s.Spec.Template.Spec.Containers[0].Env = s.Spec.Template.Spec.Containers[0].Env[:1]
 		},
-		"item changed":      func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers[0].Env[0].Value = "x" },
-		"container removed": func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers = s.Spec.Template.Spec.Containers[:1] },
-		"port's name":       func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers[0].Ports[0].Name = "x" },
+		"item changed": func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers[0].Env[0].Value = "x" },
+		"container removed": func(s *appsv1.StatefulSet) {
+			s.Spec.Template.Spec.Containers = s.Spec.Template.Spec.Containers[:1]
+		},
+		"port's name": func(s *appsv1.StatefulSet) { s.Spec.Template.Spec.Containers[0].Ports[0].Name = "x" },
 		"atomic list extended": func(s *appsv1.StatefulSet) {
-			s.Spec.Template.Spec.Tolerations = append(s.Spec.Template.Spec.Tolerations, corev1.Toleration{Key: "x", Operator: corev1.TolerationOpExists})
+			s.Spec.Template.Spec.Tolerations = append(s.Spec.Template.Spec.Tolerations,
+				corev1.Toleration{Key: "x", Operator: corev1.TolerationOpExists})
 		},
 		"argument added": func(s *appsv1.StatefulSet) {
 			s.Spec.Template.Spec.Containers[0].Args = append(s.Spec.Template.Spec.Containers[0].Args, "-DV")
@@ -153,7 +158,8 @@ func TestApplyRevertsAddedIngressRule(t *testing.T) {
 func TestApplyLeavesAdditionsAlone(t *testing.T) {
 	type statefulSet = appsv1.StatefulSet
 	mesh := corev1.Container{
-		Name: "mesh", Image: "mesh:1", TerminationMessagePath: "/m", TerminationMessagePolicy: "File", ImagePullPolicy: "Always",
+		Name: "mesh", Image: "mesh:1", TerminationMessagePath: "/m", TerminationMessagePolicy: "File",
+		ImagePullPolicy: "Always",
 	}
 	for name, c := range map[string]struct {
 		change func(*statefulSet)
@@ -176,7 +182,9 @@ func TestApplyLeavesAdditionsAlone(t *testing.T) {
 				s.Spec.Template.Spec.Containers = slices.Insert(s.Spec.Template.Spec.Containers, 0, mesh)
 			},
 			func(s *statefulSet) bool {
-				return slices.ContainsFunc(s.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return c.Image == mesh.Image })
+				return slices.ContainsFunc(s.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
+					return c.Image == mesh.Image
+				})
 			},
 		},
 		"order": {

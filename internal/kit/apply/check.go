@@ -49,6 +49,7 @@ func (a *Applier) Try(ctx context.Context, owner, desired client.Object) error {
 	if err != nil {
 		return fmt.Errorf("rendered %s %s: %w", want.kind, want.object.GetName(), err)
 	}
-	_, err = a.patch(ctx, want, nil, types.ApplyPatchType, body, client.ForceOwnership, client.DryRunAll, client.DisableReadYourWritesConsistency)
+	_, err = a.patch(ctx, want, nil, types.ApplyPatchType, body, client.ForceOwnership, client.DryRunAll,
+		client.DisableReadYourWritesConsistency)
 	return err
 }

@@ -19,7 +19,8 @@ import (
 type ForeignError struct{ Kind, Namespace, Name string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("%s %s/%s already exists and is not controlled by this resource: rename or delete it", e.Kind, e.Namespace, e.Name)
+	return fmt.Sprintf("%s %s/%s already exists and is not controlled by this resource: rename or delete it", e.Kind,
+		e.Namespace, e.Name)
 }
 
 // ForeignErrors returns one ForeignError per name, joined. It returns nil if names is empty.
@@ -65,7 +66,8 @@ func describeError(err error, owner metav1.OwnerReference) (message string, fore
 			restored = adoptionHint(object, owner)
 		}
 	}
-	return fmt.Sprintf("Name conflict with existing objects that this %s does not control: %s. Delete or rename them, or rename the %s",
+	return fmt.Sprintf("Name conflict with existing objects that this %s does not control: %s. "+
+		"Delete or rename them, or rename the %s",
 		kind, strings.Join(names, ", "), kind) + restored, true
 }
 
@@ -76,7 +78,8 @@ func adoptionHint(secret *ForeignError, owner metav1.OwnerReference) string {
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf(`. To adopt a Secret restored from a backup of this %s, run: kubectl patch secret %s -n %s --type merge -p '{"metadata":{"ownerReferences":[%s]}}'`,
+	return fmt.Sprintf(`. To adopt a Secret restored from a backup of this %s, run: kubectl patch secret %s -n %s `+
+		`--type merge -p '{"metadata":{"ownerReferences":[%s]}}'`,
 		owner.Kind, secret.Name, secret.Namespace, reference)
 }
 

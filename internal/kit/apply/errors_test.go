@@ -27,8 +27,10 @@ func TestForeignUnwrapsErrors(t *testing.T) {
 		"other":   {other, nil},
 		"itself":  {one, []*apply.ForeignError{one}},
 		"wrapped": {fmt.Errorf("a: %w", one), []*apply.ForeignError{one}},
-		"joined":  {fmt.Errorf("a: %w", errors.Join(other, fmt.Errorf("b: %w", one), errors.Join(two))), []*apply.ForeignError{one, two}},
-		"two %w":  {fmt.Errorf("%w, %w", two, one), []*apply.ForeignError{two, one}},
+		"joined": {
+			fmt.Errorf("a: %w", errors.Join(other, fmt.Errorf("b: %w", one), errors.Join(two))), []*apply.ForeignError{one, two},
+		},
+		"two %w": {fmt.Errorf("%w, %w", two, one), []*apply.ForeignError{two, one}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, apply.Foreign(c.err)); diff != "" {
@@ -58,7 +60,8 @@ func TestClassifyError(t *testing.T) {
 		},
 		"etcd leader change": {err: apierrors.NewInternalError(errors.New("etcdserver: leader changed"))},
 		"foreign objects": {
-			err:     errors.Join(&apply.ForeignError{Kind: "ConfigMap", Name: "a"}, fmt.Errorf("x: %w", &apply.ForeignError{Kind: "Service", Name: "b"})),
+			err: errors.Join(&apply.ForeignError{Kind: "ConfigMap", Name: "a"},
+				fmt.Errorf("x: %w", &apply.ForeignError{Kind: "Service", Name: "b"})),
 			foreign: true,
 			want: "Name conflict with existing objects that this Thing does not control: ConfigMap a, Service b. " +
 				"Delete or rename them, or rename the Thing",
@@ -67,11 +70,15 @@ func TestClassifyError(t *testing.T) {
 			err: &apply.ForeignError{Kind: "Secret", Namespace: "n", Name: "a"}, foreign: true,
 			want: "Name conflict with existing objects that this Thing does not control: Secret a. " +
 				"Delete or rename them, or rename the Thing. To adopt a Secret restored from a backup of this Thing, run: " +
-				`kubectl patch secret a -n n --type merge -p '{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Thing","name":"one","uid":"u","controller":true}]}}'`,
+				`kubectl patch secret a -n n --type merge -p '{"metadata":{"ownerReferences":[{"apiVersion":"v1",` +
+				`"kind":"Thing","name":"one","uid":"u","controller":true}]}}'`,
 		},
 	} {
-		got, out := apply.ClassifyError(c.err, metav1.OwnerReference{APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true)}, time.Minute)
-		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want || out.Kind() != kind {
+		got, out := apply.ClassifyError(c.err, metav1.OwnerReference{
+			APIVersion: "v1", Kind: "Thing", Name: "one", UID: "u", Controller: new(true),
+		}, time.Minute)
+		if kind := map[bool]outcome.Kind{false: outcome.KindFailed, true: outcome.KindRetry}[c.foreign]; got != c.want ||
+			out.Kind() != kind {
 			t.Errorf("%s: %q, %v", name, got, out)
 		}
 	}

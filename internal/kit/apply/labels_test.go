@@ -100,7 +100,9 @@ func TestOwns(t *testing.T) {
 		t.Error("a reverted field is not owned")
 	}
 	// Fields set by Create are owned even before their conversion to server-side apply.
-	created := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "created", Namespace: b.owner.Namespace}, Data: map[string]string{"keep": "a"}}
+	created := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: "created", Namespace: b.owner.Namespace}, Data: map[string]string{"keep": "a"},
+	}
 	b.must(b.user.Create(t.Context(), created, client.FieldOwner(fieldOwner)))
 	if !b.Owns(created, "data", "keep") {
 		t.Error("a field set by Create is not owned")

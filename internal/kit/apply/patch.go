@@ -11,7 +11,9 @@ import (
 // returns a Conflict error if the object changed after it was read.
 //
 // Use it for fields that are not rendered. Pass a separate field owner if a later Apply must keep them.
-func Patch[T client.Object](ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption) (T, error) {
+func Patch[T client.Object](
+	ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption,
+) (T, error) {
 	next, is := object.DeepCopyObject().(T)
 	if !is {
 		return object, fmt.Errorf("%s: DeepCopyObject returned a different type", object.GetName())
@@ -21,7 +23,9 @@ func Patch[T client.Object](ctx context.Context, c client.Client, object T, chan
 }
 
 // Edit calls Patch and copies the resulting metadata into object, so that the caller can keep using it.
-func Edit[T client.Object](ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption) error {
+func Edit[T client.Object](
+	ctx context.Context, c client.Client, object T, change func(T), options ...client.PatchOption,
+) error {
 	next, err := Patch(ctx, c, object, change, options...)
 	if err != nil {
 		return err

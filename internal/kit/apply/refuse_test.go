@@ -209,7 +209,9 @@ func TestApplyFromAStaleCacheConflicts(t *testing.T) {
 func TestApplyAt(t *testing.T) {
 	b := newFixture(t)
 	desired := b.statefulSet()
-	if err := b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{UID: "u", ResourceVersion: "1"}); !apierrors.IsConflict(err) {
+	if err := b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{
+		UID: "u", ResourceVersion: "1",
+	}); !apierrors.IsConflict(err) {
 		t.Errorf("ApplyAt a missing object: %v", err)
 	}
 	b.must(b.ApplyAt(t.Context(), b.owner, desired, apply.Precondition{}))
@@ -264,7 +266,9 @@ func TestDelete(t *testing.T) {
 			if err := b.Delete(t.Context(), desired, at(observed)); !apierrors.IsConflict(err) {
 				t.Errorf("Delete at an old resourceVersion: %v", err)
 			}
-			if err := b.Delete(t.Context(), desired, apply.Precondition{UID: "another", ResourceVersion: moved.GetResourceVersion()}); !apierrors.IsConflict(err) {
+			if err := b.Delete(t.Context(), desired, apply.Precondition{
+				UID: "another", ResourceVersion: moved.GetResourceVersion(),
+			}); !apierrors.IsConflict(err) {
 				t.Errorf("Delete of another UID: %v", err)
 			}
 			b.expectUnchanged(moved)

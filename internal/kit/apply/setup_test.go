@@ -63,7 +63,9 @@ func newFixture(t *testing.T) *fixture {
 	return b
 }
 
-func (b *fixture) cachedGet(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, options ...client.GetOption) error {
+func (b *fixture) cachedGet(
+	ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, options ...client.GetOption,
+) error {
 	b.reads++
 	if b.stale != nil {
 		return b.stale(obj)
@@ -71,7 +73,9 @@ func (b *fixture) cachedGet(ctx context.Context, c client.WithWatch, key client.
 	return c.Get(ctx, key, obj, options...)
 }
 
-func (b *fixture) liveGet(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, options ...client.GetOption) error {
+func (b *fixture) liveGet(
+	ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, options ...client.GetOption,
+) error {
 	b.liveReads++
 	if b.liveReadErr != nil {
 		return b.liveReadErr
@@ -79,7 +83,9 @@ func (b *fixture) liveGet(ctx context.Context, c client.WithWatch, key client.Ob
 	return c.Get(ctx, key, obj, options...)
 }
 
-func (b *fixture) create(ctx context.Context, c client.WithWatch, obj client.Object, options ...client.CreateOption) error {
+func (b *fixture) create(
+	ctx context.Context, c client.WithWatch, obj client.Object, options ...client.CreateOption,
+) error {
 	b.writes++
 	if b.beforeWrite != nil {
 		if err := b.beforeWrite("create"); err != nil {
@@ -89,7 +95,9 @@ func (b *fixture) create(ctx context.Context, c client.WithWatch, obj client.Obj
 	return c.Create(ctx, obj, options...)
 }
 
-func (b *fixture) patch(ctx context.Context, c client.WithWatch, obj client.Object, patch client.Patch, options ...client.PatchOption) error {
+func (b *fixture) patch(
+	ctx context.Context, c client.WithWatch, obj client.Object, patch client.Patch, options ...client.PatchOption,
+) error {
 	b.writes++
 	if b.beforeWrite != nil {
 		if err := b.beforeWrite(string(patch.Type())); err != nil {

@@ -45,7 +45,9 @@ func (b *fixture) statefulSet() *appsv1.StatefulSet {
 						{Name: "client", ContainerPort: 4222}, {Name: "monitor", ContainerPort: 8222, Protocol: corev1.ProtocolTCP},
 					},
 					Resources: corev1.ResourceRequirements{
-						Limits: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("0.5"), corev1.ResourceMemory: resource.MustParse("2048Mi")},
+						Limits: corev1.ResourceList{
+							corev1.ResourceCPU: resource.MustParse("0.5"), corev1.ResourceMemory: resource.MustParse("2048Mi"),
+						},
 					},
 					VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/etc/nats"}, {Name: "data", MountPath: "/data"}},
 				}, {Name: "exporter", Image: "exporter:1"}},

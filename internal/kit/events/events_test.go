@@ -34,8 +34,10 @@ func TestTransitions(t *testing.T) {
 			nil, []metav1.Condition{ready, rolling},
 			[]events.Event{{"Normal", "Rolling", "waits for a-2", "Progressing"}, {"Normal", "All", "3 of 3", "Ready"}},
 		},
-		"no change":            {[]metav1.Condition{ready, rolling}, []metav1.Condition{ready, rolling}, nil},
-		"only another message": {[]metav1.Condition{ready}, []metav1.Condition{condition("Ready", metav1.ConditionTrue, "All", "5 of 5")}, nil},
+		"no change": {[]metav1.Condition{ready, rolling}, []metav1.Condition{ready, rolling}, nil},
+		"only another message": {
+			[]metav1.Condition{ready}, []metav1.Condition{condition("Ready", metav1.ConditionTrue, "All", "5 of 5")}, nil,
+		},
 		"another reason": {
 			[]metav1.Condition{ready}, []metav1.Condition{condition("Ready", metav1.ConditionTrue, "Quorum", "2 of 3")},
 			[]events.Event{{"Normal", "Quorum", "2 of 3", "Ready"}},
@@ -45,14 +47,17 @@ func TestTransitions(t *testing.T) {
 			[]events.Event{{"Normal", "All", "", "Ready"}},
 		},
 		"a warning": {
-			[]metav1.Condition{rolling}, []metav1.Condition{failed}, []events.Event{{"Warning", "ReconcileFailed", "refused", "Progressing"}},
+			[]metav1.Condition{rolling}, []metav1.Condition{failed},
+			[]events.Event{{"Warning", "ReconcileFailed", "refused", "Progressing"}},
 		},
 		"becoming Unknown is a warning": {
-			[]metav1.Condition{rolling}, []metav1.Condition{condition("Progressing", metav1.ConditionUnknown, "ReconcileFailed", "")},
+			[]metav1.Condition{rolling},
+			[]metav1.Condition{condition("Progressing", metav1.ConditionUnknown, "ReconcileFailed", "")},
 			[]events.Event{{"Warning", "ReconcileFailed", "", "Progressing"}},
 		},
 		"starting as Unknown is not a warning": {
-			nil, []metav1.Condition{condition("Progressing", metav1.ConditionUnknown, "ReconcileFailed", "")}, []events.Event{{"Normal", "ReconcileFailed", "", "Progressing"}},
+			nil, []metav1.Condition{condition("Progressing", metav1.ConditionUnknown, "ReconcileFailed", "")},
+			[]events.Event{{"Normal", "ReconcileFailed", "", "Progressing"}},
 		},
 		"a new condition can be a warning": {
 			nil, []metav1.Condition{failed}, []events.Event{{"Warning", "ReconcileFailed", "refused", "Progressing"}},
@@ -72,18 +77,22 @@ func TestTransitions(t *testing.T) {
 type lines []string
 
 func (l *lines) Eventf(regarding, related runtime.Object, kind, reason, action, note string, args ...any) {
-	*l = append(*l, fmt.Sprintf("of=%t with=%t %s %s %s %s", regarding != nil, related != nil, kind, reason, action, fmt.Sprintf(note, args...)))
+	*l = append(*l, fmt.Sprintf("of=%t with=%t %s %s %s %s", regarding != nil, related != nil, kind, reason, action,
+		fmt.Sprintf(note, args...)))
 }
 
 func TestRecorder(t *testing.T) {
 	var sent lines
 	recorder := events.Recorder{Events: &sent}
-	recorder.Report(&corev1.Pod{}, []events.Event{{"Warning", "ReconcileFailed", "at 100%d", ""}, {"Normal", "All", "", "Ready"}})
+	recorder.Report(&corev1.Pod{}, []events.Event{
+		{"Warning", "ReconcileFailed", "at 100%d", ""}, {"Normal", "All", "", "Ready"},
+	})
 	recorder.Action(&corev1.Pod{}, &corev1.Node{}, "RolloutStep", "Restart", "server a-2 at 50%s")
 	recorder.Action(&corev1.Pod{}, (*corev1.Node)(nil), "RolloutStep", "Restart", "server a-1")
 	want := lines{
 		"of=true with=false Warning ReconcileFailed Reconcile at 100%d", "of=true with=false Normal All Ready ",
-		"of=true with=true Normal RolloutStep Restart server a-2 at 50%s", "of=true with=false Normal RolloutStep Restart server a-1",
+		"of=true with=true Normal RolloutStep Restart server a-2 at 50%s",
+		"of=true with=false Normal RolloutStep Restart server a-1",
 	}
 	if diff := cmp.Diff(want, sent); diff != "" {
 		t.Error(diff)

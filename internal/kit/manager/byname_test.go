@@ -26,9 +26,13 @@ func (t spy) Reconcile(_ context.Context, pod *corev1.Pod) (reconcile.Result, er
 
 func TestByName(t *testing.T) {
 	broken := errors.New("no answer")
-	there := fake.NewClientBuilder().WithObjects(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "a"}}).Build()
+	there := fake.NewClientBuilder().WithObjects(&corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "a"},
+	}).Build()
 	reader := interceptor.NewClient(there, interceptor.Funcs{
-		Get: func(ctx context.Context, under client.WithWatch, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, under client.WithWatch, key client.ObjectKey, into client.Object, options ...client.GetOption,
+		) error {
 			if key.Name == "unread" {
 				return broken
 			}
@@ -44,11 +48,14 @@ func TestByName(t *testing.T) {
 		"unread": {"", broken},
 	} {
 		var called string
-		r := manager.ByName(reader, spy{&called}, func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
-			called = "gone: " + request.Name
-			return reconcile.Result{}, nil
+		r := manager.ByName(reader, spy{&called},
+			func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
+				called = "gone: " + request.Name
+				return reconcile.Result{}, nil
+			})
+		_, err := r.Reconcile(t.Context(), reconcile.Request{
+			NamespacedName: types.NamespacedName{Namespace: "n", Name: name},
 		})
-		_, err := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "n", Name: name}})
 		if called != c.called || !errors.Is(err, c.err) {
 			t.Errorf("%s: got %q, %v; want %q, %v", name, called, err, c.called, c.err)
 		}

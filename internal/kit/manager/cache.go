@@ -22,13 +22,16 @@ type narrowCache struct {
 
 // GetInformer implements cache.Informers. Reads of a kind without an informer fail by themselves
 // (ReaderFailOnMissingInformer).
-func (c *narrowCache) GetInformer(ctx context.Context, obj client.Object, options ...cache.InformerGetOption) (cache.Informer, error) {
+func (c *narrowCache) GetInformer(
+	ctx context.Context, obj client.Object, options ...cache.InformerGetOption,
+) (cache.Informer, error) {
 	gvk, err := apiutil.GVKForObject(obj, c.scheme)
 	if err != nil {
 		return nil, err
 	}
 	if _, untyped := obj.(runtime.Unstructured); untyped || !c.kinds[gvk] {
-		return nil, fmt.Errorf("%s as %T is not cached: read it through the API reader, and write it without waiting for the cache", gvk.Kind, obj)
+		return nil, fmt.Errorf("%s as %T is not cached: read it through the API reader, and write it without "+
+			"waiting for the cache", gvk.Kind, obj)
 	}
 	return c.Cache.GetInformer(ctx, obj, options...)
 }

@@ -56,7 +56,9 @@ func (c *cacheAwareClient) Update(ctx context.Context, object client.Object, opt
 }
 
 // Patch implements client.Writer. object must carry the labels it will have after the patch.
-func (c *cacheAwareClient) Patch(ctx context.Context, object client.Object, patch client.Patch, options ...client.PatchOption) error {
+func (c *cacheAwareClient) Patch(
+	ctx context.Context, object client.Object, patch client.Patch, options ...client.PatchOption,
+) error {
 	if !c.isCached(object) {
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}

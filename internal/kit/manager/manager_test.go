@@ -88,7 +88,9 @@ func status(trust *x509.CertPool, url, token string) int {
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trust, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
+	transport := &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: trust, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true,
+	}
 	response, err := (&http.Client{Transport: transport}).Do(request)
 	if err != nil {
 		return 0
@@ -109,7 +111,8 @@ func TestLeaderHandover(t *testing.T) {
 	leader, stop := start(t, e.Config, first)
 	g.Eventually(leader.Elected()).WithTimeout(waitTimeout).Should(gomega.BeClosed())
 	var acquired coordinationv1.Lease
-	g.Expect(e.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "lease"}, &acquired)).To(gomega.Succeed())
+	g.Expect(e.Client.Get(t.Context(), client.ObjectKey{Namespace: namespace, Name: "lease"}, &acquired)).
+		To(gomega.Succeed())
 	g.Expect(*acquired.Spec.LeaseDurationSeconds).To(gomega.BeEquivalentTo(42))
 	follower, _ := start(t, e.Config, second)
 
@@ -176,7 +179,8 @@ func TestMetricsRequireAuthorization(t *testing.T) {
 	g.Expect(e.Client.Create(t.Context(), &binding)).To(gomega.Succeed())
 	g.Expect(status(trust, url, token(t, e, stranger))).To(gomega.Equal(403))
 	// The authorizer sees the new role with a delay.
-	g.Eventually(func() int { return status(trust, url, token(t, e, scraper)) }).WithTimeout(waitTimeout).Should(gomega.Equal(200))
+	g.Eventually(func() int { return status(trust, url, token(t, e, scraper)) }).WithTimeout(waitTimeout).
+		Should(gomega.Equal(200))
 }
 
 // certificate writes a certificate for address and returns its directory and a pool that trusts it.
@@ -219,7 +223,9 @@ func token(t *testing.T, e *env.Env, account *corev1.ServiceAccount) string {
 }
 
 func configMap(namespace, name, app string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": app}}}
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"app": app}},
+	}
 }
 
 // run starts a manager without leader election and waits until it is ready.
@@ -268,7 +274,8 @@ func TestReadsDoNotWaitForUncachedWrites(t *testing.T) {
 			return errors.Join(e.Client.Create(t.Context(), one), c.Update(t.Context(), one))
 		},
 		"patch": func(one *corev1.ConfigMap) error {
-			return errors.Join(e.Client.Create(t.Context(), one), c.Patch(t.Context(), one, client.RawPatch(types.MergePatchType, []byte(`{"data":{"a":"b"}}`))))
+			return errors.Join(e.Client.Create(t.Context(), one),
+				c.Patch(t.Context(), one, client.RawPatch(types.MergePatchType, []byte(`{"data":{"a":"b"}}`))))
 		},
 		"delete": func(one *corev1.ConfigMap) error {
 			return errors.Join(e.Client.Create(t.Context(), one), c.Delete(t.Context(), one))
@@ -290,7 +297,8 @@ func TestCachesAreNarrow(t *testing.T) {
 	g := gomega.NewWithT(t)
 	inside, also, outside := e.Namespace(t), e.Namespace(t), e.Namespace(t)
 	for _, object := range []*corev1.ConfigMap{
-		configMap(inside, "a", "mine"), configMap(also, "b", "mine"), configMap(inside, "c", "theirs"), configMap(outside, "d", "mine"),
+		configMap(inside, "a", "mine"), configMap(also, "b", "mine"), configMap(inside, "c", "theirs"),
+		configMap(outside, "d", "mine"),
 	} {
 		g.Expect(e.Client.Create(t.Context(), object)).To(gomega.Succeed())
 	}

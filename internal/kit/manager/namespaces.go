@@ -39,24 +39,27 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 	defer stop()
 	a := &namespaceAccess{api: api, denied: o.WatchNamespaces}
 	var allowed []string
-	err = wait.PollUntilContextTimeout(ctx, rbacPropagationTimeout/20, rbacPropagationTimeout, true, func(context.Context) (bool, error) { // the last review may outlast the poll
-		a.denied = slices.DeleteFunc(slices.Clone(a.denied), func(namespace string) bool {
-			canList, err := a.canList(ctx, namespace)
-			if err == nil && !canList {
-				return false
-			}
-			allowed = append(allowed, namespace) // after an error, let the cache sync decide
-			return true
+	// the last review may outlast the poll
+	err = wait.PollUntilContextTimeout(ctx, rbacPropagationTimeout/20, rbacPropagationTimeout, true,
+		func(context.Context) (bool, error) {
+			a.denied = slices.DeleteFunc(slices.Clone(a.denied), func(namespace string) bool {
+				canList, err := a.canList(ctx, namespace)
+				if err == nil && !canList {
+					return false
+				}
+				allowed = append(allowed, namespace) // after an error, let the cache sync decide
+				return true
+			})
+			return len(a.denied) == 0, nil
 		})
-		return len(a.denied) == 0, nil
-	})
 	switch {
 	case err != nil && !wait.Interrupted(err):
 		return nil, fmt.Errorf("checking RBAC permissions: %w", err)
 	case len(a.denied) == 0:
 		return a, nil
 	case len(allowed) == 0:
-		return nil, fmt.Errorf("the operator has RBAC permissions in none of its namespaces: %s", strings.Join(a.denied, ", "))
+		return nil, fmt.Errorf("the operator has RBAC permissions in none of its namespaces: %s",
+			strings.Join(a.denied, ", "))
 	}
 	slog.Error("Skipping namespaces that do not exist or where RBAC permissions are missing", "namespaces", a.denied)
 	o.WatchNamespaces = allowed

@@ -50,13 +50,18 @@ func TestRecorder(t *testing.T) {
 		{Type: "Ready", Status: metav1.ConditionFalse, Reason: "QuorumUnavailable"},
 		{Type: "Settled", Status: metav1.ConditionUnknown, Reason: "ObservationFailed"},
 	})
-	recorder.Conditions("NatsCluster", b, []metav1.Condition{{Type: "Ready", Status: metav1.ConditionTrue, Reason: "AllServersReady"}})
+	recorder.Conditions("NatsCluster", b, []metav1.Condition{
+		{Type: "Ready", Status: metav1.ConditionTrue, Reason: "AllServersReady"},
+	})
 	recorder.Rollout("NatsCluster", a, 2, "Settled")
 	recorder.Rollout("NatsCluster", b, 0, "")
 	expectSeries(t, registry,
-		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="QuorumUnavailable",status="False",type="Ready"} 1`,
-		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="ObservationFailed",status="Unknown",type="Settled"} 1`,
-		`nats_operator_condition{kind="NatsCluster",name="b",namespace="two",reason="AllServersReady",status="True",type="Ready"} 1`,
+		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="QuorumUnavailable",`+
+			`status="False",type="Ready"} 1`,
+		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="ObservationFailed",`+
+			`status="Unknown",type="Settled"} 1`,
+		`nats_operator_condition{kind="NatsCluster",name="b",namespace="two",reason="AllServersReady",`+
+			`status="True",type="Ready"} 1`,
 		`nats_operator_rollout_gate{kind="NatsCluster",name="a",namespace="one",waiting_for="Settled"} 1`,
 		`nats_operator_rollout_pending_servers{kind="NatsCluster",name="a",namespace="one"} 2`,
 		`nats_operator_rollout_pending_servers{kind="NatsCluster",name="b",namespace="two"} 0`,
@@ -64,10 +69,13 @@ func TestRecorder(t *testing.T) {
 
 	// Updates replace earlier series. Rollout does not affect the conditions.
 	recorder.Rollout("NatsCluster", a, 1, "")
-	recorder.Conditions("NatsCluster", a, []metav1.Condition{{Type: "Ready", Status: metav1.ConditionTrue, Reason: "QuorumAvailable"}})
+	recorder.Conditions("NatsCluster", a, []metav1.Condition{
+		{Type: "Ready", Status: metav1.ConditionTrue, Reason: "QuorumAvailable"},
+	})
 	recorder.Forget("NatsCluster", b)
 	expectSeries(t, registry,
-		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="QuorumAvailable",status="True",type="Ready"} 1`,
+		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="QuorumAvailable",`+
+			`status="True",type="Ready"} 1`,
 		`nats_operator_rollout_pending_servers{kind="NatsCluster",name="a",namespace="one"} 1`,
 	)
 }
@@ -96,9 +104,11 @@ func TestGates(t *testing.T) {
 func TestRecorderDeduplicatesConditionTypes(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	metrics.New(registry, "nats_operator").Conditions("NatsCluster", a, []metav1.Condition{
-		{Type: "Ready", Status: metav1.ConditionFalse, Reason: "R"}, {Type: "Ready", Status: metav1.ConditionFalse, Reason: "R"},
+		{Type: "Ready", Status: metav1.ConditionFalse, Reason: "R"},
+		{Type: "Ready", Status: metav1.ConditionFalse, Reason: "R"},
 	})
-	expectSeries(t, registry, `nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="R",status="False",type="Ready"} 1`)
+	expectSeries(t, registry,
+		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="R",status="False",type="Ready"} 1`)
 }
 
 func TestGatesReportsEachChangeOnce(t *testing.T) {

@@ -29,22 +29,46 @@ func TestOutcome(t *testing.T) {
 		err     error
 		text    string
 	}{
-		"zero value":      {outcome.Outcome{}, outcome.KindContinue, false, reconcile.Result{}, nil, "done"},
-		"continue":        {outcome.Continue(), outcome.KindContinue, false, reconcile.Result{}, nil, "done"},
-		"wait":            {outcome.Wait("server a-2"), outcome.KindWait, true, reconcile.Result{}, nil, "waiting for server a-2"},
-		"retry":           {outcome.Retry(time.Minute, "not settled"), outcome.KindRetry, true, reconcile.Result{RequeueAfter: time.Minute}, nil, "requeue in 1m0s: not settled"},
-		"retry long due":  {outcome.Retry(-time.Minute, "late"), outcome.KindRetry, true, reconcile.Result{RequeueAfter: 250 * time.Millisecond}, nil, "requeue in -1m0s: late"},
-		"stalled":         {outcome.Stalled("UnsupportedSpec", "no"), outcome.KindStalled, true, reconcile.Result{}, nil, "stalled, UnsupportedSpec: no"},
-		"failed":          {outcome.Failed(refused), outcome.KindFailed, true, reconcile.Result{}, refused, "failed: " + refused.Error()},
-		"conflict":        {outcome.Failed(conflict), outcome.KindFailed, true, reconcile.Result{RequeueAfter: time.Second}, nil, "failed: " + conflict.Error()},
-		"already exists":  {outcome.Failed(exists), outcome.KindFailed, true, reconcile.Result{RequeueAfter: time.Second}, nil, "failed: " + exists.Error()},
-		"two conflicts":   {outcome.Failed(errors.Join(conflict, exists)), outcome.KindFailed, true, reconcile.Result{RequeueAfter: time.Second}, nil, "failed: " + errors.Join(conflict, exists).Error()},
-		"conflict hidden": {outcome.Failed(mixed), outcome.KindFailed, true, reconcile.Result{}, mixed, "failed: " + mixed.Error()},
+		"zero value": {outcome.Outcome{}, outcome.KindContinue, false, reconcile.Result{}, nil, "done"},
+		"continue":   {outcome.Continue(), outcome.KindContinue, false, reconcile.Result{}, nil, "done"},
+		"wait":       {outcome.Wait("server a-2"), outcome.KindWait, true, reconcile.Result{}, nil, "waiting for server a-2"},
+		"retry": {
+			outcome.Retry(time.Minute, "not settled"), outcome.KindRetry, true,
+			reconcile.Result{RequeueAfter: time.Minute}, nil, "requeue in 1m0s: not settled",
+		},
+		"retry long due": {
+			outcome.Retry(-time.Minute, "late"), outcome.KindRetry, true,
+			reconcile.Result{RequeueAfter: 250 * time.Millisecond}, nil, "requeue in -1m0s: late",
+		},
+		"stalled": {
+			outcome.Stalled("UnsupportedSpec", "no"), outcome.KindStalled, true, reconcile.Result{}, nil,
+			"stalled, UnsupportedSpec: no",
+		},
+		"failed": {
+			outcome.Failed(refused), outcome.KindFailed, true, reconcile.Result{}, refused, "failed: " + refused.Error(),
+		},
+		"conflict": {
+			outcome.Failed(conflict), outcome.KindFailed, true, reconcile.Result{RequeueAfter: time.Second}, nil,
+			"failed: " + conflict.Error(),
+		},
+		"already exists": {
+			outcome.Failed(exists), outcome.KindFailed, true, reconcile.Result{RequeueAfter: time.Second}, nil,
+			"failed: " + exists.Error(),
+		},
+		"two conflicts": {
+			outcome.Failed(errors.Join(conflict, exists)), outcome.KindFailed, true,
+			reconcile.Result{RequeueAfter: time.Second}, nil, "failed: " + errors.Join(conflict, exists).Error(),
+		},
+		"conflict hidden": {
+			outcome.Failed(mixed), outcome.KindFailed, true, reconcile.Result{}, mixed, "failed: " + mixed.Error(),
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			result, err := outcome.Result(c.outcome)
-			if c.outcome.Kind() != c.kind || c.outcome.Stops() != c.stops || result != c.result || !errors.Is(err, c.err) || c.outcome.String() != c.text {
-				t.Errorf("kind %d, stops %t, result %v, error %v, text %q", c.outcome.Kind(), c.outcome.Stops(), result, err, c.outcome)
+			if c.outcome.Kind() != c.kind || c.outcome.Stops() != c.stops || result != c.result ||
+				!errors.Is(err, c.err) || c.outcome.String() != c.text {
+				t.Errorf("kind %d, stops %t, result %v, error %v, text %q", c.outcome.Kind(), c.outcome.Stops(),
+					result, err, c.outcome)
 			}
 		})
 	}
@@ -55,7 +79,8 @@ func TestRunSteps(t *testing.T) {
 	step := func(name string, out outcome.Outcome) func(context.Context) outcome.Outcome {
 		return func(context.Context) outcome.Outcome { had = append(had, name); return out }
 	}
-	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue()), step("b", outcome.Wait("c")), step("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
+	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue()), step("b", outcome.Wait("c")),
+		step("d", outcome.Continue())); out.Kind() != outcome.KindWait || len(had) != 2 {
 		t.Errorf("%s after %v", out, had)
 	}
 	if out := outcome.RunSteps(t.Context(), step("a", outcome.Continue())); out.Stops() {

@@ -58,7 +58,8 @@ func NotReadyReason(pod *corev1.Pod) string {
 
 // Stuck reports whether the Pod is unschedulable or has a container that cannot start.
 func Stuck(pod *corev1.Pod) bool {
-	return Unschedulable(pod) || slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), CannotStart)
+	return Unschedulable(pod) ||
+		slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), CannotStart)
 }
 
 // Unschedulable reports whether the scheduler found no Kubernetes node for the Pod.
@@ -74,6 +75,7 @@ func CannotStart(container corev1.ContainerStatus) bool {
 }
 
 var startFailureReasons = []string{
-	"CrashLoopBackOff", "ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError",
+	"CrashLoopBackOff", "ImagePullBackOff", "ErrImagePull", "InvalidImageName", "ErrImageNeverPull",
+	"CreateContainerConfigError",
 	"CreateContainerError", "RunContainerError",
 }

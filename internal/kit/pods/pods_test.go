@@ -11,7 +11,9 @@ import (
 
 func TestReadyAndNotReadyReason(t *testing.T) {
 	waiting := func(name, reason string) corev1.ContainerStatus {
-		return corev1.ContainerStatus{Name: name, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}}
+		return corev1.ContainerStatus{
+			Name: name, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}},
+		}
 	}
 	condition := func(kind corev1.PodConditionType, value corev1.ConditionStatus, reason string) []corev1.PodCondition {
 		return []corev1.PodCondition{{Type: kind, Status: value, Reason: reason}}
@@ -24,15 +26,36 @@ func TestReadyAndNotReadyReason(t *testing.T) {
 		"empty status": {corev1.PodStatus{}, false, ""},
 		"ready":        {corev1.PodStatus{Conditions: condition(corev1.PodReady, corev1.ConditionTrue, "")}, true, ""},
 		"not ready":    {corev1.PodStatus{Conditions: condition(corev1.PodReady, corev1.ConditionFalse, "")}, false, ""},
-		"no node":      {corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionFalse, "Unschedulable")}, false, "not scheduled (Unschedulable)"},
-		"no volume": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",
-			Message: "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims. preemption: 0/3 nodes are available"}}},
-			false, "its PVCs are unbound; check the StorageClass with kubectl describe pvc -n ns"},
-		"has a node":        {corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionTrue, "")}, false, ""},
-		"creating":          {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "ContainerCreating")}}, false, ""},
-		"no image":          {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "side"}, waiting("main", "ErrImagePull")}}, false, "container main, ImagePullBackOff"},
-		"crash loop":        {corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "CrashLoopBackOff")}}, false, "container main, CrashLoopBackOff"},
-		"an init container": {corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{waiting("init", "CrashLoopBackOff")}}, false, "container init, CrashLoopBackOff"},
+		"no node": {
+			corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionFalse, "Unschedulable")},
+			false, "not scheduled (Unschedulable)",
+		},
+		"no volume": {
+			corev1.PodStatus{
+				Conditions: []corev1.PodCondition{
+					{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",
+						Message: "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims. " +
+							"preemption: 0/3 nodes are available"},
+				},
+			},
+			false, "its PVCs are unbound; check the StorageClass with kubectl describe pvc -n ns",
+		},
+		"has a node": {corev1.PodStatus{Conditions: condition(corev1.PodScheduled, corev1.ConditionTrue, "")}, false, ""},
+		"creating": {
+			corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "ContainerCreating")}}, false, "",
+		},
+		"no image": {
+			corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "side"}, waiting("main", "ErrImagePull")}},
+			false, "container main, ImagePullBackOff",
+		},
+		"crash loop": {
+			corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{waiting("main", "CrashLoopBackOff")}},
+			false, "container main, CrashLoopBackOff",
+		},
+		"an init container": {
+			corev1.PodStatus{InitContainerStatuses: []corev1.ContainerStatus{waiting("init", "CrashLoopBackOff")}},
+			false, "container init, CrashLoopBackOff",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}, Status: c.status}
@@ -45,7 +68,10 @@ func TestReadyAndNotReadyReason(t *testing.T) {
 
 func TestStuck(t *testing.T) {
 	waiting := func(reason string) []corev1.ContainerStatus {
-		return []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}, {State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}}}
+		return []corev1.ContainerStatus{
+			{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+			{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}},
+		}
 	}
 	scheduled := func(value corev1.ConditionStatus, reason string) corev1.PodStatus {
 		return corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: value, Reason: reason}}}
@@ -54,14 +80,16 @@ func TestStuck(t *testing.T) {
 		status corev1.PodStatus
 		want   bool
 	}{
-		"empty status":           {corev1.PodStatus{}, false},
-		"creating":               {corev1.PodStatus{ContainerStatuses: waiting("ContainerCreating")}, false},
-		"no image":               {corev1.PodStatus{ContainerStatuses: waiting("ImagePullBackOff")}, true},
-		"an init container":      {corev1.PodStatus{InitContainerStatuses: waiting("CrashLoopBackOff")}, true},
-		"no node":                {scheduled(corev1.ConditionFalse, corev1.PodReasonUnschedulable), true},
-		"scheduling gate":        {scheduled(corev1.ConditionFalse, corev1.PodReasonSchedulingGated), false},
-		"has a node":             {scheduled(corev1.ConditionTrue, ""), false},
-		"not ready, but started": {corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}}, false},
+		"empty status":      {corev1.PodStatus{}, false},
+		"creating":          {corev1.PodStatus{ContainerStatuses: waiting("ContainerCreating")}, false},
+		"no image":          {corev1.PodStatus{ContainerStatuses: waiting("ImagePullBackOff")}, true},
+		"an init container": {corev1.PodStatus{InitContainerStatuses: waiting("CrashLoopBackOff")}, true},
+		"no node":           {scheduled(corev1.ConditionFalse, corev1.PodReasonUnschedulable), true},
+		"scheduling gate":   {scheduled(corev1.ConditionFalse, corev1.PodReasonSchedulingGated), false},
+		"has a node":        {scheduled(corev1.ConditionTrue, ""), false},
+		"not ready, but started": {
+			corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse}}}, false,
+		},
 	} {
 		if got := pods.Stuck(&corev1.Pod{Status: c.status}); got != c.want {
 			t.Errorf("%s: %t", name, got)
@@ -70,7 +98,9 @@ func TestStuck(t *testing.T) {
 }
 
 func TestContainer(t *testing.T) {
-	pod := &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "a"}, {Name: "b", RestartCount: 2}}}}
+	pod := &corev1.Pod{
+		Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "a"}, {Name: "b", RestartCount: 2}}},
+	}
 	if found := pods.Container(pod, "b"); found == nil || found.RestartCount != 2 {
 		t.Errorf("found %v", found)
 	}

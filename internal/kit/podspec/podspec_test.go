@@ -31,24 +31,30 @@ func TestOverlay(t *testing.T) {
 func TestUnprivileged(t *testing.T) {
 	got := podspec.Unprivileged(1000)
 	if *got.RunAsUser != 1000 || *got.RunAsGroup != 1000 || *got.FSGroup != 1000 || !*got.RunAsNonRoot ||
-		*got.FSGroupChangePolicy != corev1.FSGroupChangeOnRootMismatch || got.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault {
+		*got.FSGroupChangePolicy != corev1.FSGroupChangeOnRootMismatch ||
+		got.SeccompProfile.Type != corev1.SeccompProfileTypeRuntimeDefault {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestCheckResources(t *testing.T) {
 	list := func(cpu, memory string) corev1.ResourceList {
-		return corev1.ResourceList{corev1.ResourceCPU: resource.MustParse(cpu), corev1.ResourceMemory: resource.MustParse(memory)}
+		return corev1.ResourceList{
+			corev1.ResourceCPU: resource.MustParse(cpu), corev1.ResourceMemory: resource.MustParse(memory),
+		}
 	}
 	for name, c := range map[string]struct {
 		resources corev1.ResourceRequirements
 		at, why   string
 	}{
-		"none":            {corev1.ResourceRequirements{}, "", ""},
-		"well":            {corev1.ResourceRequirements{Requests: list("1", "1Gi"), Limits: list("1", "2Gi")}, "", ""},
-		"negative":        {corev1.ResourceRequirements{Limits: list("1", "-1")}, "x.limits.memory", "must not be negative"},
-		"the first":       {corev1.ResourceRequirements{Requests: list("-1", "-1")}, "x.requests.cpu", "must not be negative"},
-		"above the limit": {corev1.ResourceRequirements{Requests: list("1", "2Gi"), Limits: list("1", "1Gi")}, "x.requests.memory", "the request is more than the limit"},
+		"none":      {corev1.ResourceRequirements{}, "", ""},
+		"well":      {corev1.ResourceRequirements{Requests: list("1", "1Gi"), Limits: list("1", "2Gi")}, "", ""},
+		"negative":  {corev1.ResourceRequirements{Limits: list("1", "-1")}, "x.limits.memory", "must not be negative"},
+		"the first": {corev1.ResourceRequirements{Requests: list("-1", "-1")}, "x.requests.cpu", "must not be negative"},
+		"above the limit": {
+			corev1.ResourceRequirements{Requests: list("1", "2Gi"), Limits: list("1", "1Gi")}, "x.requests.memory",
+			"the request is more than the limit",
+		},
 	} {
 		if at, why := podspec.CheckResources("x", c.resources); at != c.at || why != c.why {
 			t.Errorf("%s: %q %q", name, at, why)

@@ -21,7 +21,8 @@ func Set(previous []metav1.Condition, generation int64, now time.Time, wanted ..
 	for _, want := range wanted {
 		condition := metav1.Condition{
 			Type: want.Type, Status: want.Status, Reason: want.Reason, Message: truncate(want.Message),
-			ObservedGeneration: cmp.Or(want.ObservedGeneration, generation), LastTransitionTime: metav1.NewTime(now.Truncate(time.Second)),
+			ObservedGeneration: cmp.Or(want.ObservedGeneration, generation),
+			LastTransitionTime: metav1.NewTime(now.Truncate(time.Second)),
 		}
 		if before := meta.FindStatusCondition(previous, want.Type); before != nil && before.Status == want.Status {
 			condition.LastTransitionTime = before.LastTransitionTime

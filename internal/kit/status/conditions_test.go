@@ -18,7 +18,9 @@ var (
 	now    = before.Add(time.Hour)
 )
 
-func condition(kind string, status metav1.ConditionStatus, reason string, generation int64, at time.Time) metav1.Condition {
+func condition(
+	kind string, status metav1.ConditionStatus, reason string, generation int64, at time.Time,
+) metav1.Condition {
 	return metav1.Condition{
 		Type: kind, Status: status, Reason: reason, Message: "as " + reason,
 		ObservedGeneration: generation, LastTransitionTime: metav1.NewTime(at),
@@ -49,24 +51,33 @@ func TestSet(t *testing.T) {
 		},
 		"unchanged": {
 			previous: previous, generation: 1, now: now,
-			wanted: []metav1.Condition{want("Ready", metav1.ConditionTrue, "All"), want("Settled", metav1.ConditionTrue, "Current")},
-			want:   previous,
+			wanted: []metav1.Condition{
+				want("Ready", metav1.ConditionTrue, "All"), want("Settled", metav1.ConditionTrue, "Current"),
+			},
+			want: previous,
 		},
 		"carried over": {
 			previous: previous, generation: 2, now: now,
 			wanted: []metav1.Condition{previous[0], want("Settled", metav1.ConditionTrue, "Current")},
-			want:   []metav1.Condition{previous[0], condition("Settled", metav1.ConditionTrue, "Current", 2, before.Add(time.Minute))},
+			want: []metav1.Condition{
+				previous[0], condition("Settled", metav1.ConditionTrue, "Current", 2, before.Add(time.Minute)),
+			},
 		},
 		"status changes": {
 			previous: previous, generation: 1, now: now,
-			wanted: []metav1.Condition{want("Ready", metav1.ConditionFalse, "Few"), want("Settled", metav1.ConditionUnknown, "Silent")},
+			wanted: []metav1.Condition{
+				want("Ready", metav1.ConditionFalse, "Few"), want("Settled", metav1.ConditionUnknown, "Silent"),
+			},
 			want: []metav1.Condition{
-				condition("Ready", metav1.ConditionFalse, "Few", 1, now), condition("Settled", metav1.ConditionUnknown, "Silent", 1, now),
+				condition("Ready", metav1.ConditionFalse, "Few", 1, now),
+				condition("Settled", metav1.ConditionUnknown, "Silent", 1, now),
 			},
 		},
 		"only reason, message and generation change": {
 			previous: previous, generation: 2, now: now,
-			wanted: []metav1.Condition{want("Ready", metav1.ConditionTrue, "Quorum"), want("Settled", metav1.ConditionTrue, "Current")},
+			wanted: []metav1.Condition{
+				want("Ready", metav1.ConditionTrue, "Quorum"), want("Settled", metav1.ConditionTrue, "Current"),
+			},
 			want: []metav1.Condition{
 				condition("Ready", metav1.ConditionTrue, "Quorum", 2, before),
 				condition("Settled", metav1.ConditionTrue, "Current", 2, before.Add(time.Minute)),
@@ -74,7 +85,9 @@ func TestSet(t *testing.T) {
 		},
 		"keeps the wanted order and drops other conditions": {
 			previous: previous, generation: 1, now: now,
-			wanted: []metav1.Condition{want("Settled", metav1.ConditionTrue, "Current"), want("Progressing", metav1.ConditionFalse, "UpToDate")},
+			wanted: []metav1.Condition{
+				want("Settled", metav1.ConditionTrue, "Current"), want("Progressing", metav1.ConditionFalse, "UpToDate"),
+			},
 			want: []metav1.Condition{
 				condition("Settled", metav1.ConditionTrue, "Current", 1, before.Add(time.Minute)),
 				condition("Progressing", metav1.ConditionFalse, "UpToDate", 1, now),
@@ -111,9 +124,14 @@ func TestCurrentMessage(t *testing.T) {
 // The previous failure is reported until the action has been retried.
 func TestFailure(t *testing.T) {
 	for name, c := range map[string]struct{ failure, during, untried kitstatus.Failure }{
-		"nothing fails":    {},
-		"previous failure": {kitstatus.Failure{Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}},
-		"new failure":      {kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"}},
+		"nothing fails": {},
+		"previous failure": {
+			kitstatus.Failure{Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"}, kitstatus.Failure{Text: "a", Before: "a"},
+		},
+		"new failure": {
+			kitstatus.Failure{Text: "b", Before: "a"}, kitstatus.Failure{Text: "b", Before: "a"},
+			kitstatus.Failure{Text: "b", Before: "a"},
+		},
 	} {
 		failure := c.failure
 		var during kitstatus.Failure

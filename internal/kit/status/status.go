@@ -24,7 +24,9 @@ type Kind[S any] struct {
 // must point to the object's status field and is restored on error.
 //
 // The update uses the resourceVersion that the reconcile read, so only one of two concurrent controllers succeeds.
-func (k Kind[S]) Write(ctx context.Context, api client.StatusClient, recorder events.Recorder, object client.Object, current *S, next S) error {
+func (k Kind[S]) Write(
+	ctx context.Context, api client.StatusClient, recorder events.Recorder, object client.Object, current *S, next S,
+) error {
 	if equality.Semantic.DeepEqual(*current, next) {
 		return nil
 	}

@@ -21,7 +21,9 @@ var kind = Kind[corev1.PersistentVolumeClaimStatus]{
 	Conditions: func(s corev1.PersistentVolumeClaimStatus) []metav1.Condition {
 		var found []metav1.Condition
 		for _, c := range s.Conditions {
-			found = append(found, metav1.Condition{Type: string(c.Type), Status: metav1.ConditionStatus(c.Status), Reason: c.Reason, Message: c.Message})
+			found = append(found, metav1.Condition{
+				Type: string(c.Type), Status: metav1.ConditionStatus(c.Status), Reason: c.Reason, Message: c.Message,
+			})
 		}
 		return found
 	},
@@ -29,7 +31,9 @@ var kind = Kind[corev1.PersistentVolumeClaimStatus]{
 }
 
 func resizing(reason string) corev1.PersistentVolumeClaimStatus {
-	return corev1.PersistentVolumeClaimStatus{Conditions: []corev1.PersistentVolumeClaimCondition{{Type: "Resizing", Status: corev1.ConditionTrue, Reason: reason}}}
+	return corev1.PersistentVolumeClaimStatus{
+		Conditions: []corev1.PersistentVolumeClaimCondition{{Type: "Resizing", Status: corev1.ConditionTrue, Reason: reason}},
+	}
 }
 
 func TestWrite(t *testing.T) {
@@ -46,17 +50,22 @@ func TestWrite(t *testing.T) {
 		"write fails":       {next: resizing("Ended"), fails: broken, writes: 1, after: "Begun"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "c"}, Status: resizing("Begun")}
+			claim := &corev1.PersistentVolumeClaim{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "c"}, Status: resizing("Begun"),
+			}
 			writes := 0
-			api := fake.NewClientBuilder().WithObjects(claim.DeepCopy()).WithStatusSubresource(claim).WithInterceptorFuncs(interceptor.Funcs{
-				SubResourceUpdate: func(ctx context.Context, c2 client.Client, sub string, obj client.Object, opts ...client.SubResourceUpdateOption) error {
-					writes++
-					if c.fails != nil {
-						return c.fails
-					}
-					return c2.SubResource(sub).Update(ctx, obj, opts...)
-				},
-			}).Build()
+			api := fake.NewClientBuilder().WithObjects(claim.DeepCopy()).WithStatusSubresource(claim).
+				WithInterceptorFuncs(interceptor.Funcs{
+					SubResourceUpdate: func(
+						ctx context.Context, c2 client.Client, sub string, obj client.Object, opts ...client.SubResourceUpdateOption,
+					) error {
+						writes++
+						if c.fails != nil {
+							return c.fails
+						}
+						return c2.SubResource(sub).Update(ctx, obj, opts...)
+					},
+				}).Build()
 			if err := api.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil {
 				t.Fatal(err)
 			}
@@ -67,8 +76,10 @@ func TestWrite(t *testing.T) {
 			for event := range sent.Events {
 				emitted = append(emitted, event)
 			}
-			if !errors.Is(err, c.fails) || writes != c.writes || claim.Status.Conditions[0].Reason != c.after || !slices.Equal(emitted, c.emitted) {
-				t.Errorf("error %v, %d writes, reason %q, events %q; want %v, %d, %q, %q", err, writes, claim.Status.Conditions[0].Reason, emitted, c.fails, c.writes, c.after, c.emitted)
+			if !errors.Is(err, c.fails) || writes != c.writes || claim.Status.Conditions[0].Reason != c.after ||
+				!slices.Equal(emitted, c.emitted) {
+				t.Errorf("error %v, %d writes, reason %q, events %q; want %v, %d, %q, %q", err, writes,
+					claim.Status.Conditions[0].Reason, emitted, c.fails, c.writes, c.after, c.emitted)
 			}
 		})
 	}

@@ -51,6 +51,7 @@ func admits(grant natsv1beta1.NatsReferenceGrantSpec, from Referrer, to Referent
 
 // Refusal returns the condition message for a reference that no grant allows.
 func Refusal(from Referrer, to Referent) string {
-	return fmt.Sprintf("no NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s: create one there, or copy the object into namespace %s",
+	return fmt.Sprintf("no NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s: create one "+
+		"there, or copy the object into namespace %s",
 		to.Namespace, from.Kind, from.Namespace, to.Kind, to.Name, from.Namespace)
 }

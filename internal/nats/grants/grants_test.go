@@ -43,15 +43,31 @@ func TestAdmitted(t *testing.T) {
 		"its own namespace needs no grant":  {to: func(r *Referent) { r.Namespace = "apps" }, want: true},
 		"another namespace without a grant": {},
 		"every object of the kind":          {grant: grant("nats-system", nil), want: true},
-		"the object by name":                {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Name = "main" }), want: true},
-		"another object by name":            {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Name = "mains" })},
-		"another kind":                      {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Kind = "NatsAccountTrust" })},
-		"another group":                     {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Group = "auth.nats.mikluko.io" })},
-		"another referrer's namespace":      {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.From[0].Namespace = "other" })},
-		"another referrer's kind":           {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.From[0].Kind = "NatsUser" })},
-		"another referrer's group":          {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.From[0].Group = "auth.nats.mikluko.io" })},
-		"a grant in the referrer's own":     {grant: grant("apps", nil)},
-		"a grant in a third namespace":      {grant: grant("other", nil)},
+		"the object by name": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Name = "main" }), want: true,
+		},
+		"another object by name": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Name = "mains" }),
+		},
+		"another kind": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Kind = "NatsAccountTrust" }),
+		},
+		"another group": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.To[0].Group = "auth.nats.mikluko.io" }),
+		},
+		"another referrer's namespace": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.From[0].Namespace = "other" }),
+		},
+		"another referrer's kind": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) { s.From[0].Kind = "NatsUser" }),
+		},
+		"another referrer's group": {
+			grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) {
+				s.From[0].Group = "auth.nats.mikluko.io"
+			}),
+		},
+		"a grant in the referrer's own": {grant: grant("apps", nil)},
+		"a grant in a third namespace":  {grant: grant("other", nil)},
 		"the second of several pairs counts": {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) {
 			s.From = append([]natsv1beta1.ReferenceGrantFrom{{Group: "g", Kind: "k", Namespace: "n"}}, s.From...)
 			s.To = append([]natsv1beta1.ReferenceGrantTo{{Group: "g", Kind: "k"}}, s.To...)
@@ -80,7 +96,8 @@ func TestADeletedGrantAdmitsNothing(t *testing.T) {
 	g.Finalizers = []string{"example.com/hold"}
 	now := metav1.Now()
 	g.DeletionTimestamp = &now
-	if got, err := Admitted(t.Context(), fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(g).Build(), referrer, referent); got || err != nil {
+	if got, err := Admitted(t.Context(), fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(g).Build(),
+		referrer, referent); got || err != nil {
 		t.Errorf("Admitted: %t, %v; want false", got, err)
 	}
 }

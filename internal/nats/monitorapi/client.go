@@ -46,7 +46,8 @@ func (c Client) Varz(ctx context.Context, base string) (Varz, error) {
 		return Varz{}, err
 	}
 	if reply.ID == "" || reply.Name == "" {
-		return Varz{}, fmt.Errorf("%s/varz: the reply names no server; check that this is the monitoring port of a nats-server", base)
+		return Varz{}, fmt.Errorf(
+			"%s/varz: the reply names no server; check that this is the monitoring port of a nats-server", base)
 	}
 	return reply, nil
 }
@@ -67,7 +68,8 @@ func (c Client) Jsz(ctx context.Context, base string, offset, limit int) (Jsz, e
 		return Jsz{}, err
 	}
 	if reply.ServerID == "" {
-		return Jsz{}, fmt.Errorf("%s/jsz: the reply names no server; check that this is the monitoring port of a nats-server", base)
+		return Jsz{}, fmt.Errorf("%s/jsz: the reply names no server; check that this is the monitoring port of a "+
+			"nats-server", base)
 	}
 	return reply, nil
 }

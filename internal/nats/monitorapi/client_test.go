@@ -35,7 +35,10 @@ func TestJszAsksForOnePageOfEverything(t *testing.T) {
 	if diff := cmp.Diff(Jsz{ServerID: "A", Total: 3}, got); diff != "" {
 		t.Error(diff)
 	}
-	want := url.Values{"accounts": {"true"}, "streams": {"true"}, "consumers": {"true"}, "config": {"true"}, "offset": {"1024"}, "limit": {"512"}}
+	want := url.Values{
+		"accounts": {"true"}, "streams": {"true"}, "consumers": {"true"}, "config": {"true"}, "offset": {"1024"},
+		"limit": {"512"},
+	}
 	if got := (*asked)[0]; got.Path != "/jsz" || !cmp.Equal(want, got.Query()) {
 		t.Errorf("asked %s, want /jsz with %v", got.String(), want)
 	}
@@ -51,10 +54,12 @@ func TestErrorsNameTheServer(t *testing.T) {
 		call   func(Client, string) error
 		want   string
 	}{
-		"not 200":                 {status: 400, body: "boolean wanted", call: jsz, want: `400 Bad Request: "boolean wanted"`},
-		"not JSON":                {status: 200, body: "<html>", call: varz, want: "read the reply of /varz"},
-		"cut off":                 {status: 200, body: `{"server_id":"A"`, call: jsz, want: "unexpected EOF"},
-		"one byte too large":      {status: 200, body: `{"server_id":"A"}`, client: Client{maxReply: 16}, call: jsz, want: ErrTooLarge.Error()},
+		"not 200":  {status: 400, body: "boolean wanted", call: jsz, want: `400 Bad Request: "boolean wanted"`},
+		"not JSON": {status: 200, body: "<html>", call: varz, want: "read the reply of /varz"},
+		"cut off":  {status: 200, body: `{"server_id":"A"`, call: jsz, want: "unexpected EOF"},
+		"one byte too large": {
+			status: 200, body: `{"server_id":"A"}`, client: Client{maxReply: 16}, call: jsz, want: ErrTooLarge.Error(),
+		},
 		"another service's /varz": {status: 200, body: `{"server_id":"A"}`, call: varz, want: "names no server"},
 		"a /varz without an ID":   {status: 200, body: `{"server_name":"a"}`, call: varz, want: "names no server"},
 		"another service's /jsz":  {status: 200, body: `{}`, call: jsz, want: "names no server"},
@@ -95,15 +100,28 @@ func TestWantedReplicas(t *testing.T) {
 		wantStream     int
 		wantOfConsumer int
 	}{
-		"durable inherits":                   {stream: three, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 3, wantOfConsumer: 3},
-		"ephemeral has one":                  {stream: three, consumer: &ConsumerConfig{}, wantStream: 3, wantOfConsumer: 1},
-		"ephemeral of a queue inherits":      {stream: &StreamConfig{Replicas: 3, Retention: "workqueue"}, consumer: &ConsumerConfig{}, wantStream: 3, wantOfConsumer: 3},
-		"own number":                         {stream: three, consumer: &ConsumerConfig{Durable: "d", Replicas: 1}, wantStream: 3, wantOfConsumer: 1},
-		"ephemeral with an own number":       {stream: three, consumer: &ConsumerConfig{Replicas: 2}, wantStream: 3, wantOfConsumer: 2},
-		"never more than the stream":         {stream: &StreamConfig{Replicas: 1, Retention: "limits"}, consumer: &ConsumerConfig{Replicas: 3}, wantStream: 1, wantOfConsumer: 1},
-		"standalone servers write no number": {stream: &StreamConfig{Retention: "limits"}, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 1, wantOfConsumer: 1},
-		"stream not read":                    {consumer: &ConsumerConfig{Durable: "d", Replicas: 3}},
-		"consumer not read":                  {stream: three, wantStream: 3},
+		"durable inherits":  {stream: three, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 3, wantOfConsumer: 3},
+		"ephemeral has one": {stream: three, consumer: &ConsumerConfig{}, wantStream: 3, wantOfConsumer: 1},
+		"ephemeral of a queue inherits": {
+			stream: &StreamConfig{Replicas: 3, Retention: "workqueue"}, consumer: &ConsumerConfig{}, wantStream: 3,
+			wantOfConsumer: 3,
+		},
+		"own number": {
+			stream: three, consumer: &ConsumerConfig{Durable: "d", Replicas: 1}, wantStream: 3, wantOfConsumer: 1,
+		},
+		"ephemeral with an own number": {
+			stream: three, consumer: &ConsumerConfig{Replicas: 2}, wantStream: 3, wantOfConsumer: 2,
+		},
+		"never more than the stream": {
+			stream: &StreamConfig{Replicas: 1, Retention: "limits"}, consumer: &ConsumerConfig{Replicas: 3},
+			wantStream: 1, wantOfConsumer: 1,
+		},
+		"standalone servers write no number": {
+			stream: &StreamConfig{Retention: "limits"}, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 1,
+			wantOfConsumer: 1,
+		},
+		"stream not read":   {consumer: &ConsumerConfig{Durable: "d", Replicas: 3}},
+		"consumer not read": {stream: three, wantStream: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stream := Stream{Config: tc.stream}

@@ -48,7 +48,8 @@ func large(b *testing.B) (replies storedReplies, targets []Target, size int) {
 	replies = storedReplies{}
 	for _, target := range targets {
 		reply := replies[target.At]
-		reply.varz, reply.jsz = fetch(b, transport, target.At+"/varz"), fetch(b, transport, target.At+"/jsz?offset=0&limit=1024")
+		reply.varz, reply.jsz = fetch(b, transport, target.At+"/varz"),
+			fetch(b, transport, target.At+"/jsz?offset=0&limit=1024")
 		replies[target.At] = reply
 		size += len(reply.varz) + len(reply.jsz)
 	}
@@ -93,7 +94,9 @@ func BenchmarkVerdict(b *testing.B) {
 		decoding, judging, ratios = append(decoding, decode), append(judging, judge), append(ratios, judge/decode)
 	}
 	b.ReportMetric(float64(size)/1e6, "replies-MB")
-	for unit, figures := range map[string][]float64{"decoding-s": decoding, "verdict-s": judging, "verdict/decoding": ratios} {
+	for unit, figures := range map[string][]float64{
+		"decoding-s": decoding, "verdict-s": judging, "verdict/decoding": ratios,
+	} {
 		slices.Sort(figures)
 		b.ReportMetric(figures[rounds/2], unit)
 	}

@@ -37,7 +37,11 @@ func behind(name string) Member  { return Member{Name: name} }
 func offline(name string) Member { return Member{Name: name, Offline: true} }
 
 func up(name string, reports ...Report) Server {
-	return Server{Name: name, Answer: fact.Known(Answer{ServerFacts: ServerFacts{ID: "id-" + name}, JetStreamUp: true, Reports: reports})}
+	return Server{
+		Name: name, Answer: fact.Known(Answer{
+			ServerFacts: ServerFacts{ID: "id-" + name}, JetStreamUp: true, Reports: reports,
+		}),
+	}
 }
 
 func down(name string) Server {
@@ -70,8 +74,10 @@ func TestJudge(t *testing.T) {
 		notKnown    bool
 	}{
 		"all groups current": {
-			servers: three([]Report{follows(ordersStream, "b")}, []Report{groupReport(ordersStream, "b", good("a"), good("c"))}, []Report{follows(ordersStream, "b")}),
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
+			servers: three([]Report{
+				follows(ordersStream, "b"),
+			}, []Report{groupReport(ordersStream, "b", good("a"), good("c"))}, []Report{follows(ordersStream, "b")}),
+			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"no server answers": {
 			servers: []Server{silent("a"), silent("b")}, notKnown: true,
@@ -82,11 +88,17 @@ func TestJudge(t *testing.T) {
 			want:     Verdict{Reason: v1beta1.ReasonObservationFailed, Message: "no server answers"},
 		},
 		"one silent server, healthy groups": {
-			servers: []Server{up("a", groupReport(metaGroup, "a", good("b"), good("c"))), silent("b"), up("c", follows(metaGroup, "a"))},
-			want:    Verdict{Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}, MetaLeader: "a"},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "a", good("b"), good("c"))), silent("b"), up("c", follows(metaGroup, "a")),
+			},
+			want: Verdict{
+				Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}, MetaLeader: "a",
+			},
 		},
 		"silent server with a persistent cause": {
-			servers: []Server{up("a", groupReport(metaGroup, "a")), silent("b"), {Name: "c", Cause: "too much"}, {Name: "d", Cause: "that too"}},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "a")), silent("b"), {Name: "c", Cause: "too much"}, {Name: "d", Cause: "that too"},
+			},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d do not answer; c: too much",
 				Silent: []string{"b", "c", "d"}, Cause: "; c: too much", MetaLeader: "a",
@@ -100,28 +112,36 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"as many are silent as a message names": {
-			servers: []Server{up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f")},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"),
+			},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d, e, f do not answer",
 				Silent: []string{"b", "c", "d", "e", "f"}, MetaLeader: "a",
 			},
 		},
 		"many are silent": {
-			servers: []Server{up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"), silent("g")},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"), silent("g"),
+			},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "b, c, d, e, f and 1 more do not answer",
 				Silent: []string{"b", "c", "d", "e", "f", "g"}, MetaLeader: "a",
 			},
 		},
 		"no server leads the meta group": {
-			servers: []Server{up("a", groupReport(metaGroup, "")), up("b", groupReport(metaGroup, "")), up("c", groupReport(metaGroup, ""))},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "")), up("b", groupReport(metaGroup, "")), up("c", groupReport(metaGroup, "")),
+			},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: all}},
 			},
 		},
 		"all name a meta leader that is no target": {
-			servers: []Server{up("a", groupReport(metaGroup, "x")), up("b", groupReport(metaGroup, "x")), up("c", groupReport(metaGroup, "x"))},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "x")), up("b", groupReport(metaGroup, "x")), up("c", groupReport(metaGroup, "x")),
+			},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: all}},
@@ -135,10 +155,13 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"followers name a leader that does not say so": {
-			servers: three([]Report{groupReport(ordersStream, "b", good("b"))}, []Report{groupReport(ordersStream, "a", good("a"))}, nil),
+			servers: three([]Report{groupReport(ordersStream, "b", good("b"))},
+				[]Report{groupReport(ordersStream, "a", good("a"))}, nil),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
-				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a", "b"}}},
+				Groups: []Unsettled{
+					{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a", "b"}},
+				},
 			},
 		},
 		"a starting server names itself without a Raft node": {
@@ -149,8 +172,9 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"a starting server's claim does not displace the leader": {
-			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Replicas: 3, Leader: "a"}}, []Report{groupReport(ordersStream, "b", good("a"), good("c"))}, nil),
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
+			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Replicas: 3, Leader: "a"}},
+				[]Report{groupReport(ordersStream, "b", good("a"), good("c"))}, nil),
+			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"replica count unknown": {
 			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Leader: "a"}}, nil, nil),
@@ -160,19 +184,25 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"R1 groups, including a consumer on an R3 stream": {
-			servers: three([]Report{follows(ordersStream, "b"), singleReport(auditConsumer, "a")}, []Report{groupReport(ordersStream, "b", good("a"))}, []Report{singleReport(Group{Account: "A1", Stream: "NOTES"}, "c")}),
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
+			servers: three([]Report{
+				follows(ordersStream, "b"), singleReport(auditConsumer, "a"),
+			}, []Report{groupReport(ordersStream, "b", good("a"))},
+				[]Report{singleReport(Group{Account: "A1", Stream: "NOTES"}, "c")}),
+			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"R1 group without a leader": {
 			servers: three(nil, nil, []Report{singleReport(auditConsumer, "")}),
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader", MetaLeader: "a",
-				Groups: []Unsettled{{Group: "consumer shop/ORDERS/audit", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"c"}}},
+				Groups: []Unsettled{
+					{Group: "consumer shop/ORDERS/audit", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"c"}},
+				},
 			},
 		},
 		"streams of one name in two accounts of one name": {
-			servers: three([]Report{groupReport(ordersStream, "a", good("b"))}, []Report{groupReport(Group{Account: "A2", Stream: "ORDERS"}, "b", good("a"))}, nil),
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
+			servers: three([]Report{groupReport(ordersStream, "a", good("b"))},
+				[]Report{groupReport(Group{Account: "A2", Stream: "ORDERS"}, "b", good("a"))}, nil),
+			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"a member is offline, another behind": {
 			servers: three(nil, []Report{groupReport(ordersStream, "b", behind("a"), offline("c"))}, nil),
@@ -182,25 +212,39 @@ func TestJudge(t *testing.T) {
 			},
 		},
 		"a member that is no target counts in a stream, not in the meta group": {
-			servers: []Server{up("a", groupReport(metaGroup, "a", offline("x"), behind("y")), groupReport(ordersStream, "a", behind("y"), behind("x")))},
+			servers: []Server{
+				up("a", groupReport(metaGroup, "a", offline("x"), behind("y")),
+					groupReport(ordersStream, "a", behind("y"), behind("x"))),
+			},
 			want: Verdict{
-				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on x, y that is not current", MetaLeader: "a",
-				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"x", "y"}}},
+				Reason:  v1beta1.ReasonGroupsCatchingUp,
+				Message: "1 Raft group has a member on x, y that is not current", MetaLeader: "a",
+				Groups: []Unsettled{
+					{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"x", "y"}},
+				},
 			},
 		},
 		"members counted as current lack messages, or have no replica yet": {
 			servers: three(
-				[]Report{groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9), groupReport(auditConsumer, "a", good("b"), good("c"))},
+				[]Report{
+					groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9),
+					groupReport(auditConsumer, "a", good("b"), good("c")),
+				},
 				[]Report{follows(ordersStream, "a").withLastSeq(8)}, nil,
 			),
 			want: Verdict{
-				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
-				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"b", "c"}}},
+				Reason:  v1beta1.ReasonGroupsCatchingUp,
+				Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
+				Groups: []Unsettled{
+					{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"b", "c"}},
+				},
 			},
 		},
 		"members have more than the leader had when it was asked": {
-			servers: three([]Report{groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9)}, []Report{follows(ordersStream, "a").withLastSeq(9)}, []Report{follows(ordersStream, "a").withLastSeq(10)}),
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
+			servers: three([]Report{
+				groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9),
+			}, []Report{follows(ordersStream, "a").withLastSeq(9)}, []Report{follows(ordersStream, "a").withLastSeq(10)}),
+			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
 		},
 		"the leader's view of a non-target member is trusted": {
 			servers: three([]Report{groupReport(ordersStream, "a", good("x")).withLastSeq(9)}, nil, nil),
@@ -217,20 +261,25 @@ func TestJudge(t *testing.T) {
 		"scaled-up stream without members yet": {
 			servers: three([]Report{groupReport(ordersStream, "a")}, []Report{follows(ordersStream, "a")}, nil),
 			want: Verdict{
-				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
-				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"b", "c"}}},
+				Reason:  v1beta1.ReasonGroupsCatchingUp,
+				Message: "1 Raft group has a member on b, c that is not current", MetaLeader: "a",
+				Groups: []Unsettled{
+					{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"b", "c"}},
+				},
 			},
 		},
 		"a leader is current and online whatever its own list says": {
 			servers: three([]Report{groupReport(ordersStream, "a", offline("a"), good("b"), behind("c"))}, nil, nil),
 			want: Verdict{
-				Reason: v1beta1.ReasonGroupsCatchingUp, Message: "1 Raft group has a member on c that is not current", MetaLeader: "a",
+				Reason:  v1beta1.ReasonGroupsCatchingUp,
+				Message: "1 Raft group has a member on c that is not current", MetaLeader: "a",
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"c"}}},
 			},
 		},
 		"the worst first, then meta group, streams and consumers by name": {
 			servers: []Server{
-				up("c", groupReport(metaGroup, "c", offline("a"), good("b")), groupReport(Group{Account: "A1", Stream: "Z"}, "c", behind("b"))),
+				up("c", groupReport(metaGroup, "c", offline("a"), good("b")),
+					groupReport(Group{Account: "A1", Stream: "Z"}, "c", behind("b"))),
 				up("b",
 					groupReport(ordersStream, "b", offline("x"), offline("a")), groupReport(auditConsumer, "b", offline("c")),
 					groupReport(Group{Account: "A1", Stream: "NOTES"}, "b", offline("c"))),
@@ -271,7 +320,9 @@ func TestJudge(t *testing.T) {
 		},
 		"a server has not joined a meta group yet": {
 			servers: []Server{up("a", groupReport(metaGroup, "a", good("b"))), up("b")},
-			want:    Verdict{Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on b", Down: []string{"b"}, MetaLeader: "a"},
+			want: Verdict{
+				Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on b", Down: []string{"b"}, MetaLeader: "a",
+			},
 		},
 		"a leaderless group outranks JetStream being down": {
 			servers: []Server{up("a", groupReport(metaGroup, "a", good("b")), groupReport(ordersStream, "b")), down("b")},
@@ -282,11 +333,15 @@ func TestJudge(t *testing.T) {
 		},
 		"JetStream is up on none of several": {
 			servers: []Server{down("a"), down("b")},
-			want:    Verdict{Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on a, b", Down: []string{"a", "b"}},
+			want: Verdict{
+				Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on a, b", Down: []string{"a", "b"},
+			},
 		},
 		"a standalone server": {
 			servers: []Server{up("a", singleReport(ordersStream, "a"), singleReport(auditConsumer, ""))},
-			want:    Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "the server answers and its JetStream is up"},
+			want: Verdict{
+				Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "the server answers and its JetStream is up",
+			},
 		},
 		"a standalone server without JetStream up": {
 			servers: []Server{down("a")},
@@ -301,9 +356,13 @@ func TestJudge(t *testing.T) {
 			want: Verdict{Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}},
 		},
 		"servers answer that the meta leader does not list": {
-			servers: []Server{up("a", follows(metaGroup, "b")), up("b", groupReport(metaGroup, "b", good("d"))), up("c", follows(metaGroup, "b")), up("d", follows(metaGroup, "b"))},
+			servers: []Server{
+				up("a", follows(metaGroup, "b")), up("b", groupReport(metaGroup, "b", good("d"))),
+				up("c", follows(metaGroup, "b")), up("d", follows(metaGroup, "b")),
+			},
 			want: Verdict{
-				Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "b", OutsideMeta: []string{"a", "c"},
+				Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "b",
+				OutsideMeta: []string{"a", "c"},
 			},
 		},
 	} {
@@ -332,7 +391,8 @@ func TestMessagesAreBounded(t *testing.T) {
 		servers = append(servers, up(name, follows(metaGroup, "server-0")))
 	}
 	servers[0] = up("server-0", leader)
-	const want = "1 Raft group has a member on server-1, server-2, server-3, server-4, server-5 and 494 more that is not current"
+	const want = "1 Raft group has a member on server-1, server-2, server-3, server-4, server-5 and 494 more " +
+		"that is not current"
 	if got := Judge(Observation{JetStream: true, Servers: servers}).Message; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -340,7 +400,11 @@ func TestMessagesAreBounded(t *testing.T) {
 
 func TestJudgeDoesNotModifyInput(t *testing.T) {
 	members := []Member{offline("x"), good("b")}
-	Judge(Observation{JetStream: true, Servers: []Server{up("a", groupReport(metaGroup, "a", members...)), up("b", follows(metaGroup, "a"))}})
+	Judge(Observation{
+		JetStream: true, Servers: []Server{
+			up("a", groupReport(metaGroup, "a", members...)), up("b", follows(metaGroup, "a")),
+		},
+	})
 	if diff := cmp.Diff([]Member{offline("x"), good("b")}, members); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}

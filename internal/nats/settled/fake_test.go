@@ -32,7 +32,8 @@ func TestGeneratedReplies(t *testing.T) {
 		}
 		accounts(t, reply, recorded)
 	}
-	if diff := cmp.Diff(slices.Sorted(maps.Keys(recorded)), slices.Sorted(maps.Keys(generated))); diff != "" || len(recorded) < 50 {
+	if diff := cmp.Diff(slices.Sorted(maps.Keys(recorded)), slices.Sorted(maps.Keys(generated))); diff != "" ||
+		len(recorded) < 50 {
 		t.Errorf("%d fields (-recorded +generated):\n%s", len(recorded), diff)
 	}
 }

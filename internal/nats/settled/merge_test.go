@@ -17,7 +17,9 @@ func TestMerge(t *testing.T) {
 	// led returns servers a, b and c with one stream, whose leader lists members.
 	led := func(leader, idOfB string, members ...Member) Observation {
 		answer := func(name, id string, reports ...Report) Server {
-			return Server{Name: name, Answer: fact.Known(Answer{ServerFacts: ServerFacts{ID: id}, JetStreamUp: true, Reports: reports})}
+			return Server{
+				Name: name, Answer: fact.Known(Answer{ServerFacts: ServerFacts{ID: id}, JetStreamUp: true, Reports: reports}),
+			}
 		}
 		follower := groupReport(stream, leader, behind("b"), behind("c"))
 		reports := map[string]Report{"a": follower, "b": follower, "c": follower}
@@ -128,12 +130,16 @@ func TestCheck(t *testing.T) {
 		settled bool
 		looks   int
 	}{
-		"settled at once":                   {[][]Member{{good("b"), good("c")}}, false, true, 1},
-		"each current once":                 {[][]Member{{good("b"), behind("c")}, {behind("b"), behind("c")}, {behind("b"), good("c")}}, false, true, 3},
-		"one is never current":              {[][]Member{{good("b"), behind("c")}}, false, false, maxPolls},
-		"a leader is elected":               {[][]Member{nil, nil, {good("b"), good("c")}}, false, true, 3},
-		"no leader is elected":              {[][]Member{nil}, false, false, maxPolls},
-		"one goes offline meanwhile":        {[][]Member{{good("b"), behind("c")}, {offline("b"), good("c")}}, false, false, 2},
+		"settled at once": {[][]Member{{good("b"), good("c")}}, false, true, 1},
+		"each current once": {
+			[][]Member{{good("b"), behind("c")}, {behind("b"), behind("c")}, {behind("b"), good("c")}}, false, true, 3,
+		},
+		"one is never current": {[][]Member{{good("b"), behind("c")}}, false, false, maxPolls},
+		"a leader is elected":  {[][]Member{nil, nil, {good("b"), good("c")}}, false, true, 3},
+		"no leader is elected": {[][]Member{nil}, false, false, maxPolls},
+		"one goes offline meanwhile": {
+			[][]Member{{good("b"), behind("c")}, {offline("b"), good("c")}}, false, false, 2,
+		},
 		"a silent server stops the polling": {[][]Member{{good("b"), behind("c")}}, true, false, 1},
 	}
 	for name, tc := range cases {
@@ -144,7 +150,8 @@ func TestCheck(t *testing.T) {
 				targets := []Target{{Name: "a", At: "a"}, {Name: "b", At: "b"}, {Name: "c", At: "c"}}
 				verdict := Check(t.Context(), polled{tc.metas, &count, tc.dead}, targets, true)
 				if verdict.Settled != tc.settled || count != tc.looks {
-					t.Errorf("settled %v after %d polls (%s), want %v after %d", verdict.Settled, count, verdict.Message, tc.settled, tc.looks)
+					t.Errorf("settled %v after %d polls (%s), want %v after %d", verdict.Settled, count,
+						verdict.Message, tc.settled, tc.looks)
 				}
 				if took := time.Since(start); took != time.Duration(tc.looks-1)*pollInterval {
 					t.Errorf("it took %s", took)

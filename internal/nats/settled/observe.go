@@ -108,7 +108,9 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 		return Answer{}, fmt.Errorf("%s: %w", target.At, otherNameError(varz.Name))
 	}
 	answer := Answer{ServerFacts: ServerFacts{
-		ID: varz.ID, Version: varz.Version, ConfigRevision: varz.Metadata[revisionKey], Start: varz.Start, Uptime: max(0, varz.Now.Sub(varz.Start)), // its clock may have been set back
+		// its clock may have been set back
+		ID: varz.ID, Version: varz.Version, ConfigRevision: varz.Metadata[revisionKey], Start: varz.Start,
+		Uptime:  max(0, varz.Now.Sub(varz.Start)),
 		Remotes: varz.Remotes, ConfigDigest: varz.ConfigDigest,
 		ClientCertNotAfter: varz.CertificateNotAfter, RouteCertNotAfter: varz.Cluster.CertificateNotAfter,
 	}}

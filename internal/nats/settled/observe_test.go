@@ -17,7 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-// scripted is a MonitorAPI that replies from memory. The key is the base URL, which in these tests is the server's name.
+// scripted is a MonitorAPI that replies from memory. The key is the base URL, which in these tests is the server's
+// name.
 type scripted map[string]script
 
 type script struct {
@@ -50,7 +51,9 @@ func (s scripted) Jsz(_ context.Context, base string, offset, limit int) (monito
 func page(total int, accounts ...string) monitorapi.Jsz {
 	reply := monitorapi.Jsz{ServerID: "id", Total: total, Meta: &monitorapi.Meta{Leader: "a"}}
 	for _, id := range accounts {
-		reply.Accounts = append(reply.Accounts, monitorapi.Account{ID: id, Name: "name of " + id, Streams: []monitorapi.Stream{{Name: "S"}}})
+		reply.Accounts = append(reply.Accounts, monitorapi.Account{
+			ID: id, Name: "name of " + id, Streams: []monitorapi.Stream{{Name: "S"}},
+		})
 	}
 	return reply
 }
@@ -63,19 +66,41 @@ func TestServersThatAreSilent(t *testing.T) {
 		why    string // empty: it is not silent
 		asked  []string
 	}{
-		"one page of accounts":           {script: script{varz: itself, pages: []monitorapi.Jsz{page(2, "A", "B")}}, asked: []string{"0+2"}},
-		"no account":                     {script: script{varz: itself, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}},
-		"one account more":               {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3, "C")}}, asked: []string{"0+2", "2+2"}},
-		"no address":                     {noURL: true, why: "no address"},
-		"/varz fails":                    {script: script{fails: 1}, why: "connection refused"},
-		"it is another server":           {script: script{varz: monitorapi.Varz{ID: "id", Name: "b"}}, why: `answers as "b"`},
-		"the first page fails":           {script: script{varz: itself, fails: 2}, asked: []string{"0+2"}, why: "connection refused"},
-		"the second page fails":          {script: script{varz: itself, fails: 3, pages: []monitorapi.Jsz{page(3, "A", "B")}}, asked: []string{"0+2", "2+2"}, why: "connection refused"},
-		"it is another process":          {script: script{varz: monitorapi.Varz{ID: "other", Name: "a"}, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}, why: "replaced"},
-		"account added between pages":    {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(4, "C")}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
-		"an account is missing":          {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A")}}, asked: []string{"0+2"}, why: "accounts changed"},
-		"accounts shifted between pages": {script: script{varz: itself, pages: []monitorapi.Jsz{page(4, "A", "B"), page(4, "B", "C")}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
-		"the last page is short":         {script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3)}}, asked: []string{"0+2", "2+2"}, why: "accounts changed"},
+		"one page of accounts": {
+			script: script{varz: itself, pages: []monitorapi.Jsz{page(2, "A", "B")}}, asked: []string{"0+2"},
+		},
+		"no account": {script: script{varz: itself, pages: []monitorapi.Jsz{page(0)}}, asked: []string{"0+2"}},
+		"one account more": {
+			script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3, "C")}},
+			asked:  []string{"0+2", "2+2"},
+		},
+		"no address":           {noURL: true, why: "no address"},
+		"/varz fails":          {script: script{fails: 1}, why: "connection refused"},
+		"it is another server": {script: script{varz: monitorapi.Varz{ID: "id", Name: "b"}}, why: `answers as "b"`},
+		"the first page fails": {script: script{varz: itself, fails: 2}, asked: []string{"0+2"}, why: "connection refused"},
+		"the second page fails": {
+			script: script{varz: itself, fails: 3, pages: []monitorapi.Jsz{page(3, "A", "B")}},
+			asked:  []string{"0+2", "2+2"}, why: "connection refused",
+		},
+		"it is another process": {
+			script: script{varz: monitorapi.Varz{ID: "other", Name: "a"}, pages: []monitorapi.Jsz{page(0)}},
+			asked:  []string{"0+2"}, why: "replaced",
+		},
+		"account added between pages": {
+			script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(4, "C")}},
+			asked:  []string{"0+2", "2+2"}, why: "accounts changed",
+		},
+		"an account is missing": {
+			script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A")}}, asked: []string{"0+2"}, why: "accounts changed",
+		},
+		"accounts shifted between pages": {
+			script: script{varz: itself, pages: []monitorapi.Jsz{page(4, "A", "B"), page(4, "B", "C")}},
+			asked:  []string{"0+2", "2+2"}, why: "accounts changed",
+		},
+		"the last page is short": {
+			script: script{varz: itself, pages: []monitorapi.Jsz{page(3, "A", "B"), page(3)}},
+			asked:  []string{"0+2", "2+2"}, why: "accounts changed",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			api := scripted{"a": tc.script}
@@ -99,24 +124,39 @@ func TestObserveMapsReplies(t *testing.T) {
 	peers := []monitorapi.Peer{{Name: "b", Current: true}}
 	start := time.Date(2026, 11, 1, 8, 0, 0, 0, time.UTC)
 	api := scripted{"http://a": {
-		varz: monitorapi.Varz{ID: "id", Name: "a", Version: "2.15.3", Start: start, Now: start.Add(time.Hour), Metadata: map[string]string{"config_revision": "0123456789"}},
-		pages: []monitorapi.Jsz{{ServerID: "id", Total: 1, Meta: &monitorapi.Meta{Leader: "a", Replicas: peers}, Accounts: []monitorapi.Account{{
-			ID: "AKEY", Name: "shop", Streams: []monitorapi.Stream{{
-				Name: "ORDERS", Config: &monitorapi.StreamConfig{Replicas: 3}, Cluster: &monitorapi.Group{RaftGroup: "S-1", Leader: "b", Replicas: peers},
-				State: monitorapi.StreamState{Messages: 2, LastSeq: 9},
-				Consumers: []monitorapi.Consumer{
-					{Name: "one", Config: &monitorapi.ConsumerConfig{Durable: "one", Replicas: 1}, Cluster: &monitorapi.Group{Leader: "a"}},
-					{Name: "starting", Config: &monitorapi.ConsumerConfig{Durable: "starting"}},
-				},
-			}, {Name: "ALONE", Config: &monitorapi.StreamConfig{Replicas: 1}, State: monitorapi.StreamState{Messages: 7}}},
-		}}}},
+		varz: monitorapi.Varz{
+			ID: "id", Name: "a", Version: "2.15.3", Start: start, Now: start.Add(time.Hour),
+			Metadata: map[string]string{"config_revision": "0123456789"},
+		},
+		pages: []monitorapi.Jsz{
+			{ServerID: "id", Total: 1, Meta: &monitorapi.Meta{Leader: "a", Replicas: peers}, Accounts: []monitorapi.Account{{
+				ID: "AKEY", Name: "shop", Streams: []monitorapi.Stream{{
+					Name: "ORDERS", Config: &monitorapi.StreamConfig{Replicas: 3},
+					Cluster: &monitorapi.Group{RaftGroup: "S-1", Leader: "b", Replicas: peers},
+					State:   monitorapi.StreamState{Messages: 2, LastSeq: 9},
+					Consumers: []monitorapi.Consumer{
+						{
+							Name: "one", Config: &monitorapi.ConsumerConfig{Durable: "one", Replicas: 1},
+							Cluster: &monitorapi.Group{Leader: "a"},
+						},
+						{Name: "starting", Config: &monitorapi.ConsumerConfig{Durable: "starting"}},
+					},
+				}, {Name: "ALONE", Config: &monitorapi.StreamConfig{Replicas: 1}, State: monitorapi.StreamState{Messages: 7}}},
+			}}},
+		},
 	}}
 	want := Observation{JetStream: true, Servers: []Server{{Name: "a"}}}
 	wantAnswer := Answer{
-		ServerFacts: ServerFacts{ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour, Unreplicated: []string{"shop/ALONE"}}, JetStreamUp: true,
+		ServerFacts: ServerFacts{
+			ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour,
+			Unreplicated: []string{"shop/ALONE"},
+		}, JetStreamUp: true,
 		Reports: []Report{
 			{Raft: true, Leader: "a", Members: peers},
-			{Group: Group{Account: "AKEY", Stream: "ORDERS"}, AccountName: "shop", Replicas: 3, Raft: true, Leader: "b", Members: peers, LastSeq: 9},
+			{
+				Group: Group{Account: "AKEY", Stream: "ORDERS"}, AccountName: "shop", Replicas: 3, Raft: true,
+				Leader: "b", Members: peers, LastSeq: 9,
+			},
 			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "one"}, AccountName: "shop", Replicas: 1, Leader: "a"},
 			{Group: Group{Account: "AKEY", Stream: "ORDERS", Consumer: "starting"}, AccountName: "shop", Replicas: 3},
 			{Group: Group{Account: "AKEY", Stream: "ALONE"}, AccountName: "shop", Replicas: 1},
@@ -136,7 +176,9 @@ func TestObserveMapsReplies(t *testing.T) {
 }
 
 func TestJetStreamIsNotUp(t *testing.T) {
-	api := scripted{"a": {varz: monitorapi.Varz{ID: "id", Name: "a"}, pages: []monitorapi.Jsz{{ServerID: "id", Disabled: true}}}}
+	api := scripted{
+		"a": {varz: monitorapi.Varz{ID: "id", Name: "a"}, pages: []monitorapi.Jsz{{ServerID: "id", Disabled: true}}},
+	}
 	answer, known := Observe(t.Context(), api, []Target{{Name: "a", At: "a"}}, true).Servers[0].Answer.Get()
 	if diff := cmp.Diff(Answer{ServerFacts: ServerFacts{ID: "id"}}, answer); !known || diff != "" {
 		t.Errorf("known %v; -want +got\n%s", known, diff)
@@ -193,7 +235,11 @@ func TestObserveBoundsConcurrency(t *testing.T) {
 func TestStreams(t *testing.T) {
 	began := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	alone := func(name string, reports ...Report) Server {
-		return Server{Name: name, Answer: fact.Known(Answer{JetStreamUp: true, Reports: reports, ServerFacts: ServerFacts{Start: began.Add(time.Second)}}), ContainerStart: began}
+		return Server{
+			Name: name, Answer: fact.Known(Answer{
+				JetStreamUp: true, Reports: reports, ServerFacts: ServerFacts{Start: began.Add(time.Second)},
+			}), ContainerStart: began,
+		}
 	}
 	up := func(name string, reports ...Report) Server { // the meta group shows that it has recovered
 		server := alone(name, append(reports, Report{Raft: true})...)
@@ -213,17 +259,28 @@ func TestStreams(t *testing.T) {
 		want    []string
 		unknown string
 	}{
-		"none":                                     {servers: []Server{up("a"), up("b")}, want: nil},
-		"each once, sorted":                        {servers: []Server{up("a", stream("b", "s"), stream("a", "s"), consumer), up("b", stream("a", "s"), stream("a", "r"))}, want: []string{"a/r", "a/s", "b/s"}},
-		"a consumer alone":                         {servers: []Server{up("a", consumer)}, want: []string{"a/s"}},
-		"a silent server":                          {servers: []Server{up("a", stream("a", "s")), {Name: "b", Answer: fact.Unknown[Answer]("no")}}, unknown: "b does not answer"},
-		"JetStream is down":                        {servers: []Server{up("a"), {Name: "b", Answer: fact.Known(Answer{})}}, unknown: "JetStream is not up on b"},
-		"one server is recovering":                 {servers: []Server{up("a"), alone("b")}, unknown: "JetStream is not up on b"},
-		"standalone":                               {servers: []Server{alone("a", stream("a", "s"))}, want: []string{"a/s"}},
-		"alone in its meta group":                  {servers: []Server{up("a")}, want: nil},
-		"standalone, not ready":                    {servers: []Server{since(alone("a"), time.Time{})}, unknown: "JetStream is not up on a"},
-		"standalone, restarted since it was ready": {servers: []Server{since(alone("a"), began.Add(-9*time.Second))}, unknown: "JetStream is not up on a"},
-		"standalone, slow process start":           {servers: []Server{since(alone("a"), began.Add(-8*time.Second))}, want: nil},
+		"none": {servers: []Server{up("a"), up("b")}, want: nil},
+		"each once, sorted": {
+			servers: []Server{
+				up("a", stream("b", "s"), stream("a", "s"), consumer), up("b", stream("a", "s"), stream("a", "r")),
+			}, want: []string{"a/r", "a/s", "b/s"},
+		},
+		"a consumer alone": {servers: []Server{up("a", consumer)}, want: []string{"a/s"}},
+		"a silent server": {
+			servers: []Server{up("a", stream("a", "s")), {Name: "b", Answer: fact.Unknown[Answer]("no")}},
+			unknown: "b does not answer",
+		},
+		"JetStream is down": {
+			servers: []Server{up("a"), {Name: "b", Answer: fact.Known(Answer{})}}, unknown: "JetStream is not up on b",
+		},
+		"one server is recovering": {servers: []Server{up("a"), alone("b")}, unknown: "JetStream is not up on b"},
+		"standalone":               {servers: []Server{alone("a", stream("a", "s"))}, want: []string{"a/s"}},
+		"alone in its meta group":  {servers: []Server{up("a")}, want: nil},
+		"standalone, not ready":    {servers: []Server{since(alone("a"), time.Time{})}, unknown: "JetStream is not up on a"},
+		"standalone, restarted since it was ready": {
+			servers: []Server{since(alone("a"), began.Add(-9*time.Second))}, unknown: "JetStream is not up on a",
+		},
+		"standalone, slow process start": {servers: []Server{since(alone("a"), began.Add(-8*time.Second))}, want: nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Observation{JetStream: true, Servers: tc.servers}.Streams()

@@ -30,7 +30,10 @@ type modelGroup struct {
 }
 
 func drawModel(t *rapid.T) *model {
-	m := &model{views: map[Group]map[string]*monitorapi.Group{}, silent: map[string]int{}, noMeta: map[string]bool{}, lacks: map[membership]bool{}}
+	m := &model{
+		views: map[Group]map[string]*monitorapi.Group{}, silent: map[string]int{}, noMeta: map[string]bool{},
+		lacks: map[membership]bool{},
+	}
 	for i := range rapid.IntRange(2, 5).Draw(t, "servers") {
 		m.servers = append(m.servers, fmt.Sprintf("demo-%d", i))
 	}
@@ -107,10 +110,14 @@ func (m *model) breakServerOrGroup(t *rapid.T, group modelGroup) string {
 		m.noMeta[server] = true
 		return v1beta1.ReasonMembersOffline
 	case len(leader.Replicas) > 0 && fault == 2:
-		rapid.Map(rapid.IntRange(0, len(leader.Replicas)-1), func(i int) *monitorapi.Peer { return &leader.Replicas[i] }).Draw(t, "peer").Offline = true
+		rapid.Map(rapid.IntRange(0, len(leader.Replicas)-1), func(i int) *monitorapi.Peer {
+			return &leader.Replicas[i]
+		}).Draw(t, "peer").Offline = true
 		return v1beta1.ReasonMembersOffline
 	case len(leader.Replicas) > 0 && fault == 3:
-		rapid.Map(rapid.IntRange(0, len(leader.Replicas)-1), func(i int) *monitorapi.Peer { return &leader.Replicas[i] }).Draw(t, "peer").Current = false
+		rapid.Map(rapid.IntRange(0, len(leader.Replicas)-1), func(i int) *monitorapi.Peer {
+			return &leader.Replicas[i]
+		}).Draw(t, "peer").Current = false
 		return v1beta1.ReasonGroupsCatchingUp
 	case len(group.holders) > 1 && fault == 4:
 		second := m.views[group.Group][group.holders[1]]
@@ -180,7 +187,9 @@ func (m *model) accounts(server string) (accounts []monitorapi.Account) {
 			continue
 		}
 		of := &(*streams)[len(*streams)-1]
-		of.Consumers = append(of.Consumers, monitorapi.Consumer{Name: group.Consumer, Config: &monitorapi.ConsumerConfig{Replicas: replicas}, Cluster: view})
+		of.Consumers = append(of.Consumers, monitorapi.Consumer{
+			Name: group.Consumer, Config: &monitorapi.ConsumerConfig{Replicas: replicas}, Cluster: view,
+		})
 	}
 	return accounts
 }

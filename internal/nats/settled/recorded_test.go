@@ -44,10 +44,13 @@ func TestRecordedReplies(t *testing.T) {
 		}
 		return groups
 	}
-	replicated := []string{"meta", "stream ALPHA/ORDERS", "stream BRAVO/ORDERS", "consumer ALPHA/ORDERS/all", "consumer BRAVO/ORDERS/all"}
+	replicated := []string{
+		"meta", "stream ALPHA/ORDERS", "stream BRAVO/ORDERS", "consumer ALPHA/ORDERS/all", "consumer BRAVO/ORDERS/all",
+	}
 	for state, want := range map[string]Verdict{
 		"settled": {
-			Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "every Raft group has a leader and every member is current",
+			Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent,
+			Message: "every Raft group has a leader and every member is current",
 		},
 		// demo-2 was killed. For minutes its peers report it as not current, but not as offline.
 		"killed": {
@@ -67,7 +70,8 @@ func TestRecordedReplies(t *testing.T) {
 		// All servers were killed and restarted, and are still recovering.
 		"starting": {
 			Reason: v1beta1.ReasonGroupsLeaderless, Message: "2 Raft groups have no leader", Down: all,
-			Groups: each(v1beta1.ReasonGroupsLeaderless, []string{"demo-0"}, "consumer BRAVO/NOTES/all", "consumer BRAVO/NOTES/one"),
+			Groups: each(v1beta1.ReasonGroupsLeaderless, []string{"demo-0"}, "consumer BRAVO/NOTES/all",
+				"consumer BRAVO/NOTES/one"),
 		},
 		// A little later the meta group has its leader, and the others have none yet.
 		"leaderless": {

@@ -28,7 +28,8 @@ func TestSettledExcept(t *testing.T) {
 		"it is behind":                {Verdict{Known: true, Groups: behind("demo-1")}, "demo-1", true},
 		"another is behind too":       {Verdict{Known: true, Groups: behind("demo-1", "demo-2")}, "demo-1", false},
 		"a group that only it holds has no leader": {
-			Verdict{Known: true, Groups: []Unsettled{{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-1"}}}}, "demo-1", false},
+			Verdict{Known: true, Groups: []Unsettled{{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-1"}}}},
+			"demo-1", false},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -45,12 +46,18 @@ func TestMissingRoutes(t *testing.T) {
 		except string
 		want   []string
 	}{
-		"full mesh":                                {routes: [3]int{2, 2, 2}},
-		"one route missing":                        {routes: [3]int{2, 1, 2}, want: []string{"b has routes to 1 of 2 other servers"}},
-		"the isolated server is excluded":          {routes: [3]int{2, 1, 0}, except: "c"},
-		"a route is missing despite the exclusion": {routes: [3]int{0, 0, 2}, except: "a", want: []string{"b has routes to 0 of 1 other servers"}},
+		"full mesh":                       {routes: [3]int{2, 2, 2}},
+		"one route missing":               {routes: [3]int{2, 1, 2}, want: []string{"b has routes to 1 of 2 other servers"}},
+		"the isolated server is excluded": {routes: [3]int{2, 1, 0}, except: "c"},
+		"a route is missing despite the exclusion": {
+			routes: [3]int{0, 0, 2}, except: "a", want: []string{"b has routes to 0 of 1 other servers"},
+		},
 	} {
-		verdict := Verdict{Servers: map[string]ServerFacts{"a": {Remotes: c.routes[0]}, "b": {Remotes: c.routes[1]}, "c": {Remotes: c.routes[2]}}}
+		verdict := Verdict{
+			Servers: map[string]ServerFacts{
+				"a": {Remotes: c.routes[0]}, "b": {Remotes: c.routes[1]}, "c": {Remotes: c.routes[2]},
+			},
+		}
 		if diff := cmp.Diff(c.want, verdict.MissingRoutes(c.except)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}

@@ -76,7 +76,9 @@ func (c *Client) Reload(ctx context.Context, id string) error {
 }
 
 // query broadcasts a request with a filter that only the named server matches.
-func (c *Client) query(ctx context.Context, timeout time.Duration, server, what string, options map[string]any, reply any) error {
+func (c *Client) query(
+	ctx context.Context, timeout time.Duration, server, what string, options map[string]any, reply any,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body := map[string]any{"server_name": server, "exact_match": true}

@@ -43,7 +43,8 @@ func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byt
 	defer entry.mu.Unlock()
 	settings := fingerprint(options, trust)
 	if client := entry.client; client != nil {
-		if entry.fingerprint == settings && client.conn.IsConnected() && !client.suspect.Load() && slices.Contains(options.URLs, client.conn.ConnectedUrl()) {
+		if entry.fingerprint == settings && client.conn.IsConnected() && !client.suspect.Load() &&
+			slices.Contains(options.URLs, client.conn.ConnectedUrl()) {
 			return client, nil
 		}
 		client.Close()

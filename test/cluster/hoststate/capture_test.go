@@ -33,7 +33,10 @@ func TestCaptureFindsEachKind(t *testing.T) {
 		make func() (undo func() error, err error)
 		want []string
 	}{
-		{"veth", func() (func() error, error) { return makeVeth(at) }, []string{"+ link " + at + "a veth", "+ link " + at + "b veth"}},
+		{
+			"veth", func() (func() error, error) { return makeVeth(at) },
+			[]string{"+ link " + at + "a veth", "+ link " + at + "b veth"},
+		},
 		{"link setting", func() (func() error, error) { return withVeth(at, shrink) }, []string{" mtu 1234 "}},
 		{"address and route", func() (func() error, error) { return withVeth(at, address) }, []string{
 			"+ address 198.51.100.7/24 on " + at + "a", "+ route 203.0.113.0/24 on " + at + "a table 77",
@@ -41,11 +44,18 @@ func TestCaptureFindsEachKind(t *testing.T) {
 		{"rule", makeRule, []string{"+ rule family 2 ip rule 4321"}},
 		{"sysctl", makeForwarding, []string{"~ sysctl net.ipv4.ip_forward: 1, was 0"}},
 		{"nftables", func() (func() error, error) { return makeTable(at) }, []string{
-			"+ nftables table inet " + at, "+ nftables chain inet " + at + " forward type \"filter\"", "+ nftables rule of chain inet " + at + " forward handle",
+			"+ nftables table inet " + at, "+ nftables chain inet " + at + " forward type \"filter\"",
+			"+ nftables rule of chain inet " + at + " forward handle",
 			"+ nftables set inet " + at + " ports", "+ nftables element 1234 of set inet " + at + " ports",
 		}},
-		{"mount", func() (func() error, error) { return makeMount(t.TempDir()) }, []string{"+ mount /tmp", "tmpfs / of " + mountSource}},
-		{"netns", func() (func() error, error) { return makeNamespace(at) }, []string{"+ netns /run/netns/" + at, "+ mount /run/netns/" + at + " nsfs"}},
+		{
+			"mount", func() (func() error, error) { return makeMount(t.TempDir()) },
+			[]string{"+ mount /tmp", "tmpfs / of " + mountSource},
+		},
+		{
+			"netns", func() (func() error, error) { return makeNamespace(at) },
+			[]string{"+ netns /run/netns/" + at, "+ mount /run/netns/" + at + " nsfs"},
+		},
 		{"cgroup", func() (func() error, error) { return createCgroups(at) }, []string{"/" + at + " "}},
 		{"file", func() (func() error, error) { return makeFile("/run/" + at) }, []string{"+ file /run/" + at}},
 	}
@@ -89,7 +99,9 @@ func TestCaptureFindsOrphanedProcess(t *testing.T) {
 	t.Cleanup(func() { _ = child.Process.Kill(); _ = child.Wait() })
 	found := Diff(before, capture(t))
 	has := func(lines []string, pid int) bool {
-		return slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, fmt.Sprintf("+ process %d started", pid)) })
+		return slices.ContainsFunc(lines, func(l string) bool {
+			return strings.HasPrefix(l, fmt.Sprintf("+ process %d started", pid))
+		})
 	}
 	if !has(found, pid) {
 		t.Errorf("process %d is not among\n%s", pid, strings.Join(found, "\n"))
@@ -128,7 +140,8 @@ func capture(t *testing.T) State {
 func withoutNoise(lines []string) []string {
 	return slices.DeleteFunc(lines, func(line string) bool {
 		foreignCgroup := strings.Contains(line, " cgroup ") && !strings.Contains(line, fmt.Sprintf("hs%d", os.Getpid()))
-		return foreignCgroup || strings.HasPrefix(line, "+ process") || strings.HasPrefix(line, "~ sysctl") && !strings.Contains(line, " net.")
+		return foreignCgroup || strings.HasPrefix(line, "+ process") || strings.HasPrefix(line, "~ sysctl") &&
+			!strings.Contains(line, " net.")
 	})
 }
 
@@ -186,7 +199,8 @@ func makeTable(name string) (func() error, error) {
 	conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
 		&expr.Counter{}, &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Verdict{Kind: expr.VerdictDrop},
 	}})
-	err = conn.AddSet(&nftables.Set{Table: table, Name: "ports", KeyType: nftables.TypeInetService}, []nftables.SetElement{{Key: []byte{0x12, 0x34}}})
+	err = conn.AddSet(&nftables.Set{Table: table, Name: "ports", KeyType: nftables.TypeInetService},
+		[]nftables.SetElement{{Key: []byte{0x12, 0x34}}})
 	undo := func() error {
 		conn.DelTable(table)
 		return conn.Flush()

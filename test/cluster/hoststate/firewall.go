@@ -69,7 +69,8 @@ func nftChain(conn *nftables.Conn, chain *nftables.Chain, found resources) error
 		var parts []string
 		for _, part := range rule.Exprs {
 			if _, counts := part.(*expr.Counter); !counts {
-				parts = append(parts, fmt.Sprintf("%s%+v", strings.TrimPrefix(fmt.Sprintf("%T", part), "*expr."), reflect.Indirect(reflect.ValueOf(part)).Interface()))
+				parts = append(parts, fmt.Sprintf("%s%+v", strings.TrimPrefix(fmt.Sprintf("%T", part), "*expr."),
+					reflect.Indirect(reflect.ValueOf(part)).Interface()))
 			}
 		}
 		found.add(fmt.Sprintf("rule of %s handle %d", name, rule.Handle), strings.Join(parts, " "))
@@ -93,7 +94,8 @@ func nftSets(conn *nftables.Conn, table *nftables.Table, found resources) error 
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		for _, element := range elements {
-			found.add(fmt.Sprintf("element %x of %s", element.Key, name), fmt.Sprintf("end %x value %x verdict %s", element.KeyEnd, element.Val, show(element.VerdictData)))
+			found.add(fmt.Sprintf("element %x of %s", element.Key, name),
+				fmt.Sprintf("end %x value %x verdict %s", element.KeyEnd, element.Val, show(element.VerdictData)))
 		}
 	}
 	return nil

@@ -13,19 +13,25 @@ func TestDiff(t *testing.T) {
 		before, after State
 		want          []string
 	}{
-		"equal":            {before: State{"link": {"a": "1"}}, after: State{"link": {"a": "1"}}},
-		"new":              {before: State{"link": {}}, after: State{"link": {"a": "1"}}, want: []string{"+ link a 1"}},
-		"gone":             {before: State{"link": {"a": "1"}}, after: State{"link": {}}, want: []string{"- link a 1"}},
-		"changed":          {before: State{"link": {"a": "1"}}, after: State{"link": {"a": "2"}}, want: []string{"~ link a: 2, was 1"}},
-		"a kind is new":    {before: State{}, after: State{"link": {"a": "1"}}, want: []string{"+ link a 1"}},
-		"a kind is gone":   {before: State{"link": {"a": "1"}}, after: State{}, want: []string{"- link a 1"}},
-		"new process":      {before: State{}, after: State{"process": {"7": "x"}}, want: []string{"+ process 7 x"}},
-		"ended process":    {before: State{"process": {"7": "x"}}, after: State{}},
-		"renamed process":  {before: State{"process": {"7": "x"}}, after: State{"process": {"7": "y"}}},
-		"new setting":      {before: State{}, after: State{"sysctl": {"a": "1"}}},
-		"gone setting":     {before: State{"sysctl": {"a": "1"}}, after: State{}},
-		"changed setting":  {before: State{"sysctl": {"a": "1"}}, after: State{"sysctl": {"a": "0"}}, want: []string{"~ sysctl a: 0, was 1"}},
-		"sorted, all kept": {before: State{"b": {"1": ""}}, after: State{"a": {"2": "", "1": ""}}, want: []string{"+ a 1 ", "+ a 2 ", "- b 1 "}},
+		"equal": {before: State{"link": {"a": "1"}}, after: State{"link": {"a": "1"}}},
+		"new":   {before: State{"link": {}}, after: State{"link": {"a": "1"}}, want: []string{"+ link a 1"}},
+		"gone":  {before: State{"link": {"a": "1"}}, after: State{"link": {}}, want: []string{"- link a 1"}},
+		"changed": {
+			before: State{"link": {"a": "1"}}, after: State{"link": {"a": "2"}}, want: []string{"~ link a: 2, was 1"},
+		},
+		"a kind is new":   {before: State{}, after: State{"link": {"a": "1"}}, want: []string{"+ link a 1"}},
+		"a kind is gone":  {before: State{"link": {"a": "1"}}, after: State{}, want: []string{"- link a 1"}},
+		"new process":     {before: State{}, after: State{"process": {"7": "x"}}, want: []string{"+ process 7 x"}},
+		"ended process":   {before: State{"process": {"7": "x"}}, after: State{}},
+		"renamed process": {before: State{"process": {"7": "x"}}, after: State{"process": {"7": "y"}}},
+		"new setting":     {before: State{}, after: State{"sysctl": {"a": "1"}}},
+		"gone setting":    {before: State{"sysctl": {"a": "1"}}, after: State{}},
+		"changed setting": {
+			before: State{"sysctl": {"a": "1"}}, after: State{"sysctl": {"a": "0"}}, want: []string{"~ sysctl a: 0, was 1"},
+		},
+		"sorted, all kept": {
+			before: State{"b": {"1": ""}}, after: State{"a": {"2": "", "1": ""}}, want: []string{"+ a 1 ", "+ a 2 ", "- b 1 "},
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

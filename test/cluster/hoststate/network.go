@@ -51,7 +51,8 @@ func addresses() (resources, error) {
 		}
 		for _, addr := range addrs {
 			if addr.Flags&unix.IFA_F_TEMPORARY == 0 { // privacy addresses rotate daily
-				found.add(fmt.Sprintf("%s on %s", addr.IPNet, link.Attrs().Name), fmt.Sprintf("scope %d peer %v", addr.Scope, addr.Peer))
+				found.add(fmt.Sprintf("%s on %s", addr.IPNet, link.Attrs().Name),
+					fmt.Sprintf("scope %d peer %v", addr.Scope, addr.Peer))
 			}
 		}
 	}
@@ -75,7 +76,8 @@ func routes() (resources, error) {
 				continue
 			}
 			found.add(fmt.Sprintf("%v on %s table %d metric %d", r.Dst, names[r.LinkIndex], r.Table, r.Priority),
-				fmt.Sprintf("via %v %v source %v type %d scope %d protocol %d", r.Gw, r.MultiPath, r.Src, r.Type, r.Scope, r.Protocol))
+				fmt.Sprintf("via %v %v source %v type %d scope %d protocol %d", r.Gw, r.MultiPath, r.Src, r.Type,
+					r.Scope, r.Protocol))
 		}
 	}
 	return found, nil
@@ -124,7 +126,8 @@ var ignoredSysctls = []string{
 	"/proc/sys/fs/inode-nr", "/proc/sys/fs/inode-state", "/proc/sys/fs/quota/",
 	"/proc/sys/kernel/ns_last_pid", "/proc/sys/kernel/perf_event_max_sample_rate", "/proc/sys/kernel/pty/nr",
 	"/proc/sys/kernel/random/", "/proc/sys/kernel/tainted",
-	"/proc/sys/net/core/netdev_rss_key", "/proc/sys/net/ipv4/tcp_fastopen_key", "/proc/sys/net/netfilter/nf_conntrack_count",
+	"/proc/sys/net/core/netdev_rss_key", "/proc/sys/net/ipv4/tcp_fastopen_key",
+	"/proc/sys/net/netfilter/nf_conntrack_count",
 	"/proc/sys/vm/stat_refresh",
 }
 

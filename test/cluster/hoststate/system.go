@@ -47,7 +47,8 @@ func mounts() (resources, error) {
 	}
 	found := resources{}
 	for _, m := range list {
-		found.add(m.point, fmt.Sprintf("%s %s of %s (%s; %s)%s", m.fstype, m.root, m.source, m.options, m.super, m.propagation))
+		found.add(m.point, fmt.Sprintf("%s %s of %s (%s; %s)%s", m.fstype, m.root, m.source, m.options,
+			m.super, m.propagation))
 	}
 	return found, nil
 }
@@ -138,7 +139,8 @@ func parseStat(line string) (process, error) {
 	parent, err2 := strconv.Atoi(rest[1])
 	flags, err3 := strconv.ParseUint(rest[6], 10, 64)
 	return process{
-		pid: pid, parent: parent, comm: line[open+1 : end], state: rest[0], start: rest[19], isKernel: flags&kernelThread != 0,
+		pid: pid, parent: parent, comm: line[open+1 : end], state: rest[0], start: rest[19],
+		isKernel: flags&kernelThread != 0,
 	}, errors.Join(err1, err2, err3)
 }
 
@@ -196,7 +198,8 @@ func ownTree(all map[int]process, self int) map[int]bool {
 
 // runtimeDirs maps the directories of container runtimes to the depth to list.
 var runtimeDirs = map[string]int{
-	"/run": 1, "/var/lib/holdfast": 2, "/var/lib/kubelet": 1, "/var/lib/cni": 1, "/var/lib/containerd": 1, "/var/lib/etcd": 1,
+	"/run": 1, "/var/lib/holdfast": 2, "/var/lib/kubelet": 1, "/var/lib/cni": 1, "/var/lib/containerd": 1,
+	"/var/lib/etcd":             1,
 	"/var/lib/holdfast-volumes": 1, "/var/log/pods": 1, "/var/log/containers": 1,
 	"/etc/cni": 2, "/etc/kubernetes": 1, "/opt/cni": 2, "/usr/libexec/kubernetes": 2,
 }

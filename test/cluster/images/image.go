@@ -93,7 +93,9 @@ func writeFiles(w io.Writer, files map[string]string) error {
 		if err != nil {
 			return err
 		}
-		header := &tar.Header{Typeflag: tar.TypeReg, Name: strings.TrimPrefix(name, "/"), Mode: 0o755, Size: int64(len(content))}
+		header := &tar.Header{
+			Typeflag: tar.TypeReg, Name: strings.TrimPrefix(name, "/"), Mode: 0o755, Size: int64(len(content)),
+		}
 		if err := out.WriteHeader(header); err != nil {
 			return err
 		}

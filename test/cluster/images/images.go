@@ -59,7 +59,10 @@ func sources() []source {
 			ref: Exporter, module: "test/cluster", pkg: "images/exporter",
 			program: "prometheus-nats-exporter", ports: []string{"7777/tcp"}, system: NATS,
 		},
-		{ref: "holdfast.dev/testbox:dev", module: "test/cluster", pkg: "images/testbox", program: "testbox", user: unprivileged},
+		{
+			ref: "holdfast.dev/testbox:dev", module: "test/cluster", pkg: "images/testbox", program: "testbox",
+			user: unprivileged,
+		},
 		{
 			ref: "holdfast.dev/nats-cluster-controller:dev", module: ".", pkg: "cmd/nats-cluster-controller",
 			program: "nats-cluster-controller", user: unprivileged, system: NATS,
@@ -99,7 +102,9 @@ func garageSource(version string) source {
 
 // Of returns the references of the images in the given groups, including those shared by all groups.
 func Of(systems ...string) []string {
-	return names(slices.DeleteFunc(sources(), func(s source) bool { return s.system != "" && !slices.Contains(systems, s.system) }))
+	return names(slices.DeleteFunc(sources(), func(s source) bool {
+		return s.system != "" && !slices.Contains(systems, s.system)
+	}))
 }
 
 // Pause builds the sandbox image in the box's cache and returns the archive's path.
@@ -194,7 +199,9 @@ func (s source) image(program string) image {
 		}
 		config.ExposedPorts[port] = struct{}{}
 	}
-	return image{Ref: s.ref, Files: map[string]string{entry: program}, Config: config, Arch: cmp.Or(s.arch, runtime.GOARCH)}
+	return image{
+		Ref: s.ref, Files: map[string]string{entry: program}, Config: config, Arch: cmp.Or(s.arch, runtime.GOARCH),
+	}
 }
 
 func names(list []source) []string {

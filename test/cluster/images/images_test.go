@@ -26,7 +26,9 @@ import (
 )
 
 func TestArchiveIsAnOCIImageWithItsName(t *testing.T) {
-	i := source{ref: "registry.example/a/tool:v1", program: "tool", user: "7:8", ports: []string{"80/tcp"}}.image(script(t, "one"))
+	i := source{
+		ref: "registry.example/a/tool:v1", program: "tool", user: "7:8", ports: []string{"80/tcp"},
+	}.image(script(t, "one"))
 	archive, err := i.write(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -134,10 +136,13 @@ func TestImagesOfASystem(t *testing.T) {
 	is := func(system string) func(string) bool {
 		return func(ref string) bool { return strings.Contains(ref, "/"+system) }
 	}
-	if only := func(ref string) bool { return slices.Contains(garage, ref) != slices.Contains(nats, ref) }; slices.ContainsFunc(fastClock, only) {
+	if only := func(ref string) bool {
+		return slices.Contains(garage, ref) != slices.Contains(nats, ref)
+	}; slices.ContainsFunc(fastClock, only) {
 		t.Errorf("the fast-clock images %v overlap with those of a regular group", fastClock)
 	}
-	if slices.ContainsFunc(nats, is("garage")) || slices.ContainsFunc(garage, is("nats")) || !slices.ContainsFunc(garage, is("garage:v")) {
+	if slices.ContainsFunc(nats, is("garage")) || slices.ContainsFunc(garage, is("nats")) ||
+		!slices.ContainsFunc(garage, is("garage:v")) {
 		t.Errorf("NATS images: %v; Garage images: %v", nats, garage)
 	}
 }
@@ -178,7 +183,8 @@ func TestImageForAnotherArchitecture(t *testing.T) {
 	if want := map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}[other]; program.Machine != want {
 		t.Errorf("a program for %s, want %s", program.Machine, want)
 	}
-	if _, err := BuildFor(t.Context(), box, other, t.TempDir(), "docker.io/library/nats:"+toolbox.NATSServers[0]); err == nil {
+	if _, err := BuildFor(t.Context(), box, other, t.TempDir(),
+		"docker.io/library/nats:"+toolbox.NATSServers[0]); err == nil {
 		t.Error("a third-party server was cross-compiled")
 	}
 }
@@ -188,7 +194,8 @@ func TestBuildRejectsUnknownImages(t *testing.T) {
 	if _, err := Build(t.Context(), box, t.TempDir(), "holdfast.dev/ledger:dev"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("an image whose program is not in the checkout: %v", err)
 	}
-	if _, err := Build(t.Context(), box, t.TempDir(), "nginx:1"); err == nil || !strings.Contains(err.Error(), PauseImage) {
+	if _, err := Build(t.Context(), box, t.TempDir(), "nginx:1"); err == nil ||
+		!strings.Contains(err.Error(), PauseImage) {
 		t.Errorf("the error for an unknown image must list the known ones: %v", err)
 	}
 	if _, err := FromBinary(t.TempDir(), "ls", "/bin/ls"); err == nil {
@@ -264,7 +271,8 @@ func untar(t *testing.T, r io.Reader, dir string) {
 		} else {
 			var content []byte
 			content, err = io.ReadAll(in)
-			err = errors.Join(err, os.MkdirAll(filepath.Dir(target), 0o755), os.WriteFile(target, content, header.FileInfo().Mode().Perm()))
+			err = errors.Join(err, os.MkdirAll(filepath.Dir(target), 0o755),
+				os.WriteFile(target, content, header.FileInfo().Mode().Perm()))
 		}
 		if err != nil {
 			t.Fatal(err)

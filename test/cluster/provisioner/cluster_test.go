@@ -65,7 +65,8 @@ func TestVolumesOnRealNodes(t *testing.T) {
 	k.apply(t, manifest(pvcTemplate, "NAME", "data", "CLASS", ""))
 	k.apply(t, manifest(pvcTemplate, "NAME", "kept", "CLASS", "storageClassName: kept,"))
 
-	k.eventually(t, "the PVC waits for a Pod", "WaitForFirstConsumer", "get", "events", "--field-selector=involvedObject.name=data", "-o=jsonpath={.items[*].reason}")
+	k.eventually(t, "the PVC waits for a Pod", "WaitForFirstConsumer", "get", "events",
+		"--field-selector=involvedObject.name=data", "-o=jsonpath={.items[*].reason}")
 	if pending := k.get(t, "pvc/data", "{.status.phase}"); pending != "Pending" {
 		t.Fatalf("the unused PVC is %s, want Pending", pending)
 	}
@@ -102,7 +103,8 @@ func TestVolumesOnRealNodes(t *testing.T) {
 }
 
 // sizes prints the PVC's capacity, the volume's capacity, and the PVC's conditions except Unused.
-const sizes = `{.items[0].status.capacity.storage} {.items[1].spec.capacity.storage} [{.items[0].status.conditions[?(@.type!="Unused")].type}]`
+const sizes = `{.items[0].status.capacity.storage} {.items[1].spec.capacity.storage} ` +
+	`[{.items[0].status.conditions[?(@.type!="Unused")].type}]`
 
 // checkStoppedNode expands and deletes a PVC while its node is stopped. Both must wait for the node.
 func checkStoppedNode(t *testing.T, k *kube, node, volume, folder string) {
@@ -110,12 +112,15 @@ func checkStoppedNode(t *testing.T, k *kube, node, volume, folder string) {
 	if err := k.cluster.StopNode(t.Context(), node); err != nil {
 		t.Fatal(err)
 	}
-	k.eventually(t, "the node is not ready", "Unknown", "get", "node/"+node, `-o=jsonpath={.status.conditions[?(@.type=="Ready")].status}`)
+	k.eventually(t, "the node is not ready", "Unknown", "get", "node/"+node,
+		`-o=jsonpath={.status.conditions[?(@.type=="Ready")].status}`)
 	k.requestSize(t, "256Mi")
-	k.eventually(t, "expansion waits for the node", "128Mi 256Mi [FileSystemResizePending]", "get", "pvc/data", "pv/"+volume, "-o=jsonpath="+sizes)
+	k.eventually(t, "expansion waits for the node", "128Mi 256Mi [FileSystemResizePending]", "get", "pvc/data",
+		"pv/"+volume, "-o=jsonpath="+sizes)
 	k.run(t, "", "delete", "pod/data", "--force", "--grace-period=0")
 	k.run(t, "", "delete", "pvc/data")
-	k.eventually(t, "deletion waits for the node", "VolumeDelete", "get", "events", "--field-selector=involvedObject.name="+volume, "-o=jsonpath={.items[*].reason}")
+	k.eventually(t, "deletion waits for the node", "VolumeDelete", "get", "events",
+		"--field-selector=involvedObject.name="+volume, "-o=jsonpath={.items[*].reason}")
 	if _, err := os.Stat(folder); err != nil {
 		t.Errorf("data was removed from a stopped node: %v", err)
 	}
@@ -163,7 +168,8 @@ func startCluster(t *testing.T) *kube {
 
 func (k *kube) run(t *testing.T, input string, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), k.cluster.Kubectl(), append([]string{"--kubeconfig", k.cluster.Kubeconfig()}, args...)...)
+	cmd := exec.CommandContext(t.Context(), k.cluster.Kubectl(),
+		append([]string{"--kubeconfig", k.cluster.Kubeconfig()}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

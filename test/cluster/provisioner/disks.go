@@ -33,7 +33,9 @@ type disks struct {
 var _ controller.Provisioner = (*disks)(nil)
 
 // Provision creates the volume's directory on the selected node. If that node is not ready, the Pod is rescheduled.
-func (d *disks) Provision(ctx context.Context, o controller.ProvisionOptions) (*corev1.PersistentVolume, controller.ProvisioningState, error) {
+func (d *disks) Provision(
+	ctx context.Context, o controller.ProvisionOptions,
+) (*corev1.PersistentVolume, controller.ProvisioningState, error) {
 	if err := validate(o); err != nil {
 		return nil, controller.ProvisioningFinished, err
 	}
@@ -53,7 +55,8 @@ func (d *disks) Provision(ctx context.Context, o controller.ProvisionOptions) (*
 // validate rejects PVCs that a local volume cannot satisfy.
 func validate(o controller.ProvisionOptions) error {
 	if o.SelectedNodeName == "" {
-		return fmt.Errorf("StorageClass %s binds immediately; set volumeBindingMode: WaitForFirstConsumer", o.StorageClass.Name)
+		return fmt.Errorf("StorageClass %s binds immediately; set volumeBindingMode: WaitForFirstConsumer",
+			o.StorageClass.Name)
 	}
 	if o.PVC.Spec.Selector != nil {
 		return errors.New("a PVC with a selector cannot be provisioned dynamically; remove spec.selector")
@@ -82,8 +85,10 @@ func volume(o controller.ProvisionOptions, node *corev1.Node) *corev1.Persistent
 		Spec: corev1.PersistentVolumeSpec{
 			PersistentVolumeReclaimPolicy: *o.StorageClass.ReclaimPolicy,
 			AccessModes:                   o.PVC.Spec.AccessModes,
-			Capacity:                      corev1.ResourceList{corev1.ResourceStorage: o.PVC.Spec.Resources.Requests[corev1.ResourceStorage]},
-			MountOptions:                  o.StorageClass.MountOptions,
+			Capacity: corev1.ResourceList{
+				corev1.ResourceStorage: o.PVC.Spec.Resources.Requests[corev1.ResourceStorage],
+			},
+			MountOptions: o.StorageClass.MountOptions,
 			PersistentVolumeSource: corev1.PersistentVolumeSource{
 				Local: &corev1.LocalVolumeSource{Path: filepath.Join("/var/lib", VolumesDir, o.PVName)},
 			},

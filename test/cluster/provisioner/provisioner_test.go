@@ -26,10 +26,12 @@ func TestProvision(t *testing.T) {
 		state  controller.ProvisioningState
 		fails  bool
 	}{
-		"a ready node":          {node: node(corev1.ConditionTrue), state: controller.ProvisioningFinished},
-		"a node that is down":   {node: node(corev1.ConditionUnknown), state: controller.ProvisioningReschedule, fails: true},
-		"no such node":          {state: controller.ProvisioningReschedule, fails: true},
-		"a node without a disk": {node: node(corev1.ConditionTrue), noDisk: true, state: controller.ProvisioningFinished, fails: true},
+		"a ready node":        {node: node(corev1.ConditionTrue), state: controller.ProvisioningFinished},
+		"a node that is down": {node: node(corev1.ConditionUnknown), state: controller.ProvisioningReschedule, fails: true},
+		"no such node":        {state: controller.ProvisioningReschedule, fails: true},
+		"a node without a disk": {
+			node: node(corev1.ConditionTrue), noDisk: true, state: controller.ProvisioningFinished, fails: true,
+		},
 		"before a pod needs it": {
 			node: node(corev1.ConditionTrue), state: controller.ProvisioningFinished, fails: true,
 			change: func(o *controller.ProvisionOptions) { o.SelectedNodeName = "" },
@@ -52,7 +54,9 @@ func TestProvision(t *testing.T) {
 				none := filepath.Join(t.TempDir(), "none")
 				d.nodeDir = func(string) string { return none }
 			}
-			o := controller.ProvisionOptions{StorageClass: class(), PVName: "pvc-1", PVC: pvc("1Gi", "1Gi"), SelectedNodeName: "n1"}
+			o := controller.ProvisionOptions{
+				StorageClass: class(), PVName: "pvc-1", PVC: pvc("1Gi", "1Gi"), SelectedNodeName: "n1",
+			}
 			if c.change != nil {
 				c.change(&o)
 			}
@@ -90,8 +94,10 @@ func TestDelete(t *testing.T) {
 		inUse  bool
 		fails  bool
 	}{
-		"a ready node":              {node: node(corev1.ConditionTrue), volume: freshVolume("1Gi")},
-		"a node that is down":       {node: node(corev1.ConditionFalse), volume: freshVolume("1Gi"), stays: true, inUse: true, fails: true},
+		"a ready node": {node: node(corev1.ConditionTrue), volume: freshVolume("1Gi")},
+		"a node that is down": {
+			node: node(corev1.ConditionFalse), volume: freshVolume("1Gi"), stays: true, inUse: true, fails: true,
+		},
 		"a node that has left":      {volume: freshVolume("1Gi")},
 		"a volume without its node": {node: node(corev1.ConditionTrue), volume: unnamed, stays: true, fails: true},
 	}
@@ -146,7 +152,9 @@ func TestExpansion(t *testing.T) {
 		"no expansion": {pvc: pvc("1Gi", "1Gi"), volume: bound("1Gi"), size: "1Gi"},
 		"expansion": {
 			pvc: pvc("2Gi", "1Gi"), volume: bound("1Gi"), size: "2Gi",
-			want: [][]string{{"persistentvolumeclaims/status Resizing", "persistentvolumes/"}, {"persistentvolumeclaims/status"}},
+			want: [][]string{
+				{"persistentvolumeclaims/status Resizing", "persistentvolumes/"}, {"persistentvolumeclaims/status"},
+			},
 		},
 		"crashed after the volume": {
 			pvc: pvc("2Gi", "1Gi", corev1.PersistentVolumeClaimResizing), volume: bound("2Gi"), size: "2Gi",
@@ -160,18 +168,32 @@ func TestExpansion(t *testing.T) {
 			pvc: pvc("2Gi", "2Gi", corev1.PersistentVolumeClaimFileSystemResizePending), volume: bound("2Gi"), size: "2Gi",
 			want: [][]string{{"persistentvolumeclaims/status"}},
 		},
-		"volume larger than requested": {pvc: pvc("1Gi", "1Gi"), volume: bound("3Gi"), size: "3Gi", want: [][]string{{"persistentvolumeclaims/status"}}},
-		"other provisioner": {pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) {
-			v.Annotations["pv.kubernetes.io/provisioned-by"] = "other"
-		})},
-		"bound to another PVC": {pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef.UID = "old" })},
-		"unbound volume":       {pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef = nil })},
-		"not bound yet": {volume: bound("1Gi"), size: "1Gi", pvc: edit(pvc("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
-			c.Status.Phase = corev1.ClaimPending
-		})},
-		"being deleted": {volume: bound("1Gi"), size: "1Gi", pvc: edit(pvc("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
-			c.DeletionTimestamp = &metav1.Time{}
-		})},
+		"volume larger than requested": {
+			pvc: pvc("1Gi", "1Gi"), volume: bound("3Gi"), size: "3Gi", want: [][]string{{"persistentvolumeclaims/status"}},
+		},
+		"other provisioner": {
+			pvc: pvc("2Gi", "1Gi"), size: "1Gi", volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) {
+				v.Annotations["pv.kubernetes.io/provisioned-by"] = "other"
+			}),
+		},
+		"bound to another PVC": {
+			pvc: pvc("2Gi", "1Gi"), size: "1Gi",
+			volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef.UID = "old" }),
+		},
+		"unbound volume": {
+			pvc: pvc("2Gi", "1Gi"), size: "1Gi",
+			volume: edit(bound("1Gi"), func(v *corev1.PersistentVolume) { v.Spec.ClaimRef = nil }),
+		},
+		"not bound yet": {
+			volume: bound("1Gi"), size: "1Gi", pvc: edit(pvc("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
+				c.Status.Phase = corev1.ClaimPending
+			}),
+		},
+		"being deleted": {
+			volume: bound("1Gi"), size: "1Gi", pvc: edit(pvc("2Gi", "1Gi"), func(c *corev1.PersistentVolumeClaim) {
+				c.DeletionTimestamp = &metav1.Time{}
+			}),
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -207,24 +229,28 @@ func TestExpansionWaitsForTheNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	writes, err := w.round(t)
-	if diff := cmp.Diff([]string{"persistentvolumeclaims/status FileSystemResizePending"}, writes); diff != "" || !errors.Is(err, errNodeNotReady) {
+	if diff := cmp.Diff([]string{"persistentvolumeclaims/status FileSystemResizePending"}, writes); diff != "" ||
+		!errors.Is(err, errNodeNotReady) {
 		t.Fatalf("error %v, writes (-want +got):\n%s", err, diff)
 	}
 	writes, err = w.round(t)
 	if len(writes) > 0 || !errors.Is(err, errNodeNotReady) {
 		t.Fatalf("error %v, writes %v", err, writes)
 	}
-	if pvc, volume := w.read(t); pvc.Status.Capacity.Storage().String() != "1Gi" || volume.Spec.Capacity.Storage().String() != "2Gi" {
+	if pvc, volume := w.read(t); pvc.Status.Capacity.Storage().String() != "1Gi" ||
+		volume.Spec.Capacity.Storage().String() != "2Gi" {
 		t.Errorf("PVC %v, volume %v", pvc.Status.Capacity, volume.Spec.Capacity)
 	}
-	if _, err := w.client.CoreV1().Nodes().UpdateStatus(t.Context(), node(corev1.ConditionTrue), metav1.UpdateOptions{}); err != nil {
+	if _, err := w.client.CoreV1().Nodes().UpdateStatus(t.Context(), node(corev1.ConditionTrue),
+		metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.round(t); err != nil {
 		t.Fatal(err)
 	}
 	if pvc, _ := w.read(t); pvc.Status.Capacity.Storage().String() != "2Gi" || len(pvc.Status.Conditions) > 0 {
-		t.Errorf("after the node recovered, the PVC has capacity %v and conditions %v", pvc.Status.Capacity, pvc.Status.Conditions)
+		t.Errorf("after the node recovered, the PVC has capacity %v and conditions %v", pvc.Status.Capacity,
+			pvc.Status.Conditions)
 	}
 }
 
@@ -235,13 +261,17 @@ type fixture struct {
 	resizer       *resizer
 }
 
-func newFixture(t *testing.T, node *corev1.Node, pvc *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolume) *fixture {
+func newFixture(
+	t *testing.T, node *corev1.Node, pvc *corev1.PersistentVolumeClaim, volume *corev1.PersistentVolume,
+) *fixture {
 	t.Helper()
 	w := &fixture{
-		client: fake.NewClientset(node, pvc, volume),
-		pvcs:   cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}), volumes: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}),
+		client:  fake.NewClientset(node, pvc, volume),
+		pvcs:    cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}),
+		volumes: cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}),
 	}
-	w.resizer = newResizer(w.client, corelisters.NewPersistentVolumeClaimLister(w.pvcs), corelisters.NewPersistentVolumeLister(w.volumes), &disks{client: w.client})
+	w.resizer = newResizer(w.client, corelisters.NewPersistentVolumeClaimLister(w.pvcs),
+		corelisters.NewPersistentVolumeLister(w.volumes), &disks{client: w.client})
 	t.Cleanup(w.resizer.queue.ShutDown)
 	return w
 }
@@ -302,7 +332,9 @@ func node(ready corev1.ConditionStatus) *corev1.Node {
 	}
 }
 
-func pvc(requested, seen string, conditions ...corev1.PersistentVolumeClaimConditionType) *corev1.PersistentVolumeClaim {
+func pvc(
+	requested, seen string, conditions ...corev1.PersistentVolumeClaimConditionType,
+) *corev1.PersistentVolumeClaim {
 	c := &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data", UID: "1"},
 		Spec: corev1.PersistentVolumeClaimSpec{
@@ -312,7 +344,9 @@ func pvc(requested, seen string, conditions ...corev1.PersistentVolumeClaimCondi
 		Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: amount(seen)},
 	}
 	for _, kind := range conditions {
-		c.Status.Conditions = append(c.Status.Conditions, corev1.PersistentVolumeClaimCondition{Type: kind, Status: corev1.ConditionTrue})
+		c.Status.Conditions = append(c.Status.Conditions, corev1.PersistentVolumeClaimCondition{
+			Type: kind, Status: corev1.ConditionTrue,
+		})
 	}
 	return c
 }
@@ -324,10 +358,16 @@ func freshVolume(size string) *corev1.PersistentVolume {
 			PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 			AccessModes:                   []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			Capacity:                      amount(size),
-			PersistentVolumeSource:        corev1.PersistentVolumeSource{Local: &corev1.LocalVolumeSource{Path: "/var/lib/holdfast-volumes/pvc-1"}},
-			NodeAffinity: &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
-				MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "kubernetes.io/hostname", Operator: corev1.NodeSelectorOpIn, Values: []string{"host-1"}}},
-			}}}},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{
+				Local: &corev1.LocalVolumeSource{Path: "/var/lib/holdfast-volumes/pvc-1"},
+			},
+			NodeAffinity: &corev1.VolumeNodeAffinity{
+				Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
+					MatchExpressions: []corev1.NodeSelectorRequirement{
+						{Key: "kubernetes.io/hostname", Operator: corev1.NodeSelectorOpIn, Values: []string{"host-1"}},
+					},
+				}}},
+			},
 		},
 	}
 }

@@ -30,8 +30,13 @@ type resizer struct {
 	queue   workqueue.TypedRateLimitingInterface[string]
 }
 
-func newResizer(client kubernetes.Interface, pvcs corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister, disks *disks) *resizer {
-	return &resizer{client: client, pvcs: pvcs, volumes: volumes, disks: disks, queue: workqueue.NewTypedRateLimitingQueue(backOff())}
+func newResizer(
+	client kubernetes.Interface, pvcs corelisters.PersistentVolumeClaimLister,
+	volumes corelisters.PersistentVolumeLister, disks *disks,
+) *resizer {
+	return &resizer{
+		client: client, pvcs: pvcs, volumes: volumes, disks: disks, queue: workqueue.NewTypedRateLimitingQueue(backOff()),
+	}
 }
 
 // watch enqueues a PVC when it or its volume changes.
@@ -133,7 +138,8 @@ func isManaged(pvc *corev1.PersistentVolumeClaim, v *corev1.PersistentVolume) bo
 // finish updates the PVC's capacity once the node is ready. The kubelet may do the same first, which is harmless.
 func (g *resizer) finish(ctx context.Context, pvc *corev1.PersistentVolumeClaim, v *corev1.PersistentVolume) error {
 	if _, err := g.disks.ready(ctx, v.Annotations[annotationNode]); err != nil {
-		pending := g.setCondition(ctx, pvc, corev1.PersistentVolumeClaimFileSystemResizePending, "waiting for the node to expand the file system")
+		pending := g.setCondition(ctx, pvc, corev1.PersistentVolumeClaimFileSystemResizePending,
+			"waiting for the node to expand the file system")
 		return errors.Join(err, pending)
 	}
 	done := pvc.DeepCopy()
@@ -146,7 +152,9 @@ func (g *resizer) finish(ctx context.Context, pvc *corev1.PersistentVolumeClaim,
 }
 
 // setCondition replaces the PVC's resize conditions with the given one, unless it is already set.
-func (g *resizer) setCondition(ctx context.Context, pvc *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType, message string) error {
+func (g *resizer) setCondition(
+	ctx context.Context, pvc *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType, message string,
+) error {
 	isSet := func(c corev1.PersistentVolumeClaimCondition) bool {
 		return c.Type == kind && c.Status == corev1.ConditionTrue
 	}
@@ -154,10 +162,12 @@ func (g *resizer) setCondition(ctx context.Context, pvc *corev1.PersistentVolume
 		return nil
 	}
 	changed := pvc.DeepCopy()
-	changed.Status.Conditions = append(slices.DeleteFunc(changed.Status.Conditions, isGrowth), corev1.PersistentVolumeClaimCondition{
-		Type: kind, Status: corev1.ConditionTrue, Message: message, LastTransitionTime: metav1.Now(),
-	})
-	if _, err := g.client.CoreV1().PersistentVolumeClaims(pvc.Namespace).UpdateStatus(ctx, changed, metav1.UpdateOptions{}); err != nil {
+	changed.Status.Conditions = append(slices.DeleteFunc(changed.Status.Conditions, isGrowth),
+		corev1.PersistentVolumeClaimCondition{
+			Type: kind, Status: corev1.ConditionTrue, Message: message, LastTransitionTime: metav1.Now(),
+		})
+	if _, err := g.client.CoreV1().PersistentVolumeClaims(pvc.Namespace).UpdateStatus(ctx, changed,
+		metav1.UpdateOptions{}); err != nil {
 		return fmt.Errorf("condition %s: %w", kind, err)
 	}
 	return nil

@@ -78,7 +78,8 @@ func newFake(t *testing.T, version string, s setup) cluster {
 	t.Helper()
 	clock := clocktesting.NewFakeClock(time.Date(2026, 11, 1, 8, 0, 0, 0, time.UTC))
 	c, err := garagefake.New(garagefake.Options{
-		Version: version, Nodes: s.nodes, ReplicationFactor: s.factor, Clock: clock, Degraded: s.degraded, DisableScrub: s.noScrub,
+		Version: version, Nodes: s.nodes, ReplicationFactor: s.factor, Clock: clock, Degraded: s.degraded,
+		DisableScrub: s.noScrub,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -20,12 +20,18 @@ func drainRows() []group {
 		{name: "a drain", slow: true, setup: setup{nodes: 4, laidOut: true, objects: 40}, rows: []row{
 			{name: "the blocks are deleted and the queue empties", run: blocksAreDeleted},
 		}},
-		{name: "a drain whose destination is dead", slow: true, setup: setup{nodes: 3, factor: 2, laidOut: true, objects: 12}, rows: []row{
-			{name: "the source keeps its blocks and reports errors", run: drainWithoutDestination},
-		}},
-		{name: "a drain with a repair of its destination", slow: true, setup: setup{nodes: 2, factor: 1, laidOut: true, objects: 12}, rows: []row{
-			{name: "the destination copies while the source still has everything", run: destinationCopies},
-		}},
+		{
+			name: "a drain whose destination is dead", slow: true,
+			setup: setup{nodes: 3, factor: 2, laidOut: true, objects: 12}, rows: []row{
+				{name: "the source keeps its blocks and reports errors", run: drainWithoutDestination},
+			},
+		},
+		{
+			name: "a drain with a repair of its destination", slow: true,
+			setup: setup{nodes: 2, factor: 1, laidOut: true, objects: 12}, rows: []row{
+				{name: "the destination copies while the source still has everything", run: destinationCopies},
+			},
+		},
 	}
 }
 
@@ -108,7 +114,8 @@ func blocksAreDeleted(l fixture) {
 	l.within(block+pull+30*time.Second, "the blocks are deleted", func() bool { return l.onDisk(3) == 0 })
 	l.Logf("the blocks were gone %s after the rows", l.now().Sub(empty).Round(time.Second))
 	l.within(block+pull, "the queue is empty", func() bool { _, queue, _ := l.rows(3); return queue == 0 })
-	if failed := must[adminapi.Answer[[]adminapi.BlockError]](l)(l.client(3).ListBlockErrors(l.Context())).Value; len(failed) > 0 {
+	if failed := must[adminapi.Answer[[]adminapi.BlockError]](l)(l.client(3).ListBlockErrors(l.Context())).
+		Value; len(failed) > 0 {
 		l.Errorf("%+v", failed)
 	}
 	for i := range 3 {
@@ -162,7 +169,8 @@ func destinationCopies(l fixture) {
 	if got := l.onDisk(1); got != has {
 		l.Errorf("the source has %d of %d blocks", got, has)
 	}
-	if !slices.Contains([]adminapi.WorkerState{adminapi.WorkerIdle, adminapi.WorkerBusy, adminapi.WorkerThrottled}, l.workers(0)[adminapi.ResyncWorker+"1"].State) {
+	if !slices.Contains([]adminapi.WorkerState{adminapi.WorkerIdle, adminapi.WorkerBusy, adminapi.WorkerThrottled},
+		l.workers(0)[adminapi.ResyncWorker+"1"].State) {
 		l.Errorf("%+v", l.workers(0))
 	}
 }

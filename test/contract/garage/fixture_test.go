@@ -347,7 +347,8 @@ func (l fixture) rows(i int) (rows uint64, queue uint64, known bool) {
 func (l fixture) awaitMerkleTrees() {
 	l.Helper()
 	l.each("the Merkle queues are empty", l.all(), func(i int) bool {
-		tables, _ := must[adminapi.Answer[adminapi.NodeStatistics]](l)(l.client(i).GetNodeStatistics(l.Context())).Value.Tables.Get()
+		tables, _ := must[adminapi.Answer[adminapi.NodeStatistics]](l)(l.client(i).GetNodeStatistics(l.Context())).
+			Value.Tables.Get()
 		for _, table := range tables {
 			if table.Queued() > 0 {
 				return false

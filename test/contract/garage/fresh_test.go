@@ -25,24 +25,44 @@ func (l fixture) before(v adminapi.Version) bool { return l.version.Compare(v) <
 // freshRows uses four nodes with replication factor 3 and no layout.
 func freshRows() []group {
 	return []group{{name: "before the first layout", setup: setup{nodes: 4}, rows: []row{
-		{name: "a node reports its own ID and version", calls: "GetNodeInfo", pitfalls: []int{26}, run: nodesAnswerForThemselves},
+		{
+			name: "a node reports its own ID and version", calls: "GetNodeInfo", pitfalls: []int{26},
+			run: nodesAnswerForThemselves,
+		},
 		{name: "since 2.4 a node reports its address and disk space", calls: "GetNodeInfo", run: extendedNodeInfo},
 		{name: "statistics missing from a version are unknown", calls: "GetNodeStatistics", run: unknownByVersion},
 		{name: "the nodes know each other", calls: "GetClusterStatus", run: nodesKnowEachOther},
-		{name: "health without a layout depends on the version", calls: "GetClusterHealth", pitfalls: []int{17, 18}, run: healthWithoutLayout},
-		{name: "layout 0 is empty and settled", calls: "GetClusterLayout GetClusterLayoutHistory", pitfalls: []int{19}, run: layoutZero},
+		{
+			name: "health without a layout depends on the version", calls: "GetClusterHealth",
+			pitfalls: []int{17, 18}, run: healthWithoutLayout,
+		},
+		{
+			name: "layout 0 is empty and settled", calls: "GetClusterLayout GetClusterLayoutHistory",
+			pitfalls: []int{19}, run: layoutZero,
+		},
 		{name: "wrong tokens and tokens with a dot are denied", run: otherTokens},
 		{name: "other paths and methods are bad requests", run: otherRequests},
-		{name: "too few nodes are refused with 500, and by a preview with 200", calls: "PreviewClusterLayoutChanges ApplyClusterLayout", pitfalls: []int{21}, run: tooFewNodes},
-		{name: "staged changes of several writers add up", calls: "UpdateClusterLayout", pitfalls: []int{6}, run: stagingAddsUp},
-		{name: "reverting drops what others staged", calls: "RevertClusterLayout", pitfalls: []int{9}, run: revertingIsGlobal},
+		{
+			name:  "too few nodes are refused with 500, and by a preview with 200",
+			calls: "PreviewClusterLayoutChanges ApplyClusterLayout", pitfalls: []int{21}, run: tooFewNodes,
+		},
+		{
+			name: "staged changes of several writers add up", calls: "UpdateClusterLayout", pitfalls: []int{6},
+			run: stagingAddsUp,
+		},
+		{
+			name: "reverting drops what others staged", calls: "RevertClusterLayout", pitfalls: []int{9}, run: revertingIsGlobal,
+		},
 		{name: "a role without a capacity is a gateway", pitfalls: []int{1}, run: roleWithoutCapacity},
 		{name: "a role for an unknown node is accepted", run: roleForUnknownNode},
 		{name: "bad changes are bad requests, and stage nothing", run: badChanges},
 		{name: "removing a missing role stays staged before 2.4", run: phantomRemoval},
 		{name: "too few zones are refused", run: tooFewZones},
 		{name: "a gateway's zone counts for the maximum", pitfalls: []int{20}, run: gatewayZoneCounts},
-		{name: "a preview computes what Apply makes, and changes nothing", calls: "PreviewClusterLayoutChanges", run: previewThenApply},
+		{
+			name: "a preview computes what Apply makes, and changes nothing", calls: "PreviewClusterLayoutChanges",
+			run: previewThenApply,
+		},
 		{name: "every node reports healthy after the first layout", calls: "GetClusterHealth", run: healthy},
 	}}}
 }
@@ -137,7 +157,8 @@ func healthWithoutLayout(l fixture) {
 
 func layoutZero(l fixture) {
 	layout := l.layout(0)
-	if layout.Version != 0 || len(layout.Roles) > 0 || len(layout.Staged) > 0 || layout.StagedRedundancy != nil || layout.Redundancy.AtLeast != 0 {
+	if layout.Version != 0 || len(layout.Roles) > 0 || len(layout.Staged) > 0 || layout.StagedRedundancy != nil ||
+		layout.Redundancy.AtLeast != 0 {
 		l.Errorf("%+v", layout)
 	}
 	history := l.history(0)
@@ -154,7 +175,8 @@ func otherTokens(l fixture) {
 		l.Errorf("got %v, want AccessDenied", err)
 	}
 	for _, other := range []string{token + ".x", token[:8] + "." + token[8:], "x"} {
-		if status, reply := l.raw(0, http.MethodGet, "/v2/GetClusterStatus", other, ""); status != http.StatusForbidden || reply["code"] != "AccessDenied" {
+		if status, reply := l.raw(0, http.MethodGet, "/v2/GetClusterStatus", other, ""); status != http.StatusForbidden ||
+			reply["code"] != "AccessDenied" {
 			l.Errorf("%d %v", status, reply)
 		}
 	}
@@ -162,10 +184,12 @@ func otherTokens(l fixture) {
 
 func otherRequests(l fixture) {
 	for path, method := range map[string]string{
-		"/v2/getClusterStatus": http.MethodGet, "/v2/GetClusterStatus": http.MethodPost, "/v2/ApplyClusterLayout": http.MethodGet,
-		"/v2/GetNodeInfo": http.MethodGet, // no node parameter
+		"/v2/getClusterStatus": http.MethodGet, "/v2/GetClusterStatus": http.MethodPost,
+		"/v2/ApplyClusterLayout": http.MethodGet,
+		"/v2/GetNodeInfo":        http.MethodGet, // no node parameter
 	} {
-		if status, reply := l.raw(0, method, path, "", "{}"); status != http.StatusBadRequest || reply["code"] != "InvalidRequest" {
+		if status, reply := l.raw(0, method, path, "", "{}"); status != http.StatusBadRequest ||
+			reply["code"] != "InvalidRequest" {
 			l.Errorf("%s %s: %d %v", method, path, status, reply)
 		}
 	}
@@ -179,10 +203,12 @@ func tooFewNodes(l fixture) {
 	l.refused(err, "smaller than the replication factor (3)")
 	_, err = l.client(0).ApplyClusterLayout(l.Context(), 2)
 	l.refused(err, "Invalid new layout version")
-	if status, reply := l.raw(0, http.MethodPost, "/v2/PreviewClusterLayoutChanges", "", ""); status != http.StatusOK || reply["error"] == nil {
+	if status, reply := l.raw(0, http.MethodPost, "/v2/PreviewClusterLayoutChanges", "", ""); status != http.StatusOK ||
+		reply["error"] == nil {
 		l.Errorf("preview: %d %v", status, reply)
 	}
-	if status, reply := l.raw(0, http.MethodPost, "/v2/ApplyClusterLayout", "", `{"version":1}`); status != http.StatusInternalServerError || reply["code"] != "InternalError" {
+	if status, reply := l.raw(0, http.MethodPost, "/v2/ApplyClusterLayout", "",
+		`{"version":1}`); status != http.StatusInternalServerError || reply["code"] != "InternalError" {
 		l.Errorf("apply: %d %v", status, reply)
 	}
 	if layout := l.layout(0); layout.Version != 0 || len(layout.Staged) != 2 {
@@ -220,7 +246,9 @@ func stagingAddsUp(l fixture) {
 	}
 	want := map[adminapi.NodeID]adminapi.RoleChange{l.node(0): first, l.node(1): second}
 	for i := range l.nodes {
-		l.eventually("every node has both changes", func() bool { return maps.EqualFunc(want, l.staged(i), adminapi.RoleChange.Equal) })
+		l.eventually("every node has both changes", func() bool {
+			return maps.EqualFunc(want, l.staged(i), adminapi.RoleChange.Equal)
+		})
 	}
 	third := adminapi.Assign(l.node(0), storage("y"))
 	l.stage(0, third)
@@ -242,7 +270,9 @@ func roleWithoutCapacity(l fixture) {
 	if status != http.StatusOK {
 		l.Errorf("%d %v", status, reply)
 	}
-	if want := adminapi.Assign(l.node(0), adminapi.Role{Zone: "z", Capacity: adminapi.Gateway()}); !l.staged(0)[l.node(0)].Equal(want) {
+	if want := adminapi.Assign(l.node(0), adminapi.Role{
+		Zone: "z", Capacity: adminapi.Gateway(),
+	}); !l.staged(0)[l.node(0)].Equal(want) {
 		l.Errorf("staged: %+v", l.staged(0))
 	}
 	explicit := l.stage(0, adminapi.Assign(l.node(1), adminapi.Role{Zone: "z", Capacity: adminapi.Gateway()}))
@@ -275,7 +305,9 @@ func badChanges(l fixture) {
 			l.Errorf("%s: %d %v", name, status, reply)
 		}
 	}
-	_, err := l.client(0).UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Redundancy: &adminapi.ZoneRedundancy{AtLeast: 4}})
+	_, err := l.client(0).UpdateClusterLayout(l.Context(), adminapi.LayoutChange{
+		Redundancy: &adminapi.ZoneRedundancy{AtLeast: 4},
+	})
 	l.refused(err, "must be smaller or equal to the replication factor (3)")
 	if layout := l.layout(0); len(layout.Staged) > 0 || layout.StagedRedundancy != nil {
 		l.Errorf("staged: %+v", layout)
@@ -304,7 +336,8 @@ func (l fixture) stageStorage(nodes ...int) {
 func tooFewZones(l fixture) {
 	l.stageStorage(0, 1, 2)
 	two := adminapi.ZoneRedundancy{AtLeast: 2}
-	layout := must[adminapi.Layout](l)(l.client(0).UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Redundancy: &two}))
+	layout := must[adminapi.Layout](l)(l.client(0).UpdateClusterLayout(l.Context(),
+		adminapi.LayoutChange{Redundancy: &two}))
 	if layout.StagedRedundancy == nil || *layout.StagedRedundancy != two {
 		l.Errorf("staged: %+v", layout.StagedRedundancy)
 	}
@@ -344,7 +377,8 @@ func (l fixture) firstLayout(name string, computed adminapi.Computation) {
 	if _, known := computed.MovedPartitions.Get(); known {
 		l.Errorf("%s: the first layout moves something", name)
 	}
-	if len(computed.Message) == 0 || layout.Version != 1 || len(layout.Staged) > 0 || len(layout.Roles) != 3 || layout.PartitionSize == 0 {
+	if len(computed.Message) == 0 || layout.Version != 1 || len(layout.Staged) > 0 || len(layout.Roles) != 3 ||
+		layout.PartitionSize == 0 {
 		l.Errorf("%s: %+v", name, computed)
 	}
 	for _, role := range layout.Roles {

@@ -14,8 +14,9 @@ func processRows() []group {
 	return []group{{name: "processes", setup: setup{nodes: 4, laidOut: true}, rows: []row{
 		{name: "calls to a stopped node fail without effect", run: deadNode},
 		{
-			name:  "per-node calls are forwarded to a peer",
-			calls: "GetNodeInfo GetNodeStatistics ListWorkers GetWorkerVariable SetWorkerVariable LaunchRepairOperation ListBlockErrors", run: throughAnother,
+			name: "per-node calls are forwarded to a peer",
+			calls: "GetNodeInfo GetNodeStatistics ListWorkers GetWorkerVariable SetWorkerVariable " +
+				"LaunchRepairOperation ListBlockErrors", run: throughAnother,
 		},
 		{name: "a restart resets repairs and worker IDs", pitfalls: []int{24}, run: restartForgets},
 		{name: "a restart keeps the variables of resync", run: restartKeepsVariables},
@@ -60,14 +61,17 @@ func throughAnother(l fixture) {
 	l.eventually("its repair is listed by both", func() bool {
 		listed := must[adminapi.Answer[[]adminapi.Worker]](l)(other.ListWorkers(l.Context()))
 		_, there := l.workers(3)[name]
-		return there && listed.Node == l.node(3) && slices.ContainsFunc(listed.Value, func(w adminapi.Worker) bool { return w.Name == name })
+		return there && listed.Node == l.node(3) &&
+			slices.ContainsFunc(listed.Value, func(w adminapi.Worker) bool { return w.Name == name })
 	})
 	for i, want := range map[int]string{0: "2", 3: "5"} {
-		if got := must[adminapi.Answer[string]](l)(l.client(i).GetWorkerVariable(l.Context(), adminapi.ResyncTranquility)).Value; got != want {
+		if got := must[adminapi.Answer[string]](l)(l.client(i).GetWorkerVariable(l.Context(), adminapi.ResyncTranquility)).
+			Value; got != want {
 			l.Errorf("node %d has tranquility %s, want %s", i, got, want)
 		}
 	}
-	if got := must[adminapi.Answer[string]](l)(other.GetWorkerVariable(l.Context(), adminapi.ResyncTranquility)); got.Node != l.node(3) || got.Value != "5" {
+	if got := must[adminapi.Answer[string]](l)(other.GetWorkerVariable(l.Context(),
+		adminapi.ResyncTranquility)); got.Node != l.node(3) || got.Value != "5" {
 		l.Errorf("%+v", got)
 	}
 	must[adminapi.NodeID](l)(other.SetWorkerVariable(l.Context(), adminapi.ResyncTranquility, "2"))
@@ -80,7 +84,10 @@ func throughAnother(l fixture) {
 func restartForgets(l fixture) {
 	before := l.repaired(2, adminapi.RepairBlocks)
 	l.restart(2)
-	l.eventually("the workers are there", func() bool { _, there := l.workers(2)[adminapi.ResyncWorker+"8"]; return there })
+	l.eventually("the workers are there", func() bool {
+		_, there := l.workers(2)[adminapi.ResyncWorker+"8"]
+		return there
+	})
 	workers := l.workers(2)
 	if worker, there := workers[before.Name]; there {
 		l.Errorf("still there: %+v", worker)
@@ -98,7 +105,8 @@ func restartForgets(l fixture) {
 func restartKeepsVariables(l fixture) {
 	must[adminapi.NodeID](l)(l.client(2).SetWorkerVariable(l.Context(), "resync-tranquility", "7"))
 	l.restart(2)
-	if got := must[adminapi.Answer[string]](l)(l.client(2).GetWorkerVariable(l.Context(), "resync-tranquility")).Value; got != "7" {
+	if got := must[adminapi.Answer[string]](l)(l.client(2).GetWorkerVariable(l.Context(), "resync-tranquility")).
+		Value; got != "7" {
 		l.Errorf("resync-tranquility is %s", got)
 	}
 	l.connected()
@@ -116,7 +124,8 @@ func deathIsNoticed(l fixture) {
 			if health.Status == adminapi.Healthy {
 				stale++
 			}
-			noticed = noticed && health.Status == adminapi.Degraded && health.ConnectedNodes == 3 && health.StorageNodes == 4 && health.StorageNodesUp == 3
+			noticed = noticed && health.Status == adminapi.Degraded && health.ConnectedNodes == 3 &&
+				health.StorageNodes == 4 && health.StorageNodesUp == 3
 		}
 		return noticed
 	})
@@ -159,7 +168,8 @@ func emptyDisk(l fixture) {
 		return known && is.Up && is.Role == nil && !was.Up && was.Role != nil
 	})
 	l.eventually("the new node receives the layout", func() bool { return l.layout(3).Version == l.layout(0).Version })
-	if health := l.health(0); health.Status != adminapi.Degraded || health.StorageNodesUp != 3 || health.ConnectedNodes != 4 {
+	if health := l.health(0); health.Status != adminapi.Degraded || health.StorageNodesUp != 3 ||
+		health.ConnectedNodes != 4 {
 		l.Errorf("%+v", health)
 	}
 }

@@ -18,16 +18,25 @@ import (
 func settledRows() []group {
 	return []group{
 		{name: "steady state", setup: setup{nodes: 3, laidOut: true, objects: 12}, rows: []row{
-			{name: "connecting succeeds for connected nodes and fails for unknown ones", calls: "ConnectClusterNodes", run: connecting},
+			{
+				name:  "connecting succeeds for connected nodes and fails for unknown ones",
+				calls: "ConnectClusterNodes", run: connecting,
+			},
 			{name: "a snapshot's success is null", calls: "CreateMetadataSnapshot", pitfalls: []int{21}, run: snapshots},
 			{name: "seven of eight resync workers are disabled", calls: "ListWorkers", run: disabledWorkers},
 			{name: "a queue is not empty although its worker is idle", pitfalls: []int{2}, run: idleIsNotEmpty},
-			{name: "variables are read and set, or refused with status 200", calls: "GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables},
+			{
+				name:  "variables are read and set, or refused with status 200",
+				calls: "GetWorkerVariable SetWorkerVariable", pitfalls: []int{21}, run: variables,
+			},
 			{name: "each repair starts a named worker that finishes", calls: "LaunchRepairOperation", run: repairs},
 			{name: "the other repairs start none", run: repairsWithoutWorker},
 			{name: "a throttled worker's state is an object", run: throttledWorker},
 			{name: "no block fails", calls: "ListBlockErrors", run: noBlockErrors},
-			{name: "skipping dead nodes is refused on a settled layout", calls: "ClusterLayoutSkipDeadNodes", run: skippingWhenSettled},
+			{
+				name: "skipping dead nodes is refused on a settled layout", calls: "ClusterLayoutSkipDeadNodes",
+				run: skippingWhenSettled,
+			},
 			{name: "an empty Apply creates a version", pitfalls: []int{8}, run: emptyApply},
 			{name: "an unchanged role is not staged", run: unchangedRole},
 			{name: "a tag change reaches all nodes", run: otherTags},
@@ -66,7 +75,10 @@ func snapshots(l fixture) {
 }
 
 func disabledWorkers(l fixture) {
-	l.eventually("all workers are there", func() bool { _, there := l.workers(0)[adminapi.ResyncWorker+"8"]; return there })
+	l.eventually("all workers are there", func() bool {
+		_, there := l.workers(0)[adminapi.ResyncWorker+"8"]
+		return there
+	})
 	for i := 1; i <= 8; i++ {
 		worker, there := l.workers(0)[fmt.Sprint(adminapi.ResyncWorker, i)]
 		_, queue := worker.QueueLength.Get()
@@ -162,7 +174,9 @@ func variables(l fixture) {
 	}
 	_, err := c.GetWorkerVariable(l.Context(), "nonsense")
 	l.refused(err, "variable does not exist")
-	for name, value := range map[string]string{"nonsense": "1", "scrub-last-completed": "1", "resync-worker-count": "9", "resync-tranquility": "x"} {
+	for name, value := range map[string]string{
+		"nonsense": "1", "scrub-last-completed": "1", "resync-worker-count": "9", "resync-tranquility": "x",
+	} {
 		if _, err := c.SetWorkerVariable(l.Context(), name, value); err == nil {
 			l.Errorf("%s can be set to %s", name, value)
 		} else {
@@ -171,7 +185,8 @@ func variables(l fixture) {
 	}
 	status, reply := l.raw(0, http.MethodPost, "/v2/GetWorkerVariable?node=self", "", `{"variable":"nonsense"}`)
 	text, _ := reply["error"].(map[string]any)[l.id(0)].(string)
-	if status != http.StatusOK || !strings.HasPrefix(text, "InternalError (500): ") || len(reply["success"].(map[string]any)) > 0 {
+	if status != http.StatusOK || !strings.HasPrefix(text, "InternalError (500): ") ||
+		len(reply["success"].(map[string]any)) > 0 {
 		l.Errorf("%d %v", status, reply)
 	}
 }
@@ -191,7 +206,8 @@ func lostBlock(l fixture) {
 		failed = must[adminapi.Answer[[]adminapi.BlockError]](l)(l.client(0).ListBlockErrors(l.Context())).Value
 		return len(failed) == 1
 	})
-	if e := failed[0]; len(e.Hash) != 64 || e.References != 1 || e.Errors != 1 || e.NextTryIn.Seconds() > 60 || e.NextTryIn == 0 {
+	if e := failed[0]; len(e.Hash) != 64 || e.References != 1 || e.Errors != 1 || e.NextTryIn.Seconds() > 60 ||
+		e.NextTryIn == 0 {
 		l.Errorf("%+v", e)
 	}
 	// ListWorkers shows the state after the worker's last step, which can lag.

@@ -17,7 +17,10 @@ import (
 func transitionRows() []group {
 	return []group{
 		{name: "staging and Apply at the same time", setup: setup{nodes: 3, laidOut: true}, rows: []row{
-			{name: "an Apply discards changes staged on a partitioned node", calls: "ApplyClusterLayout", pitfalls: []int{6, 8}, run: stagingIsLost},
+			{
+				name: "an Apply discards changes staged on a partitioned node", calls: "ApplyClusterLayout",
+				pitfalls: []int{6, 8}, run: stagingIsLost,
+			},
 		}},
 		{name: "two Applies of one version", setup: setup{nodes: 3, laidOut: true}, rows: []row{
 			{name: "both succeed, and the nodes never agree again", pitfalls: []int{7}, run: twoApplies},
@@ -28,8 +31,14 @@ func transitionRows() []group {
 		}},
 		{name: "a dead node", setup: setup{nodes: 4, laidOut: true}, rows: []row{
 			{name: "versions pile up, more than five of them", run: versionsPileUp},
-			{name: "skipping a dead node of the current layout is not enough", calls: "ClusterLayoutSkipDeadNodes", pitfalls: []int{4}, run: skippingIsNotEnough},
-			{name: "old versions retire once the unsynced node is removed and skipped", pitfalls: []int{3}, run: retiredWithoutSync},
+			{
+				name:  "skipping a dead node of the current layout is not enough",
+				calls: "ClusterLayoutSkipDeadNodes", pitfalls: []int{4}, run: skippingIsNotEnough,
+			},
+			{
+				name: "old versions retire once the unsynced node is removed and skipped", pitfalls: []int{3},
+				run: retiredWithoutSync,
+			},
 			{name: "allowMissingData marks live nodes as synced", pitfalls: []int{4}, run: missingData},
 		}},
 		{name: "more than five versions", setup: setup{nodes: 3, factor: 1, laidOut: true}, rows: []row{
@@ -116,7 +125,8 @@ func twoApplies(l fixture) {
 	}
 	l.agreed(2, l.all()...) // on the number
 	l.always(2*time.Second, "each side keeps its own layout", func() bool {
-		return slices.Equal(tags(0), []string{l.id(0)[:8]}) && slices.Equal(tags(1), tags(0)) && slices.Equal(tags(2), []string{l.id(2)[:8]})
+		return slices.Equal(tags(0), []string{l.id(0)[:8]}) && slices.Equal(tags(1), tags(0)) &&
+			slices.Equal(tags(2), []string{l.id(2)[:8]})
 	})
 }
 
@@ -138,7 +148,8 @@ func becomesGateway(l fixture) {
 	if current.StorageNodes != 3 || current.GatewayNodes != 1 {
 		l.Errorf("%+v", current)
 	}
-	if node, _ := l.seen(1, l.node(3)); node.Draining || node.Role == nil || !node.Role.Equal(adminapi.Role{Zone: "z", Capacity: adminapi.Gateway()}) {
+	if node, _ := l.seen(1, l.node(3)); node.Draining || node.Role == nil ||
+		!node.Role.Equal(adminapi.Role{Zone: "z", Capacity: adminapi.Gateway()}) {
 		l.Errorf("%+v", node)
 	}
 }
@@ -183,7 +194,8 @@ func skippingIsNotEnough(l fixture) {
 	l.refused(err, "Invalid version")
 	_, err = l.client(0).ClusterLayoutSkipDeadNodes(l.Context(), adminapi.SkipDeadNodes{Version: 1})
 	l.refused(err, "Invalid version")
-	skipped := must[adminapi.SkippedNodes](l)(l.client(0).ClusterLayoutSkipDeadNodes(l.Context(), adminapi.SkipDeadNodes{Version: 7}))
+	skipped := must[adminapi.SkippedNodes](l)(l.client(0).ClusterLayoutSkipDeadNodes(l.Context(),
+		adminapi.SkipDeadNodes{Version: 7}))
 	want := adminapi.SkippedNodes{Ack: []adminapi.NodeID{l.node(3)}}
 	if diff := cmp.Diff(want, skipped, cmpopts.EquateEmpty()); diff != "" {
 		l.Error(diff)
@@ -206,10 +218,12 @@ func retiredWithoutSync(l fixture) {
 	if !node.Draining || node.Role != nil {
 		l.Errorf("%+v", node)
 	}
-	if health := l.health(0); health.Status != adminapi.Degraded || health.StorageNodes != 4 || health.StorageNodesUp != 3 {
+	if health := l.health(0); health.Status != adminapi.Degraded || health.StorageNodes != 4 ||
+		health.StorageNodesUp != 3 {
 		l.Errorf("%+v", health)
 	}
-	skipped := must[adminapi.SkippedNodes](l)(l.client(0).ClusterLayoutSkipDeadNodes(l.Context(), adminapi.SkipDeadNodes{Version: 8}))
+	skipped := must[adminapi.SkippedNodes](l)(l.client(0).ClusterLayoutSkipDeadNodes(l.Context(),
+		adminapi.SkipDeadNodes{Version: 8}))
 	if !slices.Equal(skipped.Ack, []adminapi.NodeID{l.node(3)}) {
 		l.Errorf("%+v", skipped)
 	}
@@ -238,7 +252,9 @@ func missingData(l fixture) {
 	for _, node := range skipped.Sync {
 		synced[node] = true
 	}
-	if want := map[adminapi.NodeID]bool{l.node(0): true, l.node(1): true, l.node(2): true, l.node(3): true}; !maps.Equal(want, synced) {
+	if want := map[adminapi.NodeID]bool{
+		l.node(0): true, l.node(1): true, l.node(2): true, l.node(3): true,
+	}; !maps.Equal(want, synced) {
 		l.Errorf("%+v", skipped)
 	}
 }

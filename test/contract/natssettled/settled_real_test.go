@@ -110,7 +110,9 @@ func (r peers) fill(copies int) {
 			if err != nil {
 				r.Fatal(err)
 			}
-			for _, consumer := range []jetstream.ConsumerConfig{{Durable: "all"}, {Durable: "one", Replicas: 1}, {Name: "fleeting", InactiveThreshold: time.Hour}} {
+			for _, consumer := range []jetstream.ConsumerConfig{
+				{Durable: "all"}, {Durable: "one", Replicas: 1}, {Name: "fleeting", InactiveThreshold: time.Hour},
+			} {
 				consumer.AckPolicy = jetstream.AckExplicitPolicy
 				if _, err := stream.CreateConsumer(r.Context(), consumer); err != nil {
 					r.Fatal(err)
@@ -136,7 +138,8 @@ func TestClusterLosesAServerAndGetsItBack(t *testing.T) {
 	r.wait("the leaders to notice", func(_ settled.Observation, v settled.Verdict) bool {
 		return v.Reason == v1beta1.ReasonServersSilent && v.Message == lost.Name+" does not answer" && v.MetaLeader != "" &&
 			slices.ContainsFunc(v.Groups, func(g settled.Unsettled) bool {
-				return g.Group == "stream ALPHA/ORDERS" && g.Reason != v1beta1.ReasonGroupsLeaderless && slices.Equal(g.Servers, []string{lost.Name})
+				return g.Group == "stream ALPHA/ORDERS" && g.Reason != v1beta1.ReasonGroupsLeaderless &&
+					slices.Equal(g.Servers, []string{lost.Name})
 			})
 	})
 
@@ -198,7 +201,9 @@ func TestNewReplicaIsUnsettledUntilSynced(t *testing.T) {
 	r := start(t, 3, 0)
 	r.wait("the meta group", healthy)
 	js := r.publish(jetstream.StreamConfig{Name: "MANY", Subjects: []string{"many"}, Replicas: 1}, messages)
-	if _, err := js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "MANY", Subjects: []string{"many"}, Replicas: 3}); err != nil {
+	if _, err := js.UpdateStream(t.Context(), jetstream.StreamConfig{
+		Name: "MANY", Subjects: []string{"many"}, Replicas: 3,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	r.wait("the replicas", healthy)

@@ -135,7 +135,9 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.eventually("a stream can be made", func() bool {
-		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "ORDERS", Subjects: []string{"orders.>"}, Replicas: 3})
+		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{
+			Name: "ORDERS", Subjects: []string{"orders.>"}, Replicas: 3,
+		})
 		return err == nil
 	})
 	if _, err := js.CreateConsumer(t.Context(), "ORDERS", jetstream.ConsumerConfig{Durable: "billing"}); err != nil {
@@ -164,7 +166,8 @@ func TestSameAsTheMonitoringPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(byHTTP, bySYS, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(monitorapi.Peer{}, "Current")); diff != "" {
+		if diff := cmp.Diff(byHTTP, bySYS, cmpopts.EquateEmpty(),
+			cmpopts.IgnoreFields(monitorapi.Peer{}, "Current")); diff != "" {
 			t.Errorf("JSZ of %s (-HTTP +$SYS):\n%s", server.Name, diff)
 		}
 		if len(bySYS.Accounts) == 0 {
@@ -261,7 +264,8 @@ func TestQueryErrors(t *testing.T) {
 		none.Pub.Allow.Add("$SYS.REQ.SERVER.PING.STATSZ")
 		none.Sub.Allow.Add("_INBOX.cluster-controller.>")
 		err := p.queryAs(p.operator.System.User("narrow", none))
-		if err == nil || !strings.Contains(err.Error(), "$SYS.REQ.SERVER.PING.VARZ") || !strings.Contains(strings.ToLower(err.Error()), "permission") {
+		if err == nil || !strings.Contains(err.Error(), "$SYS.REQ.SERVER.PING.VARZ") ||
+			!strings.Contains(strings.ToLower(err.Error()), "permission") {
 			t.Errorf("error %v; want one that names the subject and the permission", err)
 		}
 	})
@@ -275,7 +279,8 @@ func TestQueryErrors(t *testing.T) {
 		stranger := testjwt.NewOperator("other").System.User("stranger")
 		err := p.queryAs(stranger)
 		token, _ := jwt.ParseDecoratedJWT(stranger)
-		if err == nil || !strings.Contains(strings.ToLower(err.Error()), "authorization") || strings.Contains(err.Error(), token) {
+		if err == nil || !strings.Contains(strings.ToLower(err.Error()), "authorization") ||
+			strings.Contains(err.Error(), token) {
 			t.Errorf("error %v", err)
 		}
 	})

@@ -13,7 +13,9 @@ import (
 
 // ServedCertificate returns the certificate of a listener, verified with config. Set sendsInfo for a client port, which
 // sends a plaintext INFO line before the TLS handshake.
-func (e *Env) ServedCertificate(ctx context.Context, address string, config *tls.Config, sendsInfo bool) (*x509.Certificate, error) {
+func (e *Env) ServedCertificate(
+	ctx context.Context, address string, config *tls.Config, sendsInfo bool,
+) (*x509.Certificate, error) {
 	connection, err := e.Cluster.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err

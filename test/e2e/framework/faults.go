@@ -23,14 +23,17 @@ import (
 // faults away from the load generator. label is the Pod label that holds the server name.
 func (e *Env) ServersAwayFrom(ctx context.Context, namespace, label, app string) (map[string]string, error) {
 	var appPods corev1.PodList
-	if err := e.Client.List(ctx, &appPods, client.InNamespace(namespace), client.MatchingLabels{"app.kubernetes.io/name": app}); err != nil {
+	if err := e.Client.List(ctx, &appPods, client.InNamespace(namespace),
+		client.MatchingLabels{"app.kubernetes.io/name": app}); err != nil {
 		return nil, err
 	}
 	var pods corev1.PodList
 	err := e.Client.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{label})
 	found := map[string]string{}
 	for _, pod := range pods.Items {
-		if !slices.ContainsFunc(appPods.Items, func(other corev1.Pod) bool { return other.Spec.NodeName == pod.Spec.NodeName }) {
+		if !slices.ContainsFunc(appPods.Items, func(other corev1.Pod) bool {
+			return other.Spec.NodeName == pod.Spec.NodeName
+		}) {
 			found[pod.Labels[label]] = pod.Spec.NodeName
 		}
 	}
@@ -54,7 +57,9 @@ func (e *Env) Restarting(ctx context.Context, cluster *v1beta1.NatsCluster) (boo
 }
 
 // step applies a predicate to the Pod of the rollout's current server.
-func (e *Env) step(ctx context.Context, cluster *v1beta1.NatsCluster, is func(pod *corev1.Pod, exists bool) bool) (bool, string) {
+func (e *Env) step(
+	ctx context.Context, cluster *v1beta1.NatsCluster, is func(pod *corev1.Pod, exists bool) bool,
+) (bool, string) {
 	rollout := cluster.Status.Rollout
 	if rollout == nil || rollout.Current == "" {
 		return false, Summary(cluster)
@@ -75,10 +80,11 @@ func (f *Test) AwayFromLedger() map[string]string {
 // UntilMidStep waits until a server's Pod is terminating and the rollout status satisfies the predicate.
 func (f *Test) UntilMidStep(within time.Duration, of func(*v1beta1.RolloutStatus) bool) *v1beta1.NatsCluster {
 	f.Helper()
-	cluster, err := f.UntilCluster(f.Context(), within, f.Namespace, "demo", "in the middle of a step", func(cluster *v1beta1.NatsCluster) (bool, string) {
-		active, state := f.MidStep(f.Context(), cluster)
-		return active && of(cluster.Status.Rollout), state
-	})
+	cluster, err := f.UntilCluster(f.Context(), within, f.Namespace, "demo", "in the middle of a step",
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			active, state := f.MidStep(f.Context(), cluster)
+			return active && of(cluster.Status.Rollout), state
+		})
 	f.Must(err)
 	return cluster
 }
@@ -86,10 +92,12 @@ func (f *Test) UntilMidStep(within time.Duration, of func(*v1beta1.RolloutStatus
 // UntilUnresponsive waits until the Settled condition reports that the server does not respond.
 func (f *Test) UntilUnresponsive(server string) {
 	f.Helper()
-	_, err := f.UntilCluster(f.Context(), time.Minute, f.Namespace, "demo", "without "+server, func(cluster *v1beta1.NatsCluster) (bool, string) {
-		c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionSettled)
-		return c.Status == metav1.ConditionFalse && c.Reason == v1beta1.ReasonServersSilent && c.Message == server+" does not answer", Summary(cluster)
-	})
+	_, err := f.UntilCluster(f.Context(), time.Minute, f.Namespace, "demo", "without "+server,
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionSettled)
+			return c.Status == metav1.ConditionFalse && c.Reason == v1beta1.ReasonServersSilent &&
+				c.Message == server+" does not answer", Summary(cluster)
+		})
 	f.Must(err)
 }
 
@@ -98,19 +106,22 @@ func (f *Test) UntilUnresponsive(server string) {
 func (f *Test) UntilBlockedBy(before *v1beta1.NatsCluster, away string) {
 	f.Helper()
 	was := before.Status.Rollout
-	blocked, err := f.UntilCluster(f.Context(), 2*time.Minute, f.Namespace, "demo", "blocked by "+away, func(cluster *v1beta1.NatsCluster) (bool, string) {
-		if cluster.Status.Rollout == nil || len(cluster.Status.Rollout.Pending) == 0 {
-			return false, Summary(cluster)
-		}
-		c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing)
-		// The next server can change, because the meta leader restarts last.
-		sentence := fmt.Sprintf("before restarting %s (%d of %d); waiting for Settled: %s does not answer. No action is needed",
-			cluster.Status.Rollout.Pending[0], len(was.Updated)+2, len(before.Status.Servers), away)
-		return c.Reason == v1beta1.ReasonRollingRestart && strings.HasPrefix(c.Message, sentence), Summary(cluster)
-	})
+	blocked, err := f.UntilCluster(f.Context(), 2*time.Minute, f.Namespace, "demo", "blocked by "+away,
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			if cluster.Status.Rollout == nil || len(cluster.Status.Rollout.Pending) == 0 {
+				return false, Summary(cluster)
+			}
+			c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing)
+			// The next server can change, because the meta leader restarts last.
+			sentence := fmt.Sprintf("before restarting %s (%d of %d); waiting for Settled: %s does not answer. "+
+				"No action is needed",
+				cluster.Status.Rollout.Pending[0], len(was.Updated)+2, len(before.Status.Servers), away)
+			return c.Reason == v1beta1.ReasonRollingRestart && strings.HasPrefix(c.Message, sentence), Summary(cluster)
+		})
 	f.Must(err)
 	now := blocked.Status.Rollout
-	unchanged := now.Current == was.Current && slices.Equal(slices.Sorted(slices.Values(now.Pending)), slices.Sorted(slices.Values(was.Pending)))
+	unchanged := now.Current == was.Current &&
+		slices.Equal(slices.Sorted(slices.Values(now.Pending)), slices.Sorted(slices.Values(was.Pending)))
 	if !unchanged || now.Gate == nil || now.Gate.WaitingFor != v1beta1.GateSettled {
 		f.Errorf("while %s was down the rollout advanced from %+v to %+v", away, was, now)
 	}
@@ -144,16 +155,17 @@ func (f *Test) UntilWritesProgress(load *ledger.Client) {
 	f.Helper()
 	before, err := load.Report(f.Context())
 	f.Must(err)
-	f.Must(Until(f.Context(), time.Minute, "every stream to acknowledge messages", func(ctx context.Context) (bool, string) {
-		now, err := load.Report(ctx)
-		if err != nil {
-			return false, err.Error()
-		}
-		for i, stream := range now.Whole.Streams {
-			if more := stream.Acknowledged - before.Whole.Streams[i].Acknowledged; more < 25 {
-				return false, fmt.Sprintf("%s acknowledged %d more", stream.Stream, more)
+	f.Must(Until(f.Context(), time.Minute, "every stream to acknowledge messages",
+		func(ctx context.Context) (bool, string) {
+			now, err := load.Report(ctx)
+			if err != nil {
+				return false, err.Error()
 			}
-		}
-		return true, ""
-	}))
+			for i, stream := range now.Whole.Streams {
+				if more := stream.Acknowledged - before.Whole.Streams[i].Acknowledged; more < 25 {
+					return false, fmt.Sprintf("%s acknowledged %d more", stream.Stream, more)
+				}
+			}
+			return true, ""
+		}))
 }

@@ -24,7 +24,8 @@ func (e *Env) Leader(ctx context.Context) (*corev1.Pod, error) { return e.Leader
 // LeaderOf returns the Pod of the system's leading operator replica.
 func (e *Env) LeaderOf(ctx context.Context, system System) (*corev1.Pod, error) {
 	lease := &coordinationv1.Lease{}
-	if err := e.Client.Get(ctx, client.ObjectKey{Namespace: Namespace, Name: system.Release + "-" + system.lease}, lease); err != nil {
+	if err := e.Client.Get(ctx, client.ObjectKey{Namespace: Namespace, Name: system.Release + "-" + system.lease},
+		lease); err != nil {
 		return nil, err
 	}
 	name, _, _ := strings.Cut(ptr.Deref(lease.Spec.HolderIdentity, ""), "_")

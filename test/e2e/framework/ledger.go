@@ -24,7 +24,9 @@ func (e *Env) StartLedger(ctx context.Context, namespace, url string, flags ...s
 
 // RunLedger applies a load generator manifest from test/ledger and waits for its first acknowledged writes. replace is
 // passed to Apply. The returned client connects through the API server proxy.
-func (e *Env) RunLedger(ctx context.Context, namespace, manifest string, flags []string, replace ...string) (*ledger.Client, error) {
+func (e *Env) RunLedger(
+	ctx context.Context, namespace, manifest string, flags []string, replace ...string,
+) (*ledger.Client, error) {
 	if err := e.LoadImages(ctx, images.Ledger); err != nil {
 		return nil, err
 	}
@@ -40,7 +42,9 @@ func (e *Env) RunLedger(ctx context.Context, namespace, manifest string, flags [
 		return nil, err
 	}
 	http.Timeout = 0 // Finish has its own timeout
-	c := &ledger.Client{HTTP: http, BaseURL: fmt.Sprintf("%s/api/v1/namespaces/%s/services/ledger:8090/proxy", e.Config.Host, namespace)}
+	c := &ledger.Client{
+		HTTP: http, BaseURL: fmt.Sprintf("%s/api/v1/namespaces/%s/services/ledger:8090/proxy", e.Config.Host, namespace),
+	}
 	return c, Until(ctx, 2*time.Minute, "the ledger to be ready", func(ctx context.Context) (bool, string) {
 		err := c.Ready(ctx)
 		return err == nil, fmt.Sprint(err)

@@ -32,7 +32,8 @@ func (e *Env) Apply(ctx context.Context, namespace string, files fs.FS, file str
 	}
 	for _, object := range objects {
 		object.SetNamespace(namespace)
-		if err := e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(object), client.FieldOwner(FieldOwner), client.ForceOwnership); err != nil {
+		if err := e.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(object),
+			client.FieldOwner(FieldOwner), client.ForceOwnership); err != nil {
 			return fmt.Errorf("%s: applying %s %s: %w", file, object.GetKind(), object.GetName(), err)
 		}
 	}

@@ -38,10 +38,11 @@ func (f *Test) RollWithNodeFaults(faults NodeFaults) {
 	f.UntilBlockedBy(first, away)
 	f.Must(faults.Recover(ctx, candidates[away]))
 
-	later, err := f.UntilCluster(ctx, 3*time.Minute, f.Namespace, "demo", "restarting a server away from the ledger", func(cluster *v1beta1.NatsCluster) (bool, string) {
-		active, state := f.Restarting(ctx, cluster)
-		return active && len(cluster.Status.Rollout.Updated) > 0 && candidates[cluster.Status.Rollout.Current] != "", state
-	})
+	later, err := f.UntilCluster(ctx, 3*time.Minute, f.Namespace, "demo", "restarting a server away from the ledger",
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			active, state := f.Restarting(ctx, cluster)
+			return active && len(cluster.Status.Rollout.Updated) > 0 && candidates[cluster.Status.Rollout.Current] != "", state
+		})
 	f.Must(err)
 	f.Must(load.EndWithEnough(ctx))
 	f.Must(load.Mark(ctx, "fault on the node of the restarting server"))

@@ -42,7 +42,8 @@ func (f *Test) Versions() map[string]string {
 	found := map[string]string{}
 	lists := f.System.lists()
 	maps.Copy(lists, map[string]client.ObjectList{
-		"StatefulSet": &appsv1.StatefulSetList{}, "ConfigMap": &corev1.ConfigMapList{}, "Service": &corev1.ServiceList{}, "Secret": &corev1.SecretList{},
+		"StatefulSet": &appsv1.StatefulSetList{}, "ConfigMap": &corev1.ConfigMapList{},
+		"Service": &corev1.ServiceList{}, "Secret": &corev1.SecretList{},
 		"PodDisruptionBudget": &policyv1.PodDisruptionBudgetList{}, "NetworkPolicy": &networkingv1.NetworkPolicyList{},
 	})
 	for kind, list := range lists {

@@ -143,8 +143,10 @@ func (f *Test) VerifyLoad(load *ledger.Client) ledger.Report {
 		f.Errorf("data verification failed: %v", report.Reasons)
 	}
 	for _, change := range report.Changes {
-		f.Logf("%s: %d acknowledged in %.0f s, longest gap %d ms, p99 %d ms; %d lost and %d duplicated in total", change.Name, change.Acknowledged,
-			change.Seconds, change.Gaps.LongestMillis, change.Gaps.P99Millis, report.Faults[ledger.Lost], report.Faults[ledger.Doubled])
+		f.Logf("%s: %d acknowledged in %.0f s, longest gap %d ms, p99 %d ms; %d lost and %d duplicated in total",
+			change.Name, change.Acknowledged,
+			change.Seconds, change.Gaps.LongestMillis, change.Gaps.P99Millis, report.Faults[ledger.Lost],
+			report.Faults[ledger.Doubled])
 	}
 	return report
 }

@@ -29,7 +29,9 @@ const timeoutSlack = 5 * time.Minute
 
 // Until polls until check succeeds. within is the expected upper bound on an idle host. The timeout error includes the
 // last state that check reported.
-func Until(ctx context.Context, within time.Duration, what string, check func(context.Context) (done bool, state string)) error {
+func Until(
+	ctx context.Context, within time.Duration, what string, check func(context.Context) (done bool, state string),
+) error {
 	within += timeoutSlack
 	ctx, stop := context.WithTimeout(ctx, within)
 	defer stop()
@@ -82,23 +84,27 @@ func Conditions(conditions []metav1.Condition) string {
 }
 
 // UntilCluster waits until a NatsCluster satisfies the predicate, and returns it.
-func (e *Env) UntilCluster(ctx context.Context, within time.Duration, namespace, name, what string, is func(*v1beta1.NatsCluster) (bool, string)) (*v1beta1.NatsCluster, error) {
+func (e *Env) UntilCluster(
+	ctx context.Context, within time.Duration, namespace, name, what string, is func(*v1beta1.NatsCluster) (bool, string),
+) (*v1beta1.NatsCluster, error) {
 	var found *v1beta1.NatsCluster
-	return found, Until(ctx, within, fmt.Sprintf("NatsCluster %s to be %s", name, what), func(ctx context.Context) (bool, string) {
-		cluster, err := e.Get(ctx, namespace, name)
-		if err != nil {
-			return false, err.Error()
-		}
-		found = cluster
-		return is(cluster)
-	})
+	return found, Until(ctx, within, fmt.Sprintf("NatsCluster %s to be %s", name, what),
+		func(ctx context.Context) (bool, string) {
+			cluster, err := e.Get(ctx, namespace, name)
+			if err != nil {
+				return false, err.Error()
+			}
+			found = cluster
+			return is(cluster)
+		})
 }
 
 // HasCondition returns a predicate that matches a condition of the current generation.
 func HasCondition(kind string, status metav1.ConditionStatus, reason string) func(*v1beta1.NatsCluster) (bool, string) {
 	return func(cluster *v1beta1.NatsCluster) (bool, string) {
 		c := meta.FindStatusCondition(cluster.Status.Conditions, kind)
-		return c != nil && c.ObservedGeneration == cluster.Generation && c.Status == status && c.Reason == reason, Summary(cluster)
+		return c != nil && c.ObservedGeneration == cluster.Generation && c.Status == status &&
+			c.Reason == reason, Summary(cluster)
 	}
 }
 

@@ -33,7 +33,8 @@ func TestEmptyDiskIsDetected(t *testing.T) {
 	swapDisks(f, victim)
 	f.Until(3*time.Minute, "reporting a node ID mismatch", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		ready := meta.FindStatusCondition(f.Nodes()[victim].Status.Conditions, v1beta1.ConditionReady)
-		return ready.Reason == v1beta1.ReasonReconcileFailed && strings.HasPrefix(ready.Message, "its metadata volume has changed"),
+		return ready.Reason == v1beta1.ReasonReconcileFailed &&
+				strings.HasPrefix(ready.Message, "its metadata volume has changed"),
 			fmt.Sprintf("%s: %s; %s", victim, ready.Message, garageenv.Summary(cluster))
 	})
 	f.UntilWritesProgress(load)

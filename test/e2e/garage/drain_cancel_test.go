@@ -55,16 +55,20 @@ func TestCanceledDrainRestoresNode(t *testing.T) {
 func cancelBlockedDrain(f *garageenv.Test) {
 	f.Helper()
 	ctx := f.Context()
-	_, err := f.Kubectl(ctx, "exec", "-n", f.Namespace, "garage-storage-0-0", "--", "/garage", "layout", "config", "-r", "1")
+	_, err := f.Kubectl(ctx, "exec", "-n", f.Namespace, "garage-storage-0-0", "--", "/garage", "layout",
+		"config", "-r", "1")
 	f.Must(err)
 	f.SetDrain("garage-storage-1", true)
 	f.Until(time.Minute, "blocked by staged changes", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
-		begins := "garage-storage-1 cannot start draining: StagingOwn (garage-storage-0 has staged layout changes that the operator did not make"
-		return c.Reason == v1beta2.ReasonWaitingForClusterHealth && strings.HasPrefix(c.Message, begins), garageenv.Summary(cluster)
+		begins := "garage-storage-1 cannot start draining: StagingOwn (garage-storage-0 has staged layout changes " +
+			"that the operator did not make"
+		return c.Reason == v1beta2.ReasonWaitingForClusterHealth && strings.HasPrefix(c.Message, begins),
+			garageenv.Summary(cluster)
 	})
 	f.SetDrain("garage-storage-1", false)
-	cluster := f.Until(time.Minute, "without a drain", garageenv.HasReason(v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle))
+	cluster := f.Until(time.Minute, "without a drain",
+		garageenv.HasReason(v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle))
 	staged, err := f.Kubectl(ctx, "exec", "-n", f.Namespace, "garage-storage-0-0", "--", "/garage", "layout", "show")
 	f.Must(err)
 	if !strings.Contains(staged, "STAGED") {
@@ -91,13 +95,16 @@ func checkRestored(f *garageenv.Test, before map[string]v1beta1.GarageNode, vers
 	now := f.Nodes()
 	for name, was := range before {
 		is := now[name].Status
-		same := is.NodeID == was.Status.NodeID && is.ObservedPodUID == was.Status.ObservedPodUID && *is.InLayout && *is.Partitions == *was.Status.Partitions
-		if !same || is.DrainProof.NodeID != "" || meta.FindStatusCondition(is.Conditions, v1beta1.ConditionDrainPrepared) != nil {
+		same := is.NodeID == was.Status.NodeID && is.ObservedPodUID == was.Status.ObservedPodUID && *is.InLayout &&
+			*is.Partitions == *was.Status.Partitions
+		if !same || is.DrainProof.NodeID != "" ||
+			meta.FindStatusCondition(is.Conditions, v1beta1.ConditionDrainPrepared) != nil {
 			f.Errorf("%s was %+v, and is %+v", name, was.Status, is)
 		}
 	}
-	f.Must(framework.Until(f.Context(), time.Minute, "every node to get requests", func(ctx context.Context) (bool, string) {
-		serving, err := f.PodsWith(ctx, f.Namespace, v1beta2.LabelS3Member, "true")
-		return err == nil && len(serving) == len(before), fmt.Sprintf("%d serving, %v", len(serving), err)
-	}))
+	f.Must(framework.Until(f.Context(), time.Minute, "every node to get requests",
+		func(ctx context.Context) (bool, string) {
+			serving, err := f.PodsWith(ctx, f.Namespace, v1beta2.LabelS3Member, "true")
+			return err == nil && len(serving) == len(before), fmt.Sprintf("%d serving, %v", len(serving), err)
+		}))
 }

@@ -43,7 +43,8 @@ func TestDrainSurvivesProcessAndNodeFailures(t *testing.T) {
 	f.Must(load.EndWithEnough(ctx))
 
 	f.Must(load.Mark(ctx, "destination powered off"))
-	untilDrainPhase(f, "CopyingBlocks", "WaitingForBlockGC", "FlushingSource", "VerifyingSourceEmpty", "VerifyingDestinations")
+	untilDrainPhase(f, "CopyingBlocks", "WaitingForBlockGC", "FlushingSource", "VerifyingSourceEmpty",
+		"VerifyingDestinations")
 	powerOn := f.PowerOff(destination)
 	untilDrainWaitsFor(f, destination)
 	f.UntilWritesProgress(load)
@@ -79,10 +80,12 @@ func pickUnsharedNode(f *garageenv.Test, nodes []string) string {
 // untilDrainPhase waits until the drain is incomplete and in one of the phases.
 func untilDrainPhase(f *garageenv.Test, steps ...string) {
 	f.Helper()
-	at := f.Until(garageenv.TableSyncTimeout, "in the middle of the drain", func(cluster *v1beta2.GarageCluster) (bool, string) {
-		reported := cluster.Status.StorageDrain
-		return reported.GarageNodeName == source && reported.CompletedAt == nil && slices.Contains(steps, reported.Step), garageenv.Summary(cluster)
-	})
+	at := f.Until(garageenv.TableSyncTimeout, "in the middle of the drain",
+		func(cluster *v1beta2.GarageCluster) (bool, string) {
+			reported := cluster.Status.StorageDrain
+			return reported.GarageNodeName == source && reported.CompletedAt == nil &&
+				slices.Contains(steps, reported.Step), garageenv.Summary(cluster)
+		})
 	f.Logf("in phase %s", at.Status.StorageDrain.Step)
 }
 

@@ -53,11 +53,12 @@ func TestDrainPreservesEveryObject(t *testing.T) {
 func untilSourceFilled(f *garageenv.Test) {
 	f.Helper()
 	started, count := time.Now(), 0
-	f.Must(framework.Until(f.Context(), 8*time.Minute, fmt.Sprintf("%d blocks on %s", blocks, source), func(ctx context.Context) (bool, string) {
-		var err error
-		count, err = f.Garage().Blocks(ctx, f.Namespace, source)
-		return err == nil && count >= blocks, fmt.Sprintf("%d, %v", count, err)
-	}))
+	f.Must(framework.Until(f.Context(), 8*time.Minute, fmt.Sprintf("%d blocks on %s", blocks, source),
+		func(ctx context.Context) (bool, string) {
+			var err error
+			count, err = f.Garage().Blocks(ctx, f.Namespace, source)
+			return err == nil && count >= blocks, fmt.Sprintf("%d, %v", count, err)
+		}))
 	f.Logf("%s has %d blocks %.0f s after joining", source, count, time.Since(started).Seconds())
 }
 
@@ -66,19 +67,23 @@ func untilSourceFilled(f *garageenv.Test) {
 func checkDrainPhases(f *garageenv.Test, started time.Time, seen garageenv.Drain) {
 	f.Helper()
 	for _, phase := range seen.Phases {
-		f.Logf("phase %s: %.1f s, %d writes acknowledged", phase.Step, phase.End.Sub(phase.Begin).Seconds(), phase.Acknowledged)
+		f.Logf("phase %s: %.1f s, %d writes acknowledged", phase.Step, phase.End.Sub(phase.Begin).Seconds(),
+			phase.Acknowledged)
 	}
 	steps := slices.DeleteFunc(seen.Steps(), func(step string) bool {
 		return step == "SettlingLayout" || step == "MovingMetadata" || step == "WaitingForBlockGC"
 	})
-	if want := []string{"RemovingRole", "CopyingBlocks", "FlushingSource", "VerifyingSourceEmpty", "VerifyingDestinations", "FinalCheck"}; !slices.Equal(steps, want) {
+	if want := []string{
+		"RemovingRole", "CopyingBlocks", "FlushingSource", "VerifyingSourceEmpty", "VerifyingDestinations", "FinalCheck",
+	}; !slices.Equal(steps, want) {
 		f.Errorf("the phases were %v, want at least %v, in this order", seen.Steps(), want)
 	}
 	if seen.Last.CompletedAt == nil || seen.Last.QuietSince == nil {
 		f.Fatalf("the drain did not complete: %+v", seen.Last)
 	}
 	copied, proved := seen.Copied().Sub(started), seen.Last.CompletedAt.Sub(started)
-	f.Logf("copied after %.0f s; deletion delay %.0f s; completed after %.0f s; overhead %.0f s", copied.Seconds(), deletion.Seconds(),
+	f.Logf("copied after %.0f s; deletion delay %.0f s; completed after %.0f s; overhead %.0f s", copied.Seconds(),
+		deletion.Seconds(),
 		proved.Seconds(), (proved - copied - deletion).Seconds())
 	if early := seen.Last.CompletedAt.Sub(seen.Last.QuietSince.Time); early < deletion {
 		f.Errorf("the drain completed %s after the tables were empty, before the block deletion delay ended", early)
@@ -90,19 +95,21 @@ func checkSourceDeleted(f *garageenv.Test, volumes []string) {
 	if _, exists := f.Nodes()[source]; exists || len(volumes) != 2 {
 		f.Errorf("GarageNode %s still exists, or did not have two volumes: %v", source, volumes)
 	}
-	f.Must(framework.Until(f.Context(), 2*time.Minute, "the resources of "+source+" to be gone", func(ctx context.Context) (bool, string) {
-		pods, err := f.PodsWith(ctx, f.Namespace, v1beta2.LabelCluster, garageenv.Name)
-		if err != nil || len(pods) != 3 {
-			return false, fmt.Sprintf("%d Pods, %v", len(pods), err)
-		}
-		if pvcs := f.Volumes(source); len(pvcs) > 0 {
-			return false, fmt.Sprintf("PVCs remain for %v", pvcs)
-		}
-		for _, volume := range volumes {
-			if err := f.Client.Get(ctx, client.ObjectKey{Name: volume}, &corev1.PersistentVolume{}); client.IgnoreNotFound(err) != nil || err == nil {
-				return false, fmt.Sprintf("volume %s, %v", volume, err)
+	f.Must(framework.Until(f.Context(), 2*time.Minute, "the resources of "+source+" to be gone",
+		func(ctx context.Context) (bool, string) {
+			pods, err := f.PodsWith(ctx, f.Namespace, v1beta2.LabelCluster, garageenv.Name)
+			if err != nil || len(pods) != 3 {
+				return false, fmt.Sprintf("%d Pods, %v", len(pods), err)
 			}
-		}
-		return true, ""
-	}))
+			if pvcs := f.Volumes(source); len(pvcs) > 0 {
+				return false, fmt.Sprintf("PVCs remain for %v", pvcs)
+			}
+			for _, volume := range volumes {
+				if err := f.Client.Get(ctx, client.ObjectKey{Name: volume},
+					&corev1.PersistentVolume{}); client.IgnoreNotFound(err) != nil || err == nil {
+					return false, fmt.Sprintf("volume %s, %v", volume, err)
+				}
+			}
+			return true, ""
+		}))
 }

@@ -35,19 +35,21 @@ func TestNamespaceDeletionCompletes(t *testing.T) {
 
 	started := time.Now()
 	f.Must(f.Client.Delete(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}))
-	f.Must(framework.Until(ctx, 5*time.Minute, "the namespace to be gone with its volumes", func(ctx context.Context) (bool, string) {
-		namespace := &corev1.Namespace{}
-		if err := f.Client.Get(ctx, client.ObjectKey{Name: f.Namespace}, namespace); !apierrors.IsNotFound(err) {
-			return false, fmt.Sprint(err, namespace.Status.Conditions)
-		}
-		left := countBoundVolumes(f, f.Namespace)
-		return left == 0, fmt.Sprintf("%d volumes are left", left)
-	}))
+	f.Must(framework.Until(ctx, 5*time.Minute, "the namespace to be gone with its volumes",
+		func(ctx context.Context) (bool, string) {
+			namespace := &corev1.Namespace{}
+			if err := f.Client.Get(ctx, client.ObjectKey{Name: f.Namespace}, namespace); !apierrors.IsNotFound(err) {
+				return false, fmt.Sprint(err, namespace.Status.Conditions)
+			}
+			left := countBoundVolumes(f, f.Namespace)
+			return left == 0, fmt.Sprintf("%d volumes are left", left)
+		}))
 	f.Logf("gone %.0f s after it was deleted", time.Since(started).Seconds())
 
 	other.Until(time.Minute, "ready", garageenv.Ready)
 	if after := other.UIDs(); fmt.Sprint(before) != fmt.Sprint(after) || countBoundVolumes(f, other.Namespace) != 6 {
-		f.Errorf("Pods in the other namespace: %v before, %v after; %d volumes", before, after, countBoundVolumes(f, other.Namespace))
+		f.Errorf("Pods in the other namespace: %v before, %v after; %d volumes", before, after,
+			countBoundVolumes(f, other.Namespace))
 	}
 }
 

@@ -40,7 +40,8 @@ func TestRolloutSurvivesNodePowerLoss(t *testing.T) {
 	rolling := f.Until(2*time.Minute, "replacing a node's Pod", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		first := cluster.Status.StorageRollout.GarageNodeName
 		pod, exists := f.Pods()[first]
-		return first != "" && (!exists || pod.DeletionTimestamp != nil || pod.UID != before[first]), garageenv.Summary(cluster)
+		return first != "" && (!exists || pod.DeletionTimestamp != nil || pod.UID != before[first]),
+			garageenv.Summary(cluster)
 	})
 	first := rolling.Status.StorageRollout.GarageNodeName
 	away := f.AwayFromLedger(first)[0]
@@ -117,7 +118,8 @@ func checkPodsKept(f *garageenv.Test, pods map[string]types.UID) {
 func scaleOperator(f *garageenv.Test, replicas int32) {
 	f.Helper()
 	var list appsv1.DeploymentList
-	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(framework.Namespace), client.MatchingLabels{"app.kubernetes.io/name": "garage-operator"}))
+	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(framework.Namespace),
+		client.MatchingLabels{"app.kubernetes.io/name": "garage-operator"}))
 	if len(list.Items) != 1 {
 		f.Fatalf("%d Deployments of the operator", len(list.Items))
 	}
@@ -125,14 +127,16 @@ func scaleOperator(f *garageenv.Test, replicas int32) {
 	before := deployment.DeepCopy()
 	deployment.Spec.Replicas = &replicas
 	f.Must(f.Client.Patch(f.Context(), deployment, client.MergeFrom(before), client.FieldOwner(framework.FieldOwner)))
-	f.Must(framework.Until(f.Context(), 2*time.Minute, fmt.Sprintf("%d operators", replicas), func(ctx context.Context) (bool, string) {
-		pods, err := f.PodsWith(ctx, framework.Namespace, "app.kubernetes.io/name", "garage-operator")
-		ready := 0
-		for _, pod := range pods {
-			if framework.PodReady(&pod) {
-				ready++
+	f.Must(framework.Until(f.Context(), 2*time.Minute, fmt.Sprintf("%d operators", replicas),
+		func(ctx context.Context) (bool, string) {
+			pods, err := f.PodsWith(ctx, framework.Namespace, "app.kubernetes.io/name", "garage-operator")
+			ready := 0
+			for _, pod := range pods {
+				if framework.PodReady(&pod) {
+					ready++
+				}
 			}
-		}
-		return err == nil && len(pods) == int(replicas) && ready == len(pods), fmt.Sprintf("%d of %d are ready, %v", ready, len(pods), err)
-	}))
+			return err == nil && len(pods) == int(replicas) &&
+				ready == len(pods), fmt.Sprintf("%d of %d are ready, %v", ready, len(pods), err)
+		}))
 }

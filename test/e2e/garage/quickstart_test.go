@@ -69,7 +69,8 @@ func checkNotRestarted(f *garageenv.Test, before map[string]v1beta1.GarageNode) 
 	now := f.Nodes()
 	for name, was := range before {
 		if is := now[name].Status; is.NodeID != was.Status.NodeID || is.ObservedPodUID != was.Status.ObservedPodUID {
-			f.Errorf("%s was %s in Pod %s, and is %s in %s", name, was.Status.NodeID, was.Status.ObservedPodUID, is.NodeID, is.ObservedPodUID)
+			f.Errorf("%s was %s in Pod %s, and is %s in %s", name, was.Status.NodeID, was.Status.ObservedPodUID,
+				is.NodeID, is.ObservedPodUID)
 		}
 		if restarts := pods[name+"-0"].Status.ContainerStatuses[0].RestartCount; restarts != 0 {
 			f.Errorf("%s restarted %d times", name, restarts)

@@ -35,23 +35,28 @@ func TestUpgradeRecoversFromBadImage(t *testing.T) {
 	f.Must(load.Mark(ctx, "a missing image"))
 	f.ApplyManifest("upgrade/missing-image.yaml")
 	untilMessage(f, v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut,
-		"garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff")
+		"garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from "+
+			"dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not "+
+			"ready: container garage, ImagePullBackOff")
 	f.Must(load.EndWithEnough(ctx))
 
 	f.Must(load.Mark(ctx, "the next minor version"))
 	f.Apply("upgrade/newer.yaml", 5*time.Minute)
 	f.Must(load.EndWithEnough(ctx))
 	for name, node := range f.Nodes() {
-		if node.Status.NodeID != before[name].Status.NodeID || node.Status.ObservedPodUID == before[name].Status.ObservedPodUID || !strings.Contains(node.Status.Version, "2.4.1") {
+		if node.Status.NodeID != before[name].Status.NodeID ||
+			node.Status.ObservedPodUID == before[name].Status.ObservedPodUID || !strings.Contains(node.Status.Version, "2.4.1") {
 			f.Errorf("%s was %+v, and is %+v", name, before[name].Status, node.Status)
 		}
 	}
 
 	f.ApplyManifest("upgrade/cluster.yaml")
-	untilMessage(f, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed, "GarageNode garage-storage-0: spec.image: the node has run Garage 2.4, and dxflrs/garage:v2.3.0 is older")
+	untilMessage(f, v1beta2.ConditionReady, v1beta2.ReasonReconcileFailed,
+		"GarageNode garage-storage-0: spec.image: the node has run Garage 2.4, and dxflrs/garage:v2.3.0 is older")
 	f.Apply("upgrade/newer.yaml", time.Minute)
 	seen := disruptions()
-	if seen.MostDown != 1 || seen.Times["garage-storage-0"] != 2 || seen.Times["garage-storage-1"] != 1 || seen.Times["garage-storage-2"] != 1 {
+	if seen.MostDown != 1 || seen.Times["garage-storage-0"] != 2 || seen.Times["garage-storage-1"] != 1 ||
+		seen.Times["garage-storage-2"] != 1 {
 		f.Errorf("at most %d Pods were down at a time; replacements per node: %v", seen.MostDown, seen.Times)
 	}
 	f.VerifyLoad(load)

@@ -50,7 +50,9 @@ func TestRenewedCertificatesAreServedWithoutRestart(t *testing.T) {
 		return !issued.Equal(due) && !issued.Equal(first), "certificate expires at " + issued.NotAfter.String()
 	}))
 	untilServed(f, "6222", issued, func(pod string) *tls.Config {
-		return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: routes.Pool(), ServerName: pod + ".demo-headless." + f.Namespace + ".svc"}
+		return &tls.Config{
+			MinVersion: tls.VersionTLS13, RootCAs: routes.Pool(), ServerName: pod + ".demo-headless." + f.Namespace + ".svc",
+		}
 	}, false)
 	after := f.UpToDate(6 * time.Minute)
 	f.Must(load.EndWithEnough(ctx))
@@ -94,22 +96,25 @@ func replaceCertificate(f *framework.Test, name string, data map[string][]byte) 
 }
 
 // untilServed waits until every server presents the certificate on the port.
-func untilServed(f *framework.Test, port string, wanted *x509.Certificate, config func(pod string) *tls.Config, sendsInfo bool) {
+func untilServed(
+	f *framework.Test, port string, wanted *x509.Certificate, config func(pod string) *tls.Config, sendsInfo bool,
+) {
 	f.Helper()
-	f.Must(framework.Until(f.Context(), 5*time.Minute, "the renewed certificate at port "+port, func(ctx context.Context) (bool, string) {
-		pods, err := f.Pods(ctx, f.Namespace, "demo")
-		if err != nil {
-			return false, err.Error()
-		}
-		for name, pod := range pods {
-			shown, err := f.ServedCertificate(ctx, net.JoinHostPort(pod.Status.PodIP, port), config(name), sendsInfo)
+	f.Must(framework.Until(f.Context(), 5*time.Minute, "the renewed certificate at port "+port,
+		func(ctx context.Context) (bool, string) {
+			pods, err := f.Pods(ctx, f.Namespace, "demo")
 			if err != nil {
-				return false, name + ": " + err.Error()
+				return false, err.Error()
 			}
-			if !shown.Equal(wanted) {
-				return false, name + " serves a certificate that expires at " + shown.NotAfter.String()
+			for name, pod := range pods {
+				shown, err := f.ServedCertificate(ctx, net.JoinHostPort(pod.Status.PodIP, port), config(name), sendsInfo)
+				if err != nil {
+					return false, name + ": " + err.Error()
+				}
+				if !shown.Equal(wanted) {
+					return false, name + " serves a certificate that expires at " + shown.NotAfter.String()
+				}
 			}
-		}
-		return len(pods) == 3, "fewer Pods"
-	}))
+			return len(pods) == 3, "fewer Pods"
+		}))
 }

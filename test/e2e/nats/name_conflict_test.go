@@ -29,7 +29,8 @@ func TestNameConflictLeavesForeignObjectsUntouched(t *testing.T) {
 	before := resourceVersions(f, service, config)
 
 	f.ApplyManifest("name-conflict/cluster.yaml")
-	cluster, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "refused", framework.HasCondition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed))
+	cluster, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "refused",
+		framework.HasCondition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed))
 	f.Must(err)
 	for _, kind := range []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing} {
 		message := meta.FindStatusCondition(cluster.Status.Conditions, kind).Message

@@ -20,5 +20,7 @@ func TestRolloutSurvivesNetworkPartition(t *testing.T) {
 	cut := func(direction cluster.Direction) func(context.Context, string) error {
 		return func(ctx context.Context, node string) error { return f.Cluster.CutNode(ctx, node, direction) }
 	}
-	f.RollWithNodeFaults(framework.NodeFaults{Waiting: cut(cluster.CutIn), Restarting: cut(cluster.CutBoth), Recover: f.Cluster.JoinNode})
+	f.RollWithNodeFaults(framework.NodeFaults{
+		Waiting: cut(cluster.CutIn), Restarting: cut(cluster.CutBoth), Recover: f.Cluster.JoinNode,
+	})
 }

@@ -15,5 +15,7 @@ import (
 func TestRolloutSurvivesNodePowerLoss(t *testing.T) {
 	tier.FullOnly(t)
 	f := faults.Start(t, framework.NATS())
-	f.RollWithNodeFaults(framework.NodeFaults{Waiting: f.Cluster.KillNode, Restarting: f.Cluster.KillNode, Recover: f.Cluster.StartNode})
+	f.RollWithNodeFaults(framework.NodeFaults{
+		Waiting: f.Cluster.KillNode, Restarting: f.Cluster.KillNode, Recover: f.Cluster.StartNode,
+	})
 }

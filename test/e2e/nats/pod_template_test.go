@@ -27,15 +27,18 @@ func TestPodTemplateIsMergedOrRejected(t *testing.T) {
 	f.Must(err)
 	for _, pod := range pods {
 		if pod.Labels["team"] != "messaging" || *pod.Spec.TerminationGracePeriodSeconds != 240 || !hasEnv(pod, "TZ") {
-			f.Errorf("%s: labels %v, grace %d, env %v", pod.Name, pod.Labels, *pod.Spec.TerminationGracePeriodSeconds, pod.Spec.Containers[0].Env)
+			f.Errorf("%s: labels %v, grace %d, env %v", pod.Name, pod.Labels,
+				*pod.Spec.TerminationGracePeriodSeconds, pod.Spec.Containers[0].Env)
 		}
 	}
 	processes := f.Running()
 
 	f.ApplyManifest("pod-template/invalid.yaml")
-	blocked, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "blocked", framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionFalse, v1beta1.ReasonUnsupportedSpec))
+	blocked, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "blocked",
+		framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionFalse, v1beta1.ReasonUnsupportedSpec))
 	f.Must(err)
-	if message := meta.FindStatusCondition(blocked.Status.Conditions, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "terminationGracePeriod") {
+	if message := meta.FindStatusCondition(blocked.Status.Conditions, v1beta1.ConditionProgressing).
+		Message; !strings.Contains(message, "terminationGracePeriod") {
 		f.Errorf("the message does not name the field: %s", message)
 	}
 	f.ExpectSteadyState()

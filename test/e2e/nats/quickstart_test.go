@@ -42,7 +42,8 @@ func checkStatus(f *framework.Test, status v1beta1.NatsClusterStatus) {
 	}
 	for _, server := range status.Servers {
 		if server.ConfigRevision != status.Config.Revision || !*server.Ready {
-			f.Errorf("%s reports revision %s, ready %v; want %s", server.Name, server.ConfigRevision, *server.Ready, status.Config.Revision)
+			f.Errorf("%s reports revision %s, ready %v; want %s", server.Name, server.ConfigRevision, *server.Ready,
+				status.Config.Revision)
 		}
 	}
 }
@@ -55,7 +56,8 @@ func checkPods(f *framework.Test) {
 		f.Errorf("pods %v", names)
 	}
 	for _, pod := range pods {
-		if ready := slices.DeleteFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return !c.Ready }); len(ready) != 2 {
+		if ready := slices.DeleteFunc(pod.Status.ContainerStatuses,
+			func(c corev1.ContainerStatus) bool { return !c.Ready }); len(ready) != 2 {
 			f.Errorf("%s has %d ready containers, want 2", pod.Name, len(ready))
 		}
 	}

@@ -44,7 +44,8 @@ func TestReloadAppliesConfigWithoutRestart(t *testing.T) {
 	after := applyAndWait(f, "reload/lowered.yaml")
 	seen := watch()
 	f.Must(load.EndWithEnough(ctx))
-	if config := after.Status.Config; config.AppliedBy != v1beta1.ApplyRestart || config.RestartReason != "jetstream.max_file_store is restart-only" {
+	if config := after.Status.Config; config.AppliedBy != v1beta1.ApplyRestart ||
+		config.RestartReason != "jetstream.max_file_store is restart-only" {
 		f.Errorf("%+v", config)
 	}
 	if seen.MostDown > 1 || len(seen.Servers) != 4 {
@@ -75,9 +76,12 @@ func checkReloaded(f *framework.Test, cluster *v1beta1.NatsCluster) {
 	running := untilMeshed(f, 4)
 	for _, server := range cluster.Status.Servers {
 		process := running[server.Name]
-		if limits := process.JetStream.Config; server.ConfigRevision != config.Revision || process.Metadata["config_revision"] != config.Revision ||
-			!slices.Equal(process.Tags, []string{"disk:fast"}) || limits.MaxMemoryStore != 2<<30 || limits.MaxFileStore != 15<<30 {
-			f.Errorf("%s: revision %s in the status, want %s; the server reports %+v", server.Name, server.ConfigRevision, config.Revision, process)
+		if limits := process.JetStream.Config; server.ConfigRevision != config.Revision ||
+			process.Metadata["config_revision"] != config.Revision ||
+			!slices.Equal(process.Tags, []string{"disk:fast"}) || limits.MaxMemoryStore != 2<<30 ||
+			limits.MaxFileStore != 15<<30 {
+			f.Errorf("%s: revision %s in the status, want %s; the server reports %+v", server.Name,
+				server.ConfigRevision, config.Revision, process)
 		}
 	}
 }

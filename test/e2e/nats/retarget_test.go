@@ -25,12 +25,15 @@ func TestEditDuringRolloutChangesTarget(t *testing.T) {
 
 	f.Must(load.Mark(ctx, "edit-in-the-middle"))
 	f.ApplyManifest("more-memory.yaml")
-	second := f.UntilMidStep(2*time.Minute, func(rollout *v1beta1.RolloutStatus) bool { return len(rollout.Updated) > 0 }).Status.Rollout
+	second := f.UntilMidStep(2*time.Minute, func(rollout *v1beta1.RolloutStatus) bool {
+		return len(rollout.Updated) > 0
+	}).Status.Rollout
 	f.ApplyManifest("less-memory.yaml")
-	turned, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "rolling out the new spec", func(cluster *v1beta1.NatsCluster) (bool, string) {
-		rollout := cluster.Status.Rollout
-		return rollout != nil && rollout.TargetRevision != second.TargetRevision, framework.Summary(cluster)
-	})
+	turned, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "rolling out the new spec",
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			rollout := cluster.Status.Rollout
+			return rollout != nil && rollout.TargetRevision != second.TargetRevision, framework.Summary(cluster)
+		})
 	f.Must(err)
 	if got := turned.Status.Rollout; got.Current != second.Current || len(got.Updated) > 0 || len(got.Pending) != 2 {
 		f.Errorf("the rollout changed from %+v to %+v", second, got)
@@ -51,7 +54,8 @@ func checkRestartCounts(f *framework.Test, seen framework.Rollout, second *v1bet
 	want := map[string]int{"demo-0": 1, "demo-1": 1, "demo-2": 1}
 	want[second.Updated[0]]++
 	if !maps.Equal(seen.Times, want) || seen.Most != 1 || seen.MostDown != 1 {
-		f.Errorf("replacements per server: %v, want %v; %d at a time, %d down at a time", seen.Times, want, seen.Most, seen.MostDown)
+		f.Errorf("replacements per server: %v, want %v; %d at a time, %d down at a time", seen.Times, want,
+			seen.Most, seen.MostDown)
 	}
 	if len(seen.Servers) != 4 || len(seen.WhileUnsettled) > 0 {
 		f.Errorf("restarted %v, of which %v while not Settled", seen.Servers, seen.WhileUnsettled)

@@ -23,7 +23,8 @@ func TestRollingRestartLosesNoMessages(t *testing.T) {
 	f.Must(load.Mark(ctx, "memory-change"))
 	watch := f.WatchRollout(f.Namespace, "demo")
 	f.ApplyManifest("more-memory.yaml")
-	_, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "restarting", framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionTrue, v1beta1.ReasonRollingRestart))
+	_, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "restarting",
+		framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionTrue, v1beta1.ReasonRollingRestart))
 	f.Must(err)
 	after := f.UpToDate(6 * time.Minute)
 	seen := watch()

@@ -35,7 +35,9 @@ func newTrust(f *framework.Test) *trustFixture {
 	clients, err := testca.New("clients", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	f.Must(err)
 	operator := testjwt.NewOperator("main")
-	t := &trustFixture{Test: f, Clients: clients, operator: operator, account: operator.Account("orders", testjwt.WithJetStream())}
+	t := &trustFixture{
+		Test: f, Clients: clients, operator: operator, account: operator.Account("orders", testjwt.WithJetStream()),
+	}
 	f.Must(f.Client.Create(f.Context(), &natsv1beta1.NatsOperatorTrust{
 		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "main"},
 		Spec:       natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT},

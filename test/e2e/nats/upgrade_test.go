@@ -30,7 +30,8 @@ func TestUpgradeCanBePausedAndForced(t *testing.T) {
 
 	f.Must(load.Mark(ctx, "version-change"))
 	f.ApplyManifest("upgrade/next-paused.yaml")
-	paused, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "paused", framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionTrue, v1beta1.ReasonRolloutPaused))
+	paused, err := f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "paused",
+		framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionTrue, v1beta1.ReasonRolloutPaused))
 	f.Must(err)
 	if paused.Status.Version != "2.15.2" || len(paused.Status.Rollout.Pending) != 3 {
 		f.Errorf("version %s, rollout %+v", paused.Status.Version, paused.Status.Rollout)
@@ -41,7 +42,8 @@ func TestUpgradeCanBePausedAndForced(t *testing.T) {
 
 	watch := f.WatchRollout(f.Namespace, "demo")
 	f.ApplyManifest("upgrade/next.yaml")
-	_, err = f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "restarting", framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionTrue, v1beta1.ReasonRollingRestart))
+	_, err = f.UntilCluster(ctx, time.Minute, f.Namespace, "demo", "restarting",
+		framework.HasCondition(v1beta1.ConditionProgressing, metav1.ConditionTrue, v1beta1.ReasonRollingRestart))
 	f.Must(err)
 	after := f.UpToDate(6 * time.Minute)
 	seen := watch()
@@ -50,7 +52,8 @@ func TestUpgradeCanBePausedAndForced(t *testing.T) {
 	if seen.MostDown > 1 {
 		f.Errorf("%d servers were down at a time", seen.MostDown)
 	}
-	if got := after.Status; got.Version != "2.15.3" || got.Config.RestartReason != "version 2.15.2 -> 2.15.3 is restart-only" {
+	if got := after.Status; got.Version != "2.15.3" ||
+		got.Config.RestartReason != "version 2.15.2 -> 2.15.3 is restart-only" {
 		f.Errorf("version %s, reason %q", got.Version, got.Config.RestartReason)
 	}
 	f.ExpectRestarted(tried, "demo-0", "demo-2")
@@ -63,18 +66,20 @@ func forceStep(f *framework.Test, cluster *v1beta1.NatsCluster, server string) {
 	before := cluster.DeepCopy()
 	metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, v1beta1.AnnotationForceStep, server)
 	f.Must(f.Client.Patch(f.Context(), cluster, client.MergeFrom(before)))
-	f.Must(framework.Until(f.Context(), 4*time.Minute, server+" to run the next version while the others wait", func(ctx context.Context) (bool, string) {
-		now, err := f.Get(ctx, f.Namespace, "demo")
-		if err != nil {
-			return false, err.Error()
-		}
-		_, requested := now.Annotations[v1beta1.AnnotationForceStep]
-		versions, ready := map[string]string{}, true
-		for _, entry := range now.Status.Servers {
-			versions[entry.Name] = entry.Version
-			ready = ready && *entry.Ready
-		}
-		done := !requested && ready && versions[server] == "2.15.3" && now.Status.Rollout != nil && len(now.Status.Rollout.Pending) == 2
-		return done, framework.Summary(now)
-	}))
+	f.Must(framework.Until(f.Context(), 4*time.Minute, server+" to run the next version while the others wait",
+		func(ctx context.Context) (bool, string) {
+			now, err := f.Get(ctx, f.Namespace, "demo")
+			if err != nil {
+				return false, err.Error()
+			}
+			_, requested := now.Annotations[v1beta1.AnnotationForceStep]
+			versions, ready := map[string]string{}, true
+			for _, entry := range now.Status.Servers {
+				versions[entry.Name] = entry.Version
+				ready = ready && *entry.Ready
+			}
+			done := !requested && ready && versions[server] == "2.15.3" && now.Status.Rollout != nil &&
+				len(now.Status.Rollout.Pending) == 2
+			return done, framework.Summary(now)
+		}))
 }

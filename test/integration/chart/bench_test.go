@@ -88,7 +88,9 @@ func (r *benchmark) restart(b *testing.B, clusters int) {
 	r.requests.Take()
 	serverRequests := r.serverRequests()
 	r.replica = r.run()
-	r.Eventually(func() int { return r.serverRequests() - serverRequests }).Should(gomega.BeNumerically(">=", 2*3*clusters))
+	r.Eventually(func() int {
+		return r.serverRequests() - serverRequests
+	}).Should(gomega.BeNumerically(">=", 2*3*clusters))
 	b.ReportMetric(time.Since(begin).Seconds(), "until-observed-s")
 	counts := r.counted(serverRequests)
 	for what, n := range counts {

@@ -28,9 +28,11 @@ func TestValuesAreChecked(t *testing.T) { forEachChart(t, checkValues) }
 func checkValues(t *testing.T, c chart) {
 	t.Helper()
 	cases := map[string]invalidValue{
-		"unknown top-level key":        {map[string]any{"watchNamespace": []any{}}, "watchNamespace"},
-		"unknown controller key":       {within(c.valuesKey, "replica", 1), "replica"},
-		"unknown image key":            {within(c.valuesKey, "image", map[string]any{"repository": "x", "tags": "1"}), "tags"},
+		"unknown top-level key":  {map[string]any{"watchNamespace": []any{}}, "watchNamespace"},
+		"unknown controller key": {within(c.valuesKey, "replica", 1), "replica"},
+		"unknown image key": {
+			within(c.valuesKey, "image", map[string]any{"repository": "x", "tags": "1"}), "tags",
+		},
 		"unknown metrics key":          {within("metrics", "services", true), "services"},
 		"unknown crds key":             {within("crds", "enabled", true), "enabled"},
 		"unknown networkPolicy key":    {within("networkPolicy", "enable", true), "enable"},
@@ -51,12 +53,15 @@ func checkValues(t *testing.T, c chart) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			_, err := c.template(t, "default", release, tc.values)
-			if err == nil || !strings.Contains(err.Error(), tc.named) || !strings.Contains(err.Error(), "values.schema.json") && !strings.Contains(err.Error(), "values don't meet the specifications of the schema") {
+			if err == nil || !strings.Contains(err.Error(), tc.named) ||
+				!strings.Contains(err.Error(), "values.schema.json") &&
+					!strings.Contains(err.Error(), "values don't meet the specifications of the schema") {
 				t.Errorf("%v", err)
 			}
 		})
 	}
-	if _, err := c.template(t, "default", release, within(c.valuesKey, "image", map[string]any{"repository": ""})); err == nil || !strings.Contains(err.Error(), "none is published") {
+	if _, err := c.template(t, "default", release, within(c.valuesKey, "image",
+		map[string]any{"repository": ""})); err == nil || !strings.Contains(err.Error(), "none is published") {
 		t.Errorf("no image: %v", err)
 	}
 }
@@ -74,7 +79,8 @@ func checkAccepted(t *testing.T, c chart) {
 			found := c.rendered(t, namespace, values)
 			for _, object := range found {
 				typed(t, object)
-				if err := e.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()), client.DryRunAll, client.FieldOwner("helm")); err != nil {
+				if err := e.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
+					client.DryRunAll, client.FieldOwner("helm")); err != nil {
 					t.Errorf("%s %s: %v", object.GetKind(), object.GetName(), err)
 				}
 			}
@@ -102,7 +108,8 @@ func checkReplicas(t *testing.T, c chart) {
 	}
 	pod := deployment.Spec.Template
 	terms := pod.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution
-	if len(terms) != 1 || terms[0].PodAffinityTerm.TopologyKey != corev1.LabelHostname || !selects(t, terms[0].PodAffinityTerm.LabelSelector, pod.Labels) {
+	if len(terms) != 1 || terms[0].PodAffinityTerm.TopologyKey != corev1.LabelHostname ||
+		!selects(t, terms[0].PodAffinityTerm.LabelSelector, pod.Labels) {
 		t.Errorf("anti-affinity does not spread the replicas: %+v", terms)
 	}
 	for _, arg := range args(t, found) {
@@ -110,7 +117,8 @@ func checkReplicas(t *testing.T, c chart) {
 			t.Errorf("leader election is overridden: %s", arg)
 		}
 	}
-	if budget := only[*policyv1.PodDisruptionBudget](t, found); budget.Spec.MaxUnavailable.IntValue() != 1 || !selects(t, budget.Spec.Selector, pod.Labels) {
+	if budget := only[*policyv1.PodDisruptionBudget](t, found); budget.Spec.MaxUnavailable.IntValue() != 1 ||
+		!selects(t, budget.Spec.Selector, pod.Labels) {
 		t.Errorf("%+v", budget.Spec)
 	}
 	one := c.rendered(t, "default", within(c.valuesKey, "replicas", 1))

@@ -46,7 +46,8 @@ func TestMemoryLimit(t *testing.T) {
 		} else {
 			resources["limits"] = nil // or helm would merge the chart's own
 		}
-		deployment := only[*appsv1.Deployment](t, c.rendered(t, "default", map[string]any{"operator": map[string]any{"resources": resources}}))
+		deployment := only[*appsv1.Deployment](t,
+			c.rendered(t, "default", map[string]any{"operator": map[string]any{"resources": resources}}))
 		got := ""
 		for _, variable := range deployment.Spec.Template.Spec.Containers[0].Env {
 			if variable.Name == "GOMEMLIMIT" {
@@ -65,9 +66,12 @@ func TestMetricsCertificate(t *testing.T) {
 	for _, c := range []chart{garageChart(), natsChart()} {
 		values := map[string]any{"metrics": map[string]any{"certificateSecret": "mine"}}
 		pod := only[*appsv1.Deployment](t, c.rendered(t, "default", values)).Spec.Template.Spec
-		mounted := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Secret != nil && v.Secret.SecretName == "mine" })
+		mounted := slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool {
+			return v.Secret != nil && v.Secret.SecretName == "mine"
+		})
 		mounts := pod.Containers[0].VolumeMounts
-		if !mounted || len(mounts) != 1 || !slices.Contains(pod.Containers[0].Args, "--metrics-cert-dir="+mounts[0].MountPath) {
+		if !mounted || len(mounts) != 1 ||
+			!slices.Contains(pod.Containers[0].Args, "--metrics-cert-dir="+mounts[0].MountPath) {
 			t.Errorf("%s: volumes %v, mounts %v, arguments %v", c.name, pod.Volumes, mounts, pod.Containers[0].Args)
 		}
 	}

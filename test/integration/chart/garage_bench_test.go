@@ -41,7 +41,8 @@ func BenchmarkGarageAtRest(b *testing.B) {
 	b.Run("105", func(b *testing.B) {
 		namespace := g.env.Namespace(b)
 		g.must(g.env.Client.Create(b.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "token"}, StringData: map[string]string{"admin-token": garagefake.Token},
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "token"},
+			StringData: map[string]string{"admin-token": garagefake.Token},
 		}))
 		g.make(b, namespace, 100)
 		g.measure(b, time.Minute)
@@ -71,7 +72,9 @@ func (g *garageBenchmark) make(b *testing.B, namespace string, more int) {
 		cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}}
 		g.must(g.env.Client.Create(b.Context(), cluster))
 		addresses := g.startFakeNodes()
-		g.Eventually(func() error { return steadystate.FakeGaragePods(b.Context(), g.env.Client, cluster, addresses...) }).Should(gomega.Succeed())
+		g.Eventually(func() error {
+			return steadystate.FakeGaragePods(b.Context(), g.env.Client, cluster, addresses...)
+		}).Should(gomega.Succeed())
 	}
 	g.Eventually(func() (busy []string, err error) {
 		var list v1beta2.GarageClusterList

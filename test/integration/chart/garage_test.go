@@ -24,7 +24,9 @@ func garageChart() chart {
 		invalidValues: map[string]invalidValue{
 			"unknown leaderElection key": {within("operator", "leaderElection", map[string]any{"enable": false}), "enable"},
 			"empty Garage image":         {within("operator", "garageImage", ""), "garageImage"},
-			"unsafe flag in extraArgs":   {within("operator", "extraArgs", []any{"--unsafe-allow-no-leader-election"}), "extraArgs"},
+			"unsafe flag in extraArgs": {
+				within("operator", "extraArgs", []any{"--unsafe-allow-no-leader-election"}), "extraArgs",
+			},
 		},
 		customValues: map[string]any{
 			"garageImage":    "registry.example.com/garage:v2.3.0",
@@ -55,12 +57,15 @@ func TestOneLayoutWriter(t *testing.T) {
 			"replicas": replicas, "leaderElection": map[string]any{"enabled": false, "unsafeAllowDisabled": unsafe},
 		}}
 	}
-	for named, values := range map[string]map[string]any{"unsafeAllowDisabled": off(1, false), "operator.replicas=1": off(2, true)} {
+	for named, values := range map[string]map[string]any{
+		"unsafeAllowDisabled": off(1, false), "operator.replicas=1": off(2, true),
+	} {
 		if _, err := c.template(t, "default", release, values); err == nil || !strings.Contains(err.Error(), named) {
 			t.Errorf("%v: %v", values, err)
 		}
 	}
-	if strategy := only[*appsv1.Deployment](t, c.rendered(t, "default", off(1, true))).Spec.Strategy.Type; strategy != appsv1.RecreateDeploymentStrategyType {
+	if strategy := only[*appsv1.Deployment](t, c.rendered(t, "default", off(1, true))).
+		Spec.Strategy.Type; strategy != appsv1.RecreateDeploymentStrategyType {
 		t.Errorf("strategy is %s, want Recreate", strategy)
 	}
 	if strategy := only[*appsv1.Deployment](t, c.rendered(t, "default", nil)).Spec.Strategy.Type; strategy != "" {

@@ -84,9 +84,11 @@ func (c chart) template(tb testing.TB, namespace, name string, values map[string
 		tb.Fatal(err)
 	}
 	var out, output bytes.Buffer
-	cmd := exec.CommandContext(tb.Context(), helm, "template", name, c.folder(), "--namespace", namespace, "--kube-version", "1.33.0", "--values", "-")
+	cmd := exec.CommandContext(tb.Context(), helm, "template", name, c.folder(), "--namespace", namespace,
+		"--kube-version", "1.33.0", "--values", "-")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(content), &out, &output
-	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+tb.TempDir(), "HELM_CONFIG_HOME="+tb.TempDir(), "HELM_DATA_HOME="+tb.TempDir())
+	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+tb.TempDir(), "HELM_CONFIG_HOME="+tb.TempDir(),
+		"HELM_DATA_HOME="+tb.TempDir())
 	if err := cmd.Run(); err != nil {
 		return nil, errors.Join(err, errors.New(output.String()))
 	}
@@ -179,9 +181,12 @@ func only[T client.Object](tb testing.TB, from objects) T {
 func (c chart) variants(one, other string) map[string]map[string]any {
 	more := map[string]any{
 		"replicas": 1, "extraArgs": []any{"--log-level=debug"}, "priorityClassName": "system-cluster-critical",
-		"nodeSelector": map[string]any{"kubernetes.io/os": "linux"}, "tolerations": []any{map[string]any{"operator": "Exists"}},
-		"affinity": map[string]any{"nodeAffinity": map[string]any{}}, "resources": map[string]any{},
-		"image": map[string]any{"repository": "registry.example.com/c", "tag": "1", "digest": "sha256:" + digits, "pullPolicy": "Always"},
+		"nodeSelector": map[string]any{"kubernetes.io/os": "linux"},
+		"tolerations":  []any{map[string]any{"operator": "Exists"}},
+		"affinity":     map[string]any{"nodeAffinity": map[string]any{}}, "resources": map[string]any{},
+		"image": map[string]any{
+			"repository": "registry.example.com/c", "tag": "1", "digest": "sha256:" + digits, "pullPolicy": "Always",
+		},
 	}
 	maps.Copy(more, c.customValues)
 	return map[string]map[string]any{

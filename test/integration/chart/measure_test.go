@@ -38,11 +38,16 @@ type benchmark struct {
 func startBenchmark(b *testing.B, c chart, serverRequests func() int) *benchmark {
 	b.Helper()
 	e := env.Start(b)
-	r := &benchmark{serverRequests: serverRequests, installation: install(b, c, e.Namespace(b), map[string]any{}), namespace: e.Namespace(b)}
+	r := &benchmark{
+		serverRequests: serverRequests, installation: install(b, c, e.Namespace(b), map[string]any{}),
+		namespace: e.Namespace(b),
+	}
 	target, err := url.Parse(e.Config.Host)
 	r.must(err)
 	// Omit the administrator's certificate, so that the controller authenticates with its own token.
-	transport, err := rest.TransportFor(&rest.Config{Host: e.Config.Host, TLSClientConfig: rest.TLSClientConfig{CAData: e.Config.CAData}})
+	transport, err := rest.TransportFor(&rest.Config{
+		Host: e.Config.Host, TLSClientConfig: rest.TLSClientConfig{CAData: e.Config.CAData},
+	})
 	r.must(err)
 	proxy := httptest.NewUnstartedServer(&httputil.ReverseProxy{
 		Rewrite:   func(request *httputil.ProxyRequest) { request.SetURL(target) },
@@ -94,7 +99,9 @@ func (r *benchmark) peak() float64 { return (r.kilobytes("VmHWM") - r.kilobytes(
 
 // counted returns the API server requests since the last call, and the server requests above the given baseline.
 func (r *benchmark) counted(serverRequests int) map[string]int {
-	counts := map[string]int{"get": 0, "list": 0, "watch": 0, "writes": 0, "lease": 0, "servers": r.serverRequests() - serverRequests}
+	counts := map[string]int{
+		"get": 0, "list": 0, "watch": 0, "writes": 0, "lease": 0, "servers": r.serverRequests() - serverRequests,
+	}
 	for what, n := range r.requests.Take() {
 		switch {
 		case what.Resource == "leases":

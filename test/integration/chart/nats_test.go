@@ -24,7 +24,9 @@ func natsChart() chart {
 			"an exporter without a tag":  {within("cluster", "exporter", within("image", "tag", "")), "tag"},
 		},
 		customValues: map[string]any{
-			"exporter": map[string]any{"image": map[string]any{"repository": "registry.example.com/e", "tag": "2", "digest": "sha256:" + digits}},
+			"exporter": map[string]any{
+				"image": map[string]any{"repository": "registry.example.com/e", "tag": "2", "digest": "sha256:" + digits},
+			},
 		},
 		newResource: func(namespace, name string) client.Object { return newCluster(namespace, name) },
 		reasons:     []string{v1beta1.ReasonCreating, v1beta1.ReasonQuorumUnavailable},
@@ -35,7 +37,8 @@ func natsChart() chart {
 
 func newCluster(namespace, name string) *v1beta1.NatsCluster {
 	return &v1beta1.NatsCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: v1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Spec:       v1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
 	}
 }
 
@@ -51,13 +54,21 @@ func (in *installation) trust(namespace, from string) {
 	in.Helper()
 	operator := testjwt.NewOperator("main")
 	meta := metav1.ObjectMeta{Namespace: namespace, Name: "main"}
-	in.must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsOperatorTrust{ObjectMeta: meta, Spec: natsv1beta1.NatsOperatorTrustSpec{
-		OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
-	}}))
-	in.must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsReferenceGrant{ObjectMeta: meta, Spec: natsv1beta1.NatsReferenceGrantSpec{
-		From: []natsv1beta1.ReferenceGrantFrom{{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: from}},
-		To:   []natsv1beta1.ReferenceGrantTo{{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust}},
-	}}))
+	in.must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsOperatorTrust{
+		ObjectMeta: meta, Spec: natsv1beta1.NatsOperatorTrustSpec{
+			OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
+		},
+	}))
+	in.must(in.env.Client.Create(in.Context(), &natsv1beta1.NatsReferenceGrant{
+		ObjectMeta: meta, Spec: natsv1beta1.NatsReferenceGrantSpec{
+			From: []natsv1beta1.ReferenceGrantFrom{
+				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: from},
+			},
+			To: []natsv1beta1.ReferenceGrantTo{
+				{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust},
+			},
+		},
+	}))
 }
 
 // checkPlaceholderJWTs checks that the unedited auth sample creates no servers.

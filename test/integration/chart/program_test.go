@@ -54,14 +54,18 @@ type installation struct {
 // install applies the chart and builds its program.
 func install(tb testing.TB, c chart, namespace string, values map[string]any) *installation {
 	tb.Helper()
-	in := &installation{TB: tb, chart: c, WithT: gomega.NewWithT(tb), env: env.Start(tb), namespace: namespace, objects: c.rendered(tb, namespace, values)}
+	in := &installation{
+		TB: tb, chart: c, WithT: gomega.NewWithT(tb), env: env.Start(tb), namespace: namespace,
+		objects: c.rendered(tb, namespace, values),
+	}
 	in.SetDefaultEventuallyTimeout(wait)
 	in.SetDefaultEventuallyPollingInterval(200 * time.Millisecond)
 	for _, object := range in.objects {
 		if object.GetAnnotations()["helm.sh/hook"] != "" {
 			continue
 		}
-		if err := in.env.Client.Apply(tb.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()), client.ForceOwnership, client.FieldOwner("helm")); err != nil {
+		if err := in.env.Client.Apply(tb.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
+			client.ForceOwnership, client.FieldOwner("helm")); err != nil {
 			tb.Fatalf("%s %s: %v", object.GetKind(), object.GetName(), err)
 		}
 	}
@@ -86,7 +90,9 @@ func (in *installation) must(err error) {
 // token returns a ServiceAccount token that is valid for one hour.
 func (in *installation) token(account *corev1.ServiceAccount) string {
 	in.Helper()
-	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: ptr.To[int64](3600)}}
+	request := &authenticationv1.TokenRequest{
+		Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: ptr.To[int64](3600)},
+	}
 	in.must(in.env.Client.SubResource("token").Create(in.Context(), account, request))
 	return request.Status.Token
 }
@@ -123,7 +129,8 @@ func (in *installation) run() *replica {
 	in.must(os.WriteFile(filepath.Join(certificates, "tls.crt"), certificate, 0o600))
 	in.must(os.WriteFile(filepath.Join(certificates, "tls.key"), private, 0o600))
 	r.authority = certificate
-	flags := append(args(in.TB, in.objects), "--metrics-cert-dir="+certificates, "--metrics-bind-address="+r.metrics, "--health-probe-bind-address="+r.health,
+	flags := append(args(in.TB, in.objects), "--metrics-cert-dir="+certificates, "--metrics-bind-address="+r.metrics,
+		"--health-probe-bind-address="+r.health,
 		"--leader-election-namespace="+in.namespace)
 	r.cmd = exec.Command(in.binary, flags...)
 	// Do not inherit the environment: GOGC would distort the memory benchmarks.
@@ -210,7 +217,9 @@ func (in *installation) leader() string {
 	in.Helper()
 	var leases coordinationv1.LeaseList
 	in.must(in.env.Client.List(in.Context(), &leases, client.InNamespace(in.namespace)))
-	if len(leases.Items) != 1 || !slices.ContainsFunc(args(in.TB, in.objects), func(arg string) bool { return arg == "--leader-election-id="+leases.Items[0].Name }) {
+	if len(leases.Items) != 1 || !slices.ContainsFunc(args(in.TB, in.objects), func(arg string) bool {
+		return arg == "--leader-election-id="+leases.Items[0].Name
+	}) {
 		return ""
 	}
 	return ptr.Deref(leases.Items[0].Spec.HolderIdentity, "")
@@ -267,12 +276,14 @@ func (in *installation) scraper() *corev1.ServiceAccount {
 	in.Helper()
 	account := in.account("scraper")
 	role := &rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"}, Rules: []rbacv1.PolicyRule{{NonResourceURLs: []string{"/metrics"}, Verbs: []string{"get"}}},
+		ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"},
+		Rules:      []rbacv1.PolicyRule{{NonResourceURLs: []string{"/metrics"}, Verbs: []string{"get"}}},
 	}
 	in.must(in.env.Client.Create(in.Context(), role))
 	in.must(in.env.Client.Create(in.Context(), &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"}, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name},
-		Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: account.Namespace, Name: account.Name}},
+		ObjectMeta: metav1.ObjectMeta{GenerateName: "scraper-"},
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name},
+		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: account.Namespace, Name: account.Name}},
 	}))
 	return account
 }
@@ -287,7 +298,9 @@ func (in *installation) scrape(r *replica, bearer string) (status int, body stri
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(r.authority)
-	httpClient := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}}
+	httpClient := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}},
+	}
 	response, err := httpClient.Do(request)
 	in.must(err)
 	defer func() { _ = response.Body.Close() }()

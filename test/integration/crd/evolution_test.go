@@ -27,24 +27,37 @@ func TestNATSRatchet(t *testing.T) {
 	ns := e.Namespace(t)
 	ratchet := copyOfCRD(t, e, clusterFile)
 	cases := map[string]struct{ invalid, other, valid fields }{
-		"version":                {fields{"version": "2.14.0"}, fields{"version": "2.14.1"}, fields{"version": "2.15.0"}},
-		"replicas":               {fields{"replicas": int64(100)}, fields{"replicas": int64(101)}, fields{"replicas": int64(64)}},
-		"image digest":           {image(fields{"digest": "sha256:x"}), image(fields{"digest": "sha256:y"}), image(fields{"digest": digest})},
-		"server tags":            {tags(fields{"a:b": "c"}), tags(fields{"a:b": "d"}), tags(fields{"a": "d"})},
-		"exporter without peers": {exporter(fields{"from": []any{}}), exporter(fields{"from": peers(65)}), exporter(fields{"from": peers(1)})},
-		"jetstream limit":        {jetstreamLimits(fields{"maxFileStore": "-1"}), jetstreamLimits(fields{"maxFileStore": "-2"}), jetstreamLimits(fields{"maxFileStore": "2"})},
+		"version":  {fields{"version": "2.14.0"}, fields{"version": "2.14.1"}, fields{"version": "2.15.0"}},
+		"replicas": {fields{"replicas": int64(100)}, fields{"replicas": int64(101)}, fields{"replicas": int64(64)}},
+		"image digest": {
+			image(fields{"digest": "sha256:x"}), image(fields{"digest": "sha256:y"}), image(fields{"digest": digest}),
+		},
+		"server tags": {tags(fields{"a:b": "c"}), tags(fields{"a:b": "d"}), tags(fields{"a": "d"})},
+		"exporter without peers": {
+			exporter(fields{"from": []any{}}), exporter(fields{"from": peers(65)}), exporter(fields{"from": peers(1)}),
+		},
+		"jetstream limit": {
+			jetstreamLimits(fields{"maxFileStore": "-1"}), jetstreamLimits(fields{"maxFileStore": "-2"}),
+			jetstreamLimits(fields{"maxFileStore": "2"}),
+		},
 		"routes TLS off, by a Secret": {
-			routesTLS(fields{"enabled": false, "secretRef": named("s")}), routesTLS(fields{"enabled": false, "secretRef": named("t")}),
+			routesTLS(fields{"enabled": false, "secretRef": named("s")}),
+			routesTLS(fields{"enabled": false, "secretRef": named("t")}),
 			routesTLS(fields{"enabled": false}),
 		},
-		"auth resolver":   {auth(fields{"resolver": "Memory"}), auth(fields{"resolver": "Disk"}), auth(fields{"resolver": "Cache"})},
-		"trust reference": {trustRef(fields{"name": ""}), trustRef(fields{"name": strings.Repeat("a", 254)}), trustRef(fields{"name": "main"})},
+		"auth resolver": {
+			auth(fields{"resolver": "Memory"}), auth(fields{"resolver": "Disk"}), auth(fields{"resolver": "Cache"}),
+		},
+		"trust reference": {
+			trustRef(fields{"name": ""}), trustRef(fields{"name": strings.Repeat("a", 254)}), trustRef(fields{"name": "main"}),
+		},
 	}
 	objects := map[string]*unstructured.Unstructured{}
 	for name, c := range cases {
 		object := cluster(ns, fmt.Sprintf("r-%d", len(objects)), c.invalid)
 		ratchet.in(object)
-		gomega.NewWithT(t).Eventually(func() error { return e.Client.Create(t.Context(), object) }, wait).Should(gomega.Succeed())
+		gomega.NewWithT(t).Eventually(func() error { return e.Client.Create(t.Context(), object) }, wait).
+			Should(gomega.Succeed())
 		objects[name] = object
 	}
 	ratchet.tighten(t, e, cluster(ns, "probe", fields{"version": "2.14.0"}))
@@ -88,9 +101,11 @@ func copyOfCRD(t *testing.T, e *env.Env, file string) *loose {
 	plural, _, _ := unstructured.NestedString(spec, "names", "plural")
 	crd.SetName(plural + "." + l.group)
 	spec["group"] = l.group
-	anything := map[string]any{"name": l.versions[0].(map[string]any)["name"], "served": true, "storage": true, "schema": map[string]any{
-		"openAPIV3Schema": map[string]any{"type": "object", "x-kubernetes-preserve-unknown-fields": true},
-	}}
+	anything := map[string]any{
+		"name": l.versions[0].(map[string]any)["name"], "served": true, "storage": true, "schema": map[string]any{
+			"openAPIV3Schema": map[string]any{"type": "object", "x-kubernetes-preserve-unknown-fields": true},
+		},
+	}
 	spec["versions"] = []any{anything}
 	if err := e.Client.Create(t.Context(), crd); err != nil {
 		t.Fatal(err)
@@ -131,16 +146,19 @@ func TestNATSConditionsAreOwnedByType(t *testing.T) {
 	}
 	apply := func(owner, kind, reason string) error {
 		condition := map[string]any{
-			"type": kind, "status": "True", "reason": reason, "message": "", "lastTransitionTime": "2026-11-29T12:00:00Z", "observedGeneration": int64(1),
+			"type": kind, "status": "True", "reason": reason, "message": "",
+			"lastTransitionTime": "2026-11-29T12:00:00Z", "observedGeneration": int64(1),
 		}
 		status := &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": natscluster.GroupVersion.String(), "kind": natscluster.KindNatsCluster,
 			"metadata": map[string]any{"namespace": ns, "name": "x"}, "status": map[string]any{"conditions": []any{condition}},
 		}}
-		return e.Client.Status().Apply(t.Context(), client.ApplyConfigurationFromUnstructured(status), client.FieldOwner(owner))
+		return e.Client.Status().Apply(t.Context(), client.ApplyConfigurationFromUnstructured(status),
+			client.FieldOwner(owner))
 	}
 	for _, c := range []struct{ owner, kind, reason string }{
-		{"first", "Ready", "AllServersReady"}, {"second", "Settled", "AllGroupsCurrent"}, {"first", "Ready", "QuorumAvailable"},
+		{"first", "Ready", "AllServersReady"}, {"second", "Settled", "AllGroupsCurrent"},
+		{"first", "Ready", "QuorumAvailable"},
 	} {
 		if err := apply(c.owner, c.kind, c.reason); err != nil {
 			t.Fatalf("%s applies %s: %v", c.owner, c.kind, err)

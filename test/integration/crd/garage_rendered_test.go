@@ -31,7 +31,8 @@ func TestGarageRenderedObjectsAreAccepted(t *testing.T) {
 		t.Run(file, func(t *testing.T) {
 			p, err := render.NewPlan(render.Input{
 				Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0",
-				RPC: render.SecretKey{Name: "rpc", Key: render.KeyRPCSecret}, Admin: render.SecretKey{Name: "admin", Key: render.KeyAdminToken},
+				RPC:   render.SecretKey{Name: "rpc", Key: render.KeyRPCSecret},
+				Admin: render.SecretKey{Name: "admin", Key: render.KeyAdminToken},
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -75,7 +76,9 @@ func nodeObjects(t *testing.T, p *render.Plan, node *garagev1beta1.GarageNode) [
 }
 
 // decodeGarageSample returns the GarageCluster and GarageNodes of a sample, or nil for other samples.
-func decodeGarageSample(t *testing.T, namespace string, objects []*unstructured.Unstructured) (*v1beta2.GarageCluster, []*garagev1beta1.GarageNode) {
+func decodeGarageSample(
+	t *testing.T, namespace string, objects []*unstructured.Unstructured,
+) (*v1beta2.GarageCluster, []*garagev1beta1.GarageNode) {
 	t.Helper()
 	var cluster *v1beta2.GarageCluster
 	var nodes []*garagev1beta1.GarageNode

@@ -27,7 +27,8 @@ func TestGarageStatusFits(t *testing.T) {
 	wanted := make([]metav1.Condition, len(status["conditions"].([]any)))
 	for i := range wanted {
 		wanted[i] = metav1.Condition{
-			Type: strings.Repeat("x", 63), Status: metav1.ConditionUnknown, Reason: strings.Repeat("x", 63), Message: strings.Repeat("x", 32768),
+			Type: strings.Repeat("x", 63), Status: metav1.ConditionUnknown, Reason: strings.Repeat("x", 63),
+			Message: strings.Repeat("x", 32768),
 		}
 	}
 	status["conditions"] = kitstatus.Set(nil, math.MaxInt64, time.Now(), wanted...)

@@ -22,132 +22,217 @@ import (
 )
 
 const (
-	volumesNeeded       = "storage.metadata and storage.data are required when storage.replicas is above 0 and the layout policy is Auto"
+	volumesNeeded = "storage.metadata and storage.data are required when storage.replicas is above 0 and the " +
+		"layout policy is Auto"
 	sizeOrPaths         = "exactly one of size and paths must be set"
-	pvcFieldsOnEmptyDir = "storageClassName, selector, accessModes, labels and annotations cannot be set with type: EmptyDir"
-	pvcFieldsWithPaths  = "when paths is set, type, storageClassName, selector, accessModes, labels and annotations belong in paths[].volume"
-	claimSize           = "size is required for a PVC"
-	writable            = "at least one path must not be readOnly"
-	nested              = "paths must not be nested inside each other"
-	reservedPath        = "path must not overlap /data/metadata, /etc/garage or /secrets; use a path such as /data/hdd1"
-	dots                = "path must not contain . or .. segments"
-	reservedEnv         = "GARAGE_CONFIG_FILE, GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN, GARAGE_METRICS_TOKEN and their _FILE variants are reserved"
-	reservedPrefix      = "each source needs a prefix, such as EXTRA_, that cannot produce a reserved GARAGE_ variable"
-	reservedLabels      = "the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component,managed-by} are reserved for the operator"
-	reservedTags        = "the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:, node-local-pool: and kubernetes-node: are reserved for the operator"
-	portsTaken          = "listener ports must be distinct"
-	zonesNeeded         = "zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
-	zonesTooMany        = "zoneRedundancyMinZones must not exceed the replication factor"
-	onlyGrows           = "size cannot decrease, because PVCs cannot shrink"
-	zeroReplicas        = "storage.replicas cannot decrease to 0, because the last node cannot be drained"
-	pathsImmutable      = "storage.data.paths cannot be added, changed, reordered or removed once nodes exist"
-	dataImmutable       = "storage.data cannot be removed or change type once nodes exist, because they would lose their data"
-	pvcImmutable        = "storageClassName, accessModes, selector, labels and annotations of storage.data are immutable once nodes exist"
-	manualIrreversible  = "layoutPolicy cannot change from Manual to Auto, because the GarageNodes are now user-managed"
+	pvcFieldsOnEmptyDir = "storageClassName, selector, accessModes, labels and annotations cannot be set " +
+		"with type: EmptyDir"
+	pvcFieldsWithPaths = "when paths is set, type, storageClassName, selector, accessModes, labels and " +
+		"annotations belong in paths[].volume"
+	claimSize    = "size is required for a PVC"
+	writable     = "at least one path must not be readOnly"
+	nested       = "paths must not be nested inside each other"
+	reservedPath = "path must not overlap /data/metadata, /etc/garage or /secrets; use a path such as /data/hdd1"
+	dots         = "path must not contain . or .. segments"
+	reservedEnv  = "GARAGE_CONFIG_FILE, GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN, GARAGE_METRICS_TOKEN and " +
+		"their _FILE variants are reserved"
+	reservedPrefix = "each source needs a prefix, such as EXTRA_, that cannot produce a reserved GARAGE_ variable"
+	reservedLabels = "the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component," +
+		"managed-by} are reserved for the operator"
+	reservedTags = "the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:, node-local-pool: and " +
+		"kubernetes-node: are reserved for the operator"
+	portsTaken     = "listener ports must be distinct"
+	zonesNeeded    = "zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
+	zonesTooMany   = "zoneRedundancyMinZones must not exceed the replication factor"
+	onlyGrows      = "size cannot decrease, because PVCs cannot shrink"
+	zeroReplicas   = "storage.replicas cannot decrease to 0, because the last node cannot be drained"
+	pathsImmutable = "storage.data.paths cannot be added, changed, reordered or removed once nodes exist"
+	dataImmutable  = "storage.data cannot be removed or change type once nodes exist, because they would lose their data"
+	pvcImmutable   = "storageClassName, accessModes, selector, labels and annotations of storage.data are " +
+		"immutable once nodes exist"
+	manualIrreversible = "layoutPolicy cannot change from Manual to Auto, because the GarageNodes are now user-managed"
 )
 
 // TestGarageCreate checks a valid and an invalid value for each GarageCluster rule.
 func TestGarageCreate(t *testing.T) {
 	start(t)
 	cases := map[string]creation{
-		"minimal spec":                      {},
-		"no storage":                        {fields{"storage": nil}, "spec.storage: Required value"},
-		"no volumes":                        {fields{"storage": map[string]any{}}, volumesNeeded},
-		"no data":                           {fields{"storage.data": nil}, volumesNeeded},
-		"no metadata":                       {fields{"storage.metadata": nil}, volumesNeeded},
-		"no volumes and no nodes":           {changes: fields{"storage": map[string]any{"replicas": int64(0)}}},
-		"no volumes with Manual":            {changes: fields{"storage": map[string]any{}, "layoutPolicy": "Manual"}},
-		"no volumes with storage Manual":    {changes: fields{"storage": map[string]any{"layoutPolicy": "Manual"}}},
-		"no volumes with storage Auto":      {fields{"storage": map[string]any{"layoutPolicy": "Auto"}, "layoutPolicy": "Manual"}, volumesNeeded},
-		"unknown layout policy":             {fields{"layoutPolicy": "Never"}, "spec.layoutPolicy: Unsupported value"},
-		"deletion policy Destroy":           {changes: fields{"deletionPolicy": "Destroy"}},
-		"deletion policy Drain":             {fields{"deletionPolicy": "Drain"}, `spec.deletionPolicy: Unsupported value: "Drain": supported values: "Destroy"`},
-		"neither size nor paths":            {fields{"storage.data": map[string]any{}}, sizeOrPaths},
-		"both size and paths":               {and(disks(disk("/data/a", "1Gi", nil)), fields{"storage.data.size": "1Gi"}), sizeOrPaths},
-		"EmptyDir data":                     {changes: fields{"storage.data.type": "EmptyDir"}},
-		"EmptyDir with StorageClass":        {fields{"storage.data.type": "EmptyDir", "storage.data.storageClassName": "x"}, pvcFieldsOnEmptyDir},
-		"EmptyDir metadata":                 {changes: fields{"storage.metadata": map[string]any{"type": "EmptyDir"}}},
-		"EmptyDir with labels":              {fields{"storage.metadata": map[string]any{"type": "EmptyDir", "labels": map[string]any{"a": "b"}}}, pvcFieldsOnEmptyDir},
-		"metadata without a size":           {fields{"storage.metadata": map[string]any{"storageClassName": "x"}}, claimSize},
-		"metadata paths are pruned":         {changes: fields{"storage.metadata.paths": []any{}}}, // pruned without strict validation
-		"paths with top-level StorageClass": {and(disks(disk("/data/a", "1Gi", nil)), fields{"storage.data.storageClassName": "x"}), pvcFieldsWithPaths},
-		"paths":                             {changes: disks(disk("/data/a", "1Gi", nil), disk("/mnt/b", "1Gi", fields{"readOnly": true, "capacity": "1.5Ti"}))},
-		"paths without a volume":            {disks(map[string]any{"path": "/data/a"}), "spec.storage.data.paths[0].volume: Required value"},
-		"paths without a size":              {disks(map[string]any{"path": "/data/a", "volume": map[string]any{"type": "EmptyDir"}}), "volume.size is required"},
-		"paths that are all read-only":      {disks(disk("/data/a", "1Gi", fields{"readOnly": true})), writable},
-		"nested paths":                      {disks(disk("/data/a", "1Gi", nil), disk("/data/a/b", "1Gi", nil)), nested},
-		"paths with a common prefix":        {changes: disks(disk("/data/a", "1Gi", nil), disk("/data/ab", "1Gi", nil))},
-		"duplicate paths":                   {disks(disk("/data/a", "1Gi", nil), disk("/data/a", "1Gi", nil)), "spec.storage.data.paths[1]: Duplicate value"},
-		"no paths":                          {disks(), "spec.storage.data.paths: Invalid value: 0"},
-		"maximum paths":                     {changes: disks(entries(32, func(i int) any { return disk(fmt.Sprintf("/d/%d", i), "1Gi", nil) })...)},
-		"too many paths":                    {disks(entries(33, func(i int) any { return disk(fmt.Sprintf("/d/%d", i), "1Gi", nil) })...), "spec.storage.data.paths: Too many: 33"},
-		"parent of metadata path":           {disks(disk("/data", "1Gi", nil)), reservedPath},
-		"child of metadata path":            {disks(disk("/data/metadata/a", "1Gi", nil)), reservedPath},
-		"parent of config path":             {disks(disk("/etc", "1Gi", nil)), reservedPath},
-		"path ending in a dot segment":      {disks(disk("/data/a/.", "1Gi", nil)), dots},
-		"path with dots in names":           {changes: disks(disk("/data/..a/b../...", "1Gi", nil))},
-		"path with dot-dot":                 {disks(disk("/data/../etc", "1Gi", nil)), dots},
-		"path that is relative":             {disks(disk("data/a", "1Gi", nil)), `spec.storage.data.paths[0].path: Invalid value: "data/a"`},
-		"path that is the root":             {disks(disk("/", "1Gi", nil)), "spec.storage.data.paths[0].path"},
-		"path with a quote":                 {disks(disk(`/data/"a`, "1Gi", nil)), "spec.storage.data.paths[0].path"},
-		"zero size":                         {fields{"storage.data.size": "0"}, "spec.storage.data.size"},
-		"negative size":                     {fields{"storage.data.size": "-1Gi"}, "spec.storage.data.size"},
-		"size in thousandths":               {fields{"storage.data.size": "1000m"}, "spec.storage.data.size"},
-		"malformed size":                    {fields{"storage.data.size": "a lot"}, "spec.storage.data.size"},
-		"size as a number":                  {fields{"storage.data.size": int64(1 << 30)}, `spec.storage.data.size: Invalid value: "integer"`},
-		"size with a fraction":              {changes: fields{"storage.data.size": "1.5Ti"}},
-		"access modes":                      {changes: fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}},
-		"read-only access mode":             {fields{"storage.data.accessModes": []any{"ReadOnlyMany"}}, "spec.storage.data.accessModes[0]: Unsupported value"},
-		"replicas at maximum":               {changes: fields{"storage.replicas": int64(50)}},
-		"replicas above maximum":            {fields{"storage.replicas": int64(51)}, "spec.storage.replicas: Invalid value: 51"},
-		"replicas below zero":               {fields{"storage.replicas": int64(-1)}, "spec.storage.replicas: Invalid value: -1"},
-		"reserve at maximum":                {changes: fields{"storage.capacityReservePercent": int64(50)}},
-		"reserve above maximum":             {fields{"storage.capacityReservePercent": int64(51)}, "spec.storage.capacityReservePercent"},
-		"snapshots":                         {changes: fields{"storage.metadataAutoSnapshotInterval": "1d 12h"}},
-		"snapshots, no unit":                {fields{"storage.metadataAutoSnapshotInterval": "600"}, "spec.storage.metadataAutoSnapshotInterval"},
-		"snapshot directory":                {changes: fields{"storage.metadataSnapshotsDir": "/data/metadata/copies"}},
-		"snapshot directory with dot-dot":   {fields{"storage.metadataSnapshotsDir": "/data/metadata/../x"}, dots},
-		"PDB percentage":                    {changes: fields{"storage.podDisruptionBudget": map[string]any{"maxUnavailable": "50%"}}},
-		"PDB with min and max":              {fields{"storage.podDisruptionBudget": map[string]any{"maxUnavailable": int64(1), "minAvailable": int64(1)}}, "minAvailable and maxUnavailable are mutually exclusive"},
-		"malformed PDB value":               {fields{"storage.podDisruptionBudget": map[string]any{"maxUnavailable": "some"}}, "must be a non-negative integer or a percentage such as 50%"},
-		"unknown retention policy":          {fields{"storage.pvcRetentionPolicy": map[string]any{"whenScaled": "Maybe"}}, "spec.storage.pvcRetentionPolicy.whenScaled: Unsupported value"},
-		"RPC address with ordinal":          {changes: fields{"storage.rpcPublicAddr": "node{ordinal}.example.com:390{ordinal}"}},
-		"RPC address without port":          {fields{"storage.rpcPublicAddr": "node{ordinal}.example.com"}, "spec.storage.rpcPublicAddr"},
-		"zone":                              {changes: fields{"zone": "Ber_1.a"}},
-		"zone with a space":                 {fields{"zone": "a b"}, "spec.zone"},
-		"tags":                              {changes: fields{"defaultNodeTags": []any{"ssd", "rack:7"}}},
-		"reserved tag":                      {fields{"defaultNodeTags": []any{"tier:x"}}, reservedTags},
-		"duplicate tags":                    {fields{"defaultNodeTags": []any{"a", "a"}}, "spec.defaultNodeTags[1]: Duplicate value"},
-		"maximum tags":                      {changes: fields{"defaultNodeTags": entries(32, func(i int) any { return fmt.Sprint(i) })}},
-		"too many tags":                     {fields{"defaultNodeTags": entries(33, func(i int) any { return fmt.Sprint(i) })}, "spec.defaultNodeTags: Too many: 33"},
-		"image":                             {changes: fields{"image": "registry.example.com:5000/dxflrs/garage:v2.3.0@" + digest}},
-		"image with a space":                {fields{"image": "a b"}, "spec.image"},
-		"repository with a tag":             {fields{"imageRepository": "dxflrs/garage:v2.3.0"}, "spec.imageRepository"},
-		"unknown pull policy":               {fields{"imagePullPolicy": "Sometimes"}, "spec.imagePullPolicy: Unsupported value"},
-		"factor at maximum":                 {changes: fields{"replication.factor": int64(7)}},
-		"factor above maximum":              {fields{"replication.factor": int64(8)}, "spec.replication.factor: Invalid value: 8"},
-		"zero factor":                       {fields{"replication.factor": int64(0)}, "spec.replication.factor: Invalid value: 0"},
-		"unknown consistency mode":          {fields{"replication.consistencyMode": "eventual"}, "spec.replication.consistencyMode: Unsupported value"},
-		"AtLeast with minimum zones":        {changes: fields{"replication": map[string]any{"zoneRedundancyMode": "AtLeast", "zoneRedundancyMinZones": int64(3)}}},
-		"minimum zones above factor":        {fields{"replication": map[string]any{"zoneRedundancyMode": "AtLeast", "zoneRedundancyMinZones": int64(4)}}, zonesTooMany},
-		"AtLeast without minimum zones":     {fields{"replication": map[string]any{"zoneRedundancyMode": "AtLeast"}}, zonesNeeded},
-		"Maximum with minimum zones":        {fields{"replication": map[string]any{"zoneRedundancyMode": "Maximum", "zoneRedundancyMinZones": int64(2)}}, zonesNeeded},
-		"minimum zones without mode":        {fields{"replication.zoneRedundancyMinZones": int64(2)}, zonesNeeded},
-		"fjall cache":                       {changes: fields{"database": map[string]any{"engine": "fjall", "fjallBlockCacheSize": "64Mi"}}},
-		"fjall cache with lmdb":             {fields{"database": map[string]any{"fjallBlockCacheSize": "64Mi"}}, "fjallBlockCacheSize requires engine fjall"},
-		"lmdb map size":                     {changes: fields{"database": map[string]any{"lmdbMapSize": "100Gi"}}},
-		"lmdb map size with sqlite":         {fields{"database": map[string]any{"engine": "sqlite", "lmdbMapSize": "1Gi"}}, "lmdbMapSize requires engine lmdb"},
-		"compression":                       {changes: fields{"blocks.compressionLevel": "-99"}},
-		"compression at maximum":            {changes: fields{"blocks.compressionLevel": "22"}},
-		"no compression":                    {changes: fields{"blocks.compressionLevel": "none"}},
-		"compression above maximum":         {fields{"blocks.compressionLevel": "23"}, "must be none or a level from -99 to 22"},
-		"compression below minimum":         {fields{"blocks.compressionLevel": "-100"}, "must be none or a level from -99 to 22"},
-		"malformed compression level":       {fields{"blocks.compressionLevel": "some"}, "spec.blocks.compressionLevel"},
-		"zero concurrent reads":             {fields{"blocks.maxConcurrentReads": int64(0)}, "spec.blocks.maxConcurrentReads"},
-		"workers":                           {changes: fields{"workers": map[string]any{"resyncWorkerCount": int64(8), "resyncTranquility": int64(0)}}},
-		"workers above maximum":             {fields{"workers.resyncWorkerCount": int64(9)}, "spec.workers.resyncWorkerCount"},
-		"AssumeConsistent peers policy":     {changes: fields{"layoutManagement.drain.unverifiedPeersPolicy": "AssumeConsistent"}},
-		"unknown peers policy":              {fields{"layoutManagement.drain.unverifiedPeersPolicy": "Hope"}, "spec.layoutManagement.drain.unverifiedPeersPolicy: Unsupported value"},
+		"minimal spec":                   {},
+		"no storage":                     {fields{"storage": nil}, "spec.storage: Required value"},
+		"no volumes":                     {fields{"storage": map[string]any{}}, volumesNeeded},
+		"no data":                        {fields{"storage.data": nil}, volumesNeeded},
+		"no metadata":                    {fields{"storage.metadata": nil}, volumesNeeded},
+		"no volumes and no nodes":        {changes: fields{"storage": map[string]any{"replicas": int64(0)}}},
+		"no volumes with Manual":         {changes: fields{"storage": map[string]any{}, "layoutPolicy": "Manual"}},
+		"no volumes with storage Manual": {changes: fields{"storage": map[string]any{"layoutPolicy": "Manual"}}},
+		"no volumes with storage Auto": {
+			fields{"storage": map[string]any{"layoutPolicy": "Auto"}, "layoutPolicy": "Manual"}, volumesNeeded,
+		},
+		"unknown layout policy":   {fields{"layoutPolicy": "Never"}, "spec.layoutPolicy: Unsupported value"},
+		"deletion policy Destroy": {changes: fields{"deletionPolicy": "Destroy"}},
+		"deletion policy Drain": {
+			fields{"deletionPolicy": "Drain"}, `spec.deletionPolicy: Unsupported value: "Drain": supported values: "Destroy"`,
+		},
+		"neither size nor paths": {fields{"storage.data": map[string]any{}}, sizeOrPaths},
+		"both size and paths":    {and(disks(disk("/data/a", "1Gi", nil)), fields{"storage.data.size": "1Gi"}), sizeOrPaths},
+		"EmptyDir data":          {changes: fields{"storage.data.type": "EmptyDir"}},
+		"EmptyDir with StorageClass": {
+			fields{"storage.data.type": "EmptyDir", "storage.data.storageClassName": "x"}, pvcFieldsOnEmptyDir,
+		},
+		"EmptyDir metadata": {changes: fields{"storage.metadata": map[string]any{"type": "EmptyDir"}}},
+		"EmptyDir with labels": {
+			fields{"storage.metadata": map[string]any{"type": "EmptyDir", "labels": map[string]any{"a": "b"}}},
+			pvcFieldsOnEmptyDir,
+		},
+		"metadata without a size": {fields{"storage.metadata": map[string]any{"storageClassName": "x"}}, claimSize},
+		// pruned without strict validation
+		"metadata paths are pruned": {changes: fields{"storage.metadata.paths": []any{}}},
+		"paths with top-level StorageClass": {
+			and(disks(disk("/data/a", "1Gi", nil)), fields{"storage.data.storageClassName": "x"}), pvcFieldsWithPaths,
+		},
+		"paths": {
+			changes: disks(disk("/data/a", "1Gi", nil), disk("/mnt/b", "1Gi", fields{"readOnly": true, "capacity": "1.5Ti"})),
+		},
+		"paths without a volume": {
+			disks(map[string]any{"path": "/data/a"}), "spec.storage.data.paths[0].volume: Required value",
+		},
+		"paths without a size": {
+			disks(map[string]any{"path": "/data/a", "volume": map[string]any{"type": "EmptyDir"}}), "volume.size is required",
+		},
+		"paths that are all read-only": {disks(disk("/data/a", "1Gi", fields{"readOnly": true})), writable},
+		"nested paths":                 {disks(disk("/data/a", "1Gi", nil), disk("/data/a/b", "1Gi", nil)), nested},
+		"paths with a common prefix":   {changes: disks(disk("/data/a", "1Gi", nil), disk("/data/ab", "1Gi", nil))},
+		"duplicate paths": {
+			disks(disk("/data/a", "1Gi", nil), disk("/data/a", "1Gi", nil)), "spec.storage.data.paths[1]: Duplicate value",
+		},
+		"no paths": {disks(), "spec.storage.data.paths: Invalid value: 0"},
+		"maximum paths": {
+			changes: disks(entries(32, func(i int) any { return disk(fmt.Sprintf("/d/%d", i), "1Gi", nil) })...),
+		},
+		"too many paths": {
+			disks(entries(33, func(i int) any { return disk(fmt.Sprintf("/d/%d", i), "1Gi", nil) })...),
+			"spec.storage.data.paths: Too many: 33",
+		},
+		"parent of metadata path":      {disks(disk("/data", "1Gi", nil)), reservedPath},
+		"child of metadata path":       {disks(disk("/data/metadata/a", "1Gi", nil)), reservedPath},
+		"parent of config path":        {disks(disk("/etc", "1Gi", nil)), reservedPath},
+		"path ending in a dot segment": {disks(disk("/data/a/.", "1Gi", nil)), dots},
+		"path with dots in names":      {changes: disks(disk("/data/..a/b../...", "1Gi", nil))},
+		"path with dot-dot":            {disks(disk("/data/../etc", "1Gi", nil)), dots},
+		"path that is relative": {
+			disks(disk("data/a", "1Gi", nil)), `spec.storage.data.paths[0].path: Invalid value: "data/a"`,
+		},
+		"path that is the root": {disks(disk("/", "1Gi", nil)), "spec.storage.data.paths[0].path"},
+		"path with a quote":     {disks(disk(`/data/"a`, "1Gi", nil)), "spec.storage.data.paths[0].path"},
+		"zero size":             {fields{"storage.data.size": "0"}, "spec.storage.data.size"},
+		"negative size":         {fields{"storage.data.size": "-1Gi"}, "spec.storage.data.size"},
+		"size in thousandths":   {fields{"storage.data.size": "1000m"}, "spec.storage.data.size"},
+		"malformed size":        {fields{"storage.data.size": "a lot"}, "spec.storage.data.size"},
+		"size as a number": {
+			fields{"storage.data.size": int64(1 << 30)}, `spec.storage.data.size: Invalid value: "integer"`,
+		},
+		"size with a fraction": {changes: fields{"storage.data.size": "1.5Ti"}},
+		"access modes":         {changes: fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}},
+		"read-only access mode": {
+			fields{"storage.data.accessModes": []any{"ReadOnlyMany"}}, "spec.storage.data.accessModes[0]: Unsupported value",
+		},
+		"replicas at maximum":    {changes: fields{"storage.replicas": int64(50)}},
+		"replicas above maximum": {fields{"storage.replicas": int64(51)}, "spec.storage.replicas: Invalid value: 51"},
+		"replicas below zero":    {fields{"storage.replicas": int64(-1)}, "spec.storage.replicas: Invalid value: -1"},
+		"reserve at maximum":     {changes: fields{"storage.capacityReservePercent": int64(50)}},
+		"reserve above maximum": {
+			fields{"storage.capacityReservePercent": int64(51)}, "spec.storage.capacityReservePercent",
+		},
+		"snapshots": {changes: fields{"storage.metadataAutoSnapshotInterval": "1d 12h"}},
+		"snapshots, no unit": {
+			fields{"storage.metadataAutoSnapshotInterval": "600"}, "spec.storage.metadataAutoSnapshotInterval",
+		},
+		"snapshot directory":              {changes: fields{"storage.metadataSnapshotsDir": "/data/metadata/copies"}},
+		"snapshot directory with dot-dot": {fields{"storage.metadataSnapshotsDir": "/data/metadata/../x"}, dots},
+		"PDB percentage": {
+			changes: fields{"storage.podDisruptionBudget": map[string]any{"maxUnavailable": "50%"}},
+		},
+		"PDB with min and max": {
+			fields{"storage.podDisruptionBudget": map[string]any{"maxUnavailable": int64(1), "minAvailable": int64(1)}},
+			"minAvailable and maxUnavailable are mutually exclusive",
+		},
+		"malformed PDB value": {
+			fields{"storage.podDisruptionBudget": map[string]any{"maxUnavailable": "some"}},
+			"must be a non-negative integer or a percentage such as 50%",
+		},
+		"unknown retention policy": {
+			fields{"storage.pvcRetentionPolicy": map[string]any{"whenScaled": "Maybe"}},
+			"spec.storage.pvcRetentionPolicy.whenScaled: Unsupported value",
+		},
+		"RPC address with ordinal": {changes: fields{"storage.rpcPublicAddr": "node{ordinal}.example.com:390{ordinal}"}},
+		"RPC address without port": {
+			fields{"storage.rpcPublicAddr": "node{ordinal}.example.com"}, "spec.storage.rpcPublicAddr",
+		},
+		"zone":              {changes: fields{"zone": "Ber_1.a"}},
+		"zone with a space": {fields{"zone": "a b"}, "spec.zone"},
+		"tags":              {changes: fields{"defaultNodeTags": []any{"ssd", "rack:7"}}},
+		"reserved tag":      {fields{"defaultNodeTags": []any{"tier:x"}}, reservedTags},
+		"duplicate tags":    {fields{"defaultNodeTags": []any{"a", "a"}}, "spec.defaultNodeTags[1]: Duplicate value"},
+		"maximum tags":      {changes: fields{"defaultNodeTags": entries(32, func(i int) any { return fmt.Sprint(i) })}},
+		"too many tags": {
+			fields{"defaultNodeTags": entries(33, func(i int) any { return fmt.Sprint(i) })},
+			"spec.defaultNodeTags: Too many: 33",
+		},
+		"image":                 {changes: fields{"image": "registry.example.com:5000/dxflrs/garage:v2.3.0@" + digest}},
+		"image with a space":    {fields{"image": "a b"}, "spec.image"},
+		"repository with a tag": {fields{"imageRepository": "dxflrs/garage:v2.3.0"}, "spec.imageRepository"},
+		"unknown pull policy":   {fields{"imagePullPolicy": "Sometimes"}, "spec.imagePullPolicy: Unsupported value"},
+		"factor at maximum":     {changes: fields{"replication.factor": int64(7)}},
+		"factor above maximum":  {fields{"replication.factor": int64(8)}, "spec.replication.factor: Invalid value: 8"},
+		"zero factor":           {fields{"replication.factor": int64(0)}, "spec.replication.factor: Invalid value: 0"},
+		"unknown consistency mode": {
+			fields{"replication.consistencyMode": "eventual"}, "spec.replication.consistencyMode: Unsupported value",
+		},
+		"AtLeast with minimum zones": {
+			changes: fields{"replication": map[string]any{"zoneRedundancyMode": "AtLeast", "zoneRedundancyMinZones": int64(3)}},
+		},
+		"minimum zones above factor": {
+			fields{
+				"replication": map[string]any{"zoneRedundancyMode": "AtLeast", "zoneRedundancyMinZones": int64(4)},
+			}, zonesTooMany,
+		},
+		"AtLeast without minimum zones": {
+			fields{"replication": map[string]any{"zoneRedundancyMode": "AtLeast"}}, zonesNeeded,
+		},
+		"Maximum with minimum zones": {
+			fields{
+				"replication": map[string]any{"zoneRedundancyMode": "Maximum", "zoneRedundancyMinZones": int64(2)},
+			}, zonesNeeded,
+		},
+		"minimum zones without mode": {fields{"replication.zoneRedundancyMinZones": int64(2)}, zonesNeeded},
+		"fjall cache": {
+			changes: fields{"database": map[string]any{"engine": "fjall", "fjallBlockCacheSize": "64Mi"}},
+		},
+		"fjall cache with lmdb": {
+			fields{"database": map[string]any{"fjallBlockCacheSize": "64Mi"}}, "fjallBlockCacheSize requires engine fjall",
+		},
+		"lmdb map size": {changes: fields{"database": map[string]any{"lmdbMapSize": "100Gi"}}},
+		"lmdb map size with sqlite": {
+			fields{"database": map[string]any{"engine": "sqlite", "lmdbMapSize": "1Gi"}}, "lmdbMapSize requires engine lmdb",
+		},
+		"compression":                 {changes: fields{"blocks.compressionLevel": "-99"}},
+		"compression at maximum":      {changes: fields{"blocks.compressionLevel": "22"}},
+		"no compression":              {changes: fields{"blocks.compressionLevel": "none"}},
+		"compression above maximum":   {fields{"blocks.compressionLevel": "23"}, "must be none or a level from -99 to 22"},
+		"compression below minimum":   {fields{"blocks.compressionLevel": "-100"}, "must be none or a level from -99 to 22"},
+		"malformed compression level": {fields{"blocks.compressionLevel": "some"}, "spec.blocks.compressionLevel"},
+		"zero concurrent reads":       {fields{"blocks.maxConcurrentReads": int64(0)}, "spec.blocks.maxConcurrentReads"},
+		"workers": {
+			changes: fields{"workers": map[string]any{"resyncWorkerCount": int64(8), "resyncTranquility": int64(0)}},
+		},
+		"workers above maximum": {fields{"workers.resyncWorkerCount": int64(9)}, "spec.workers.resyncWorkerCount"},
+		"AssumeConsistent peers policy": {
+			changes: fields{"layoutManagement.drain.unverifiedPeersPolicy": "AssumeConsistent"},
+		},
+		"unknown peers policy": {
+			fields{"layoutManagement.drain.unverifiedPeersPolicy": "Hope"},
+			"spec.layoutManagement.drain.unverifiedPeersPolicy: Unsupported value",
+		},
 	}
 	testCreations(t, garage, cases)
 }
@@ -155,39 +240,69 @@ func TestGarageCreate(t *testing.T) {
 // TestGarageListeners checks listener addresses and port conflicts.
 func TestGarageListeners(t *testing.T) {
 	cases := map[string]creation{
-		"wildcard address":               {changes: fields{"s3Api.bindAddress": "0.0.0.0:80"}},
-		"specific IP address":            {fields{"s3Api.bindAddress": "10.0.0.1:80"}, "spec.s3Api.bindAddress"},
-		"Unix socket":                    {fields{"admin.bindAddress": "/run/garage"}, "spec.admin.bindAddress"},
-		"a port above maximum":           {fields{"admin.bindPort": int64(65536)}, "spec.admin.bindPort"},
-		"a port at maximum":              {changes: fields{"admin.bindPort": int64(65535)}},
-		"conflict with default port":     {fields{"s3Api.bindPort": int64(3903)}, portsTaken},
-		"conflict through bindAddress":   {fields{"admin.bindAddress": "[::]:3900"}, portsTaken},
-		"conflict of explicit ports":     {fields{"k2vApi.bindPort": int64(4000), "network.rpcBindPort": int64(4000)}, portsTaken},
-		"bindAddress overrides bindPort": {changes: fields{"s3Api": map[string]any{"bindAddress": "[::]:4000", "bindPort": int64(3903)}}},
-		"port of disabled web API":       {changes: fields{"webApi.enabled": false, "s3Api.bindPort": int64(3902)}},
-		"port of enabled web API":        {fields{"s3Api.bindPort": int64(3902)}, portsTaken},
-		"port of disabled K2V API":       {changes: fields{"s3Api.bindPort": int64(3904)}},
-		"port of enabled K2V API":        {fields{"s3Api.bindPort": int64(3904), "k2vApi": map[string]any{}}, portsTaken},
-		"a region with a slash":          {fields{"s3Api.region": "a/b"}, "spec.s3Api.region"},
-		"a domain":                       {changes: fields{"s3Api.rootDomain": ".s3.example.com"}},
-		"a domain with a quote":          {fields{"webApi.rootDomain": `.x"`}, "spec.webApi.rootDomain"},
-		"a token":                        {changes: fields{"admin.adminTokenSecretRef": named("s")}},
-		"token without Secret name":      {fields{"admin.adminTokenSecretRef": map[string]any{"key": "k"}}, "spec.admin.adminTokenSecretRef.name: Required value"},
-		"token with empty Secret name":   {fields{"admin.metricsTokenSecretRef": named("")}, "spec.admin.metricsTokenSecretRef.name"},
-		"a trace sink":                   {changes: fields{"admin.traceSink": "http://otel.example.com:4317"}},
-		"malformed trace sink":           {fields{"admin.traceSink": "otel"}, "spec.admin.traceSink"},
-		"a peer":                         {changes: fields{"network.bootstrapPeers": []any{strings.Repeat("a", 64) + "@[fd00::1]:3901"}}},
-		"a peer without an identity":     {fields{"network.bootstrapPeers": []any{"node.example.com:3901"}}, "spec.network.bootstrapPeers[0]"},
-		"a timeout":                      {changes: fields{"network.rpcTimeout": "1m30s", "network.rpcPingTimeout": "1ms"}},
-		"a timeout too short":            {fields{"network.rpcTimeout": "999us"}, "must be between 1ms and 24h"},
-		"a timeout too long":             {fields{"network.rpcPingTimeout": "25h"}, "must be between 1ms and 24h"},
-		"a timeout without a unit":       {fields{"network.rpcTimeout": "30"}, "spec.network.rpcTimeout"},
-		"a subnet":                       {changes: fields{"network.rpcPublicAddrSubnet": "10.0.0.0/8"}},
-		"subnet without prefix length":   {fields{"network.rpcPublicAddrSubnet": "10.0.0.1"}, "spec.network.rpcPublicAddrSubnet"},
-		"LoadBalancer":                   {changes: fields{"network.service": map[string]any{"type": "LoadBalancer", "loadBalancerIP": "192.0.2.1", "loadBalancerSourceRanges": []any{"192.0.2.0/24"}, "externalTrafficPolicy": "Local"}}},
-		"loadBalancerIP with ClusterIP":  {fields{"network.service": map[string]any{"loadBalancerIP": "192.0.2.1"}}, "loadBalancerIP and loadBalancerSourceRanges require type LoadBalancer"},
-		"traffic policy with ClusterIP":  {fields{"network.service": map[string]any{"externalTrafficPolicy": "Local"}}, "externalTrafficPolicy requires type LoadBalancer or NodePort"},
-		"traffic policy with NodePort":   {changes: fields{"network.service": map[string]any{"type": "NodePort", "externalTrafficPolicy": "Cluster"}}},
+		"wildcard address":             {changes: fields{"s3Api.bindAddress": "0.0.0.0:80"}},
+		"specific IP address":          {fields{"s3Api.bindAddress": "10.0.0.1:80"}, "spec.s3Api.bindAddress"},
+		"Unix socket":                  {fields{"admin.bindAddress": "/run/garage"}, "spec.admin.bindAddress"},
+		"a port above maximum":         {fields{"admin.bindPort": int64(65536)}, "spec.admin.bindPort"},
+		"a port at maximum":            {changes: fields{"admin.bindPort": int64(65535)}},
+		"conflict with default port":   {fields{"s3Api.bindPort": int64(3903)}, portsTaken},
+		"conflict through bindAddress": {fields{"admin.bindAddress": "[::]:3900"}, portsTaken},
+		"conflict of explicit ports": {
+			fields{"k2vApi.bindPort": int64(4000), "network.rpcBindPort": int64(4000)}, portsTaken,
+		},
+		"bindAddress overrides bindPort": {
+			changes: fields{"s3Api": map[string]any{"bindAddress": "[::]:4000", "bindPort": int64(3903)}},
+		},
+		"port of disabled web API": {changes: fields{"webApi.enabled": false, "s3Api.bindPort": int64(3902)}},
+		"port of enabled web API":  {fields{"s3Api.bindPort": int64(3902)}, portsTaken},
+		"port of disabled K2V API": {changes: fields{"s3Api.bindPort": int64(3904)}},
+		"port of enabled K2V API":  {fields{"s3Api.bindPort": int64(3904), "k2vApi": map[string]any{}}, portsTaken},
+		"a region with a slash":    {fields{"s3Api.region": "a/b"}, "spec.s3Api.region"},
+		"a domain":                 {changes: fields{"s3Api.rootDomain": ".s3.example.com"}},
+		"a domain with a quote":    {fields{"webApi.rootDomain": `.x"`}, "spec.webApi.rootDomain"},
+		"a token":                  {changes: fields{"admin.adminTokenSecretRef": named("s")}},
+		"token without Secret name": {
+			fields{"admin.adminTokenSecretRef": map[string]any{"key": "k"}},
+			"spec.admin.adminTokenSecretRef.name: Required value",
+		},
+		"token with empty Secret name": {
+			fields{"admin.metricsTokenSecretRef": named("")}, "spec.admin.metricsTokenSecretRef.name",
+		},
+		"a trace sink":         {changes: fields{"admin.traceSink": "http://otel.example.com:4317"}},
+		"malformed trace sink": {fields{"admin.traceSink": "otel"}, "spec.admin.traceSink"},
+		"a peer": {
+			changes: fields{"network.bootstrapPeers": []any{strings.Repeat("a", 64) + "@[fd00::1]:3901"}},
+		},
+		"a peer without an identity": {
+			fields{"network.bootstrapPeers": []any{"node.example.com:3901"}}, "spec.network.bootstrapPeers[0]",
+		},
+		"a timeout":                {changes: fields{"network.rpcTimeout": "1m30s", "network.rpcPingTimeout": "1ms"}},
+		"a timeout too short":      {fields{"network.rpcTimeout": "999us"}, "must be between 1ms and 24h"},
+		"a timeout too long":       {fields{"network.rpcPingTimeout": "25h"}, "must be between 1ms and 24h"},
+		"a timeout without a unit": {fields{"network.rpcTimeout": "30"}, "spec.network.rpcTimeout"},
+		"a subnet":                 {changes: fields{"network.rpcPublicAddrSubnet": "10.0.0.0/8"}},
+		"subnet without prefix length": {
+			fields{"network.rpcPublicAddrSubnet": "10.0.0.1"}, "spec.network.rpcPublicAddrSubnet",
+		},
+		"LoadBalancer": {
+			changes: fields{
+				"network.service": map[string]any{
+					"type": "LoadBalancer", "loadBalancerIP": "192.0.2.1",
+					"loadBalancerSourceRanges": []any{"192.0.2.0/24"}, "externalTrafficPolicy": "Local",
+				},
+			},
+		},
+		"loadBalancerIP with ClusterIP": {
+			fields{"network.service": map[string]any{"loadBalancerIP": "192.0.2.1"}},
+			"loadBalancerIP and loadBalancerSourceRanges require type LoadBalancer",
+		},
+		"traffic policy with ClusterIP": {
+			fields{"network.service": map[string]any{"externalTrafficPolicy": "Local"}},
+			"externalTrafficPolicy requires type LoadBalancer or NodePort",
+		},
+		"traffic policy with NodePort": {
+			changes: fields{"network.service": map[string]any{"type": "NodePort", "externalTrafficPolicy": "Cluster"}},
+		},
 	}
 	testCreations(t, garage, cases)
 }
@@ -197,29 +312,53 @@ func variable(name string) map[string]any { return map[string]any{"name": name, 
 // TestGaragePods checks the Pod settings that GarageCluster and GarageNode share.
 func TestGaragePods(t *testing.T) {
 	cases := map[string]creation{
-		"a variable":                           {changes: fields{"env": []any{variable("TZ")}}},
-		"duplicate variable":                   {fields{"env": []any{variable("TZ"), variable("TZ")}}, "env[1]: Duplicate value"},
-		"maximum variables":                    {changes: fields{"env": entries(256, func(i int) any { return variable(fmt.Sprintf("V%d", i)) })}},
-		"too many variables":                   {fields{"env": entries(257, func(i int) any { return variable(fmt.Sprintf("V%d", i)) })}, "env: Too many: 257"},
-		"envFrom with prefix":                  {changes: fields{"envFrom": []any{map[string]any{"prefix": "EXTRA_", "secretRef": named("s")}}}},
-		"envFrom without prefix":               {fields{"envFrom": []any{map[string]any{"secretRef": named("s")}}}, reservedPrefix},
-		"envFrom with partial reserved prefix": {fields{"envFrom": []any{map[string]any{"prefix": "GAR", "secretRef": named("s")}}}, reservedPrefix},
-		"envFrom with reserved prefix":         {fields{"envFrom": []any{map[string]any{"prefix": "GARAGE_RPC_", "secretRef": named("s")}}}, reservedPrefix},
-		"labels":                               {changes: fields{"podLabels": map[string]any{"team": "x"}}},
-		"maximum labels":                       {changes: fields{"podLabels": map[string]any(labels(64))}},
-		"too many labels":                      {fields{"podLabels": map[string]any(labels(65))}, "podLabels: Too many: 65"},
-		"reserved operator label":              {fields{"podLabels": map[string]any{v1beta2.LabelS3Member: "true"}}, reservedLabels},
-		"reserved standard label":              {fields{"podLabels": map[string]any{"app.kubernetes.io/name": "x"}}, reservedLabels},
-		"unreserved standard label":            {changes: fields{"podLabels": map[string]any{"app.kubernetes.io/part-of": "x"}}},
-		"reserved annotation":                  {fields{"podAnnotations": map[string]any{v1beta2.AnnotationConfigHash: "x"}}, "annotations with the prefix garage.rajsingh.info/ are reserved for the operator"},
+		"a variable":         {changes: fields{"env": []any{variable("TZ")}}},
+		"duplicate variable": {fields{"env": []any{variable("TZ"), variable("TZ")}}, "env[1]: Duplicate value"},
+		"maximum variables": {
+			changes: fields{"env": entries(256, func(i int) any { return variable(fmt.Sprintf("V%d", i)) })},
+		},
+		"too many variables": {
+			fields{"env": entries(257, func(i int) any { return variable(fmt.Sprintf("V%d", i)) })}, "env: Too many: 257",
+		},
+		"envFrom with prefix": {
+			changes: fields{"envFrom": []any{map[string]any{"prefix": "EXTRA_", "secretRef": named("s")}}},
+		},
+		"envFrom without prefix": {fields{"envFrom": []any{map[string]any{"secretRef": named("s")}}}, reservedPrefix},
+		"envFrom with partial reserved prefix": {
+			fields{"envFrom": []any{map[string]any{"prefix": "GAR", "secretRef": named("s")}}}, reservedPrefix,
+		},
+		"envFrom with reserved prefix": {
+			fields{"envFrom": []any{map[string]any{"prefix": "GARAGE_RPC_", "secretRef": named("s")}}}, reservedPrefix,
+		},
+		"labels":                    {changes: fields{"podLabels": map[string]any{"team": "x"}}},
+		"maximum labels":            {changes: fields{"podLabels": map[string]any(labels(64))}},
+		"too many labels":           {fields{"podLabels": map[string]any(labels(65))}, "podLabels: Too many: 65"},
+		"reserved operator label":   {fields{"podLabels": map[string]any{v1beta2.LabelS3Member: "true"}}, reservedLabels},
+		"reserved standard label":   {fields{"podLabels": map[string]any{"app.kubernetes.io/name": "x"}}, reservedLabels},
+		"unreserved standard label": {changes: fields{"podLabels": map[string]any{"app.kubernetes.io/part-of": "x"}}},
+		"reserved annotation": {
+			fields{"podAnnotations": map[string]any{v1beta2.AnnotationConfigHash: "x"}},
+			"annotations with the prefix garage.rajsingh.info/ are reserved for the operator",
+		},
 		"wrong field type": {
-			fields{"affinity": map[string]any{"nodeAffinity": map[string]any{"preferredDuringSchedulingIgnoredDuringExecution": []any{map[string]any{"weight": "much", "preference": map[string]any{}}}}}},
+			fields{
+				"affinity": map[string]any{
+					"nodeAffinity": map[string]any{
+						"preferredDuringSchedulingIgnoredDuringExecution": []any{
+							map[string]any{"weight": "much", "preference": map[string]any{}},
+						},
+					},
+				},
+			},
 			`affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight: Invalid value: "string"`,
 		},
 		"object instead of list": {fields{"tolerations": map[string]any{"key": "x"}}, `tolerations: Invalid value: "object"`},
-		"malformed quantity":     {fields{"resources": map[string]any{"limits": map[string]any{"memory": "a lot"}}}, "resources.limits.memory"},
+		"malformed quantity": {
+			fields{"resources": map[string]any{"limits": map[string]any{"memory": "a lot"}}}, "resources.limits.memory",
+		},
 	}
-	for name := range strings.FieldsSeq("GARAGE_CONFIG_FILE GARAGE_RPC_SECRET GARAGE_RPC_SECRET_FILE GARAGE_ADMIN_TOKEN GARAGE_ADMIN_TOKEN_FILE GARAGE_METRICS_TOKEN GARAGE_METRICS_TOKEN_FILE") {
+	for name := range strings.FieldsSeq("GARAGE_CONFIG_FILE GARAGE_RPC_SECRET GARAGE_RPC_SECRET_FILE " +
+		"GARAGE_ADMIN_TOKEN GARAGE_ADMIN_TOKEN_FILE GARAGE_METRICS_TOKEN GARAGE_METRICS_TOKEN_FILE") {
 		cases["the variable "+name] = creation{fields{"env": []any{variable(name)}}, reservedEnv}
 	}
 	below := map[string]creation{}
@@ -240,14 +379,21 @@ func TestGarageRejectsUnknownFields(t *testing.T) {
 	ns := e.Namespace(t)
 	strict := client.FieldValidation(metav1.FieldValidationStrict)
 	for path, object := range map[string]*unstructured.Unstructured{
-		"spec.storge":                             garage(ns, "x", fields{"storge": "x"}),
-		"spec.storage.tolerations[0].efect":       garage(ns, "x", fields{"storage.tolerations": []any{map[string]any{"key": "a", "efect": "NoSchedule"}}}),
-		"spec.storage.affinity.podAntiAfinity":    garage(ns, "x", fields{"storage.affinity": map[string]any{"podAntiAfinity": map[string]any{}}}),
-		"spec.storage.securityContext.runAsUsr":   garage(ns, "x", fields{"storage.securityContext": map[string]any{"runAsUsr": int64(1)}}),
-		"spec.storage.env[0].valueFrom.secretRef": garage(ns, "x", fields{"storage.env": []any{map[string]any{"name": "A", "valueFrom": map[string]any{"secretRef": named("s")}}}}),
-		"spec.storage.data.paths[0].volume.sizes": garage(ns, "x", disks(map[string]any{"path": "/data/a", "volume": map[string]any{"size": "1Gi", "sizes": "1Gi"}})),
-		"spec.storage.metadata.paths":             garage(ns, "x", fields{"storage.metadata.paths": []any{}}),
-		"spec.resources.limit":                    node(ns, "x", fields{"resources": map[string]any{"limit": map[string]any{"memory": "1Gi"}}}),
+		"spec.storge": garage(ns, "x", fields{"storge": "x"}),
+		"spec.storage.tolerations[0].efect": garage(ns, "x",
+			fields{"storage.tolerations": []any{map[string]any{"key": "a", "efect": "NoSchedule"}}}),
+		"spec.storage.affinity.podAntiAfinity": garage(ns, "x",
+			fields{"storage.affinity": map[string]any{"podAntiAfinity": map[string]any{}}}),
+		"spec.storage.securityContext.runAsUsr": garage(ns, "x",
+			fields{"storage.securityContext": map[string]any{"runAsUsr": int64(1)}}),
+		"spec.storage.env[0].valueFrom.secretRef": garage(ns, "x", fields{
+			"storage.env": []any{map[string]any{"name": "A", "valueFrom": map[string]any{"secretRef": named("s")}}},
+		}),
+		"spec.storage.data.paths[0].volume.sizes": garage(ns, "x",
+			disks(map[string]any{"path": "/data/a", "volume": map[string]any{"size": "1Gi", "sizes": "1Gi"}})),
+		"spec.storage.metadata.paths": garage(ns, "x", fields{"storage.metadata.paths": []any{}}),
+		"spec.resources.limit": node(ns, "x",
+			fields{"resources": map[string]any{"limit": map[string]any{"memory": "1Gi"}}}),
 	} {
 		err := e.Client.Create(t.Context(), object, client.DryRunAll, strict)
 		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("unknown field %q", path)) {
@@ -263,60 +409,109 @@ func TestGarageEdit(t *testing.T) {
 		return fields{"network.rpcSecretRef": map[string]any{"name": name, "key": key}}
 	}
 	cases := map[string]edit{
-		"scale up":                             {fields{"storage.replicas": int64(3)}, fields{"storage.replicas": int64(5)}, ""},
-		"scale down":                           {fields{"storage.replicas": int64(5)}, fields{"storage.replicas": int64(3)}, ""},
-		"scale to zero":                        {nil, fields{"storage.replicas": int64(0)}, zeroReplicas},
-		"scale to zero with Manual":            {fields{"layoutPolicy": "Manual"}, fields{"layoutPolicy": "Manual", "storage.replicas": int64(0)}, ""},
-		"scale to zero and switch to Manual":   {nil, fields{"layoutPolicy": "Manual", "storage.replicas": int64(0)}, ""},
-		"stay at zero":                         {fields{"storage.replicas": int64(0)}, fields{"storage.replicas": int64(0), "zone": "b"}, ""},
-		"scale up from zero":                   {fields{"storage.replicas": int64(0)}, nil, ""},
-		"larger data":                          {nil, fields{"storage.data.size": "101Gi"}, ""},
-		"same size in other units":             {fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1024Gi"}, ""},
-		"larger in other units":                {fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1.1T"}, ""},
-		"smaller in other units":               {fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1T"}, onlyGrows},
-		"smaller data":                         {nil, fields{"storage.data.size": "99Gi"}, onlyGrows},
-		"smaller metadata":                     {nil, fields{"storage.metadata.size": "1023Mi"}, onlyGrows},
-		"a smaller disk":                       {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "999M", nil)), onlyGrows},
-		"a larger disk":                        {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "2Gi", nil)), ""},
-		"mark path read-only":                  {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{"readOnly": true})), ""},
-		"raise path capacity":                  {two, disks(disk("/data/a", "1Gi", fields{"capacity": "2Gi"}), disk("/data/b", "1Gi", nil)), ""},
-		"add path":                             {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", nil), disk("/data/c", "1Gi", nil)), pathsImmutable},
-		"remove path":                          {two, disks(disk("/data/a", "1Gi", nil)), pathsImmutable},
-		"reorder paths":                        {two, disks(disk("/data/b", "1Gi", nil), disk("/data/a", "1Gi", nil)), pathsImmutable},
-		"rename path":                          {two, disks(disk("/data/a", "1Gi", nil), disk("/data/c", "1Gi", nil)), pathsImmutable},
-		"change path volume type":              {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{"volume": map[string]any{"size": "1Gi", "type": "EmptyDir"}})), "volume.type is immutable, because the volume's data would be lost"},
-		"change path StorageClass":             {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{"volume": map[string]any{"size": "1Gi", "storageClassName": "x"}})), "storageClassName, accessModes, selector, labels and annotations cannot change"},
-		"single volume to paths":               {nil, two, pathsImmutable},
-		"PVC to EmptyDir":                      {nil, fields{"storage.data.type": "EmptyDir"}, dataImmutable},
-		"remove data":                          {nil, fields{"storage.data": nil, "layoutPolicy": "Manual"}, dataImmutable},
-		"change StorageClass":                  {nil, fields{"storage.data.storageClassName": "x"}, pvcImmutable},
-		"change PVC labels":                    {fields{"storage.data.labels": map[string]any{"a": "b"}}, fields{"storage.data.labels": map[string]any{"a": "c"}}, pvcImmutable},
-		"change access modes":                  {nil, fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}, pvcImmutable},
-		"change selector":                      {nil, fields{"storage.data.selector": map[string]any{"matchLabels": map[string]any{"a": "b"}}}, pvcImmutable},
-		"change metadata StorageClass":         {nil, fields{"storage.metadata.storageClassName": "x"}, "storageClassName, accessModes, selector, labels and annotations of storage.metadata are immutable once nodes exist"},
-		"change StorageClass at zero replicas": {fields{"storage.replicas": int64(0)}, fields{"storage.replicas": int64(0), "storage.data.storageClassName": "x"}, ""},
-		"switch to paths at zero replicas":     {fields{"storage.replicas": int64(0)}, and(two, fields{"storage.replicas": int64(0)}), ""},
-		"Auto to Manual":                       {nil, fields{"layoutPolicy": "Manual"}, ""},
-		"Manual to Auto":                       {fields{"layoutPolicy": "Manual"}, nil, manualIrreversible},
-		"storage Auto to Manual":               {nil, fields{"storage.layoutPolicy": "Manual"}, ""},
-		"storage Manual to Auto":               {fields{"storage.layoutPolicy": "Manual"}, nil, manualIrreversible},
-		"override Manual with storage Auto":    {fields{"layoutPolicy": "Manual"}, fields{"layoutPolicy": "Manual", "storage.layoutPolicy": "Auto"}, manualIrreversible},
-		"another factor":                       {nil, fields{"replication.factor": int64(2)}, "replication.factor is immutable, because nodes with different factors reject each other"},
-		"explicit default factor":              {nil, fields{"replication.factor": int64(3)}, ""},
-		"another consistency":                  {nil, fields{"replication.consistencyMode": "degraded"}, ""},
-		"other zones":                          {nil, fields{"replication.zoneRedundancyMode": "Maximum"}, ""},
-		"another engine":                       {nil, fields{"database.engine": "sqlite"}, "database.engine is immutable, because every node would start with an empty database"},
-		"explicit default engine":              {nil, fields{"database": map[string]any{"lmdbMapSize": "1Gi"}}, ""},
-		"another admin port":                   {nil, fields{"admin.bindPort": int64(4000)}, "the Admin API port is immutable, because the operator must reach every node during a rollout or drain"},
-		"another admin port by address":        {nil, fields{"admin.bindAddress": "[::]:4000"}, "the Admin API port is immutable, because the operator must reach every node during a rollout or drain"},
-		"another admin address":                {nil, fields{"admin.bindAddress": "0.0.0.0:3903"}, ""},
-		"another S3 port":                      {nil, fields{"s3Api.bindPort": int64(4000)}, ""},
-		"add RPC secret":                       {nil, rpc("s", "k"), "network.rpcSecretRef cannot be added, changed or removed"},
-		"change RPC secret":                    {rpc("s", "k"), rpc("s", "l"), "network.rpcSecretRef cannot be added, changed or removed"},
-		"remove RPC secret":                    {rpc("s", "k"), nil, "network.rpcSecretRef cannot be added, changed or removed"},
-		"default RPC secret key":               {rpc("s", "rpc-secret"), fields{"network.rpcSecretRef": named("s")}, ""},
-		"another image":                        {nil, fields{"image": "x:v2.4.1"}, ""},
-		"suspended":                            {nil, fields{"maintenance.suspended": true}, ""},
+		"scale up":      {fields{"storage.replicas": int64(3)}, fields{"storage.replicas": int64(5)}, ""},
+		"scale down":    {fields{"storage.replicas": int64(5)}, fields{"storage.replicas": int64(3)}, ""},
+		"scale to zero": {nil, fields{"storage.replicas": int64(0)}, zeroReplicas},
+		"scale to zero with Manual": {
+			fields{"layoutPolicy": "Manual"}, fields{"layoutPolicy": "Manual", "storage.replicas": int64(0)}, "",
+		},
+		"scale to zero and switch to Manual": {nil, fields{"layoutPolicy": "Manual", "storage.replicas": int64(0)}, ""},
+		"stay at zero": {
+			fields{"storage.replicas": int64(0)}, fields{"storage.replicas": int64(0), "zone": "b"}, "",
+		},
+		"scale up from zero":       {fields{"storage.replicas": int64(0)}, nil, ""},
+		"larger data":              {nil, fields{"storage.data.size": "101Gi"}, ""},
+		"same size in other units": {fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1024Gi"}, ""},
+		"larger in other units":    {fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1.1T"}, ""},
+		"smaller in other units": {
+			fields{"storage.data.size": "1Ti"}, fields{"storage.data.size": "1T"}, onlyGrows,
+		},
+		"smaller data":     {nil, fields{"storage.data.size": "99Gi"}, onlyGrows},
+		"smaller metadata": {nil, fields{"storage.metadata.size": "1023Mi"}, onlyGrows},
+		"a smaller disk": {
+			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "999M", nil)), onlyGrows,
+		},
+		"a larger disk": {two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "2Gi", nil)), ""},
+		"mark path read-only": {
+			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{"readOnly": true})), "",
+		},
+		"raise path capacity": {
+			two, disks(disk("/data/a", "1Gi", fields{"capacity": "2Gi"}), disk("/data/b", "1Gi", nil)), "",
+		},
+		"add path": {
+			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", nil), disk("/data/c", "1Gi", nil)), pathsImmutable,
+		},
+		"remove path":   {two, disks(disk("/data/a", "1Gi", nil)), pathsImmutable},
+		"reorder paths": {two, disks(disk("/data/b", "1Gi", nil), disk("/data/a", "1Gi", nil)), pathsImmutable},
+		"rename path":   {two, disks(disk("/data/a", "1Gi", nil), disk("/data/c", "1Gi", nil)), pathsImmutable},
+		"change path volume type": {
+			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{
+				"volume": map[string]any{"size": "1Gi", "type": "EmptyDir"},
+			})), "volume.type is immutable, because the volume's data would be lost",
+		},
+		"change path StorageClass": {
+			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{
+				"volume": map[string]any{"size": "1Gi", "storageClassName": "x"},
+			})), "storageClassName, accessModes, selector, labels and annotations cannot change",
+		},
+		"single volume to paths": {nil, two, pathsImmutable},
+		"PVC to EmptyDir":        {nil, fields{"storage.data.type": "EmptyDir"}, dataImmutable},
+		"remove data":            {nil, fields{"storage.data": nil, "layoutPolicy": "Manual"}, dataImmutable},
+		"change StorageClass":    {nil, fields{"storage.data.storageClassName": "x"}, pvcImmutable},
+		"change PVC labels": {
+			fields{"storage.data.labels": map[string]any{"a": "b"}},
+			fields{"storage.data.labels": map[string]any{"a": "c"}}, pvcImmutable,
+		},
+		"change access modes": {nil, fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}, pvcImmutable},
+		"change selector": {
+			nil, fields{"storage.data.selector": map[string]any{"matchLabels": map[string]any{"a": "b"}}}, pvcImmutable,
+		},
+		"change metadata StorageClass": {
+			nil, fields{"storage.metadata.storageClassName": "x"},
+			"storageClassName, accessModes, selector, labels and annotations of storage.metadata are immutable once nodes exist",
+		},
+		"change StorageClass at zero replicas": {
+			fields{"storage.replicas": int64(0)}, fields{"storage.replicas": int64(0), "storage.data.storageClassName": "x"}, "",
+		},
+		"switch to paths at zero replicas": {
+			fields{"storage.replicas": int64(0)}, and(two, fields{"storage.replicas": int64(0)}), "",
+		},
+		"Auto to Manual":         {nil, fields{"layoutPolicy": "Manual"}, ""},
+		"Manual to Auto":         {fields{"layoutPolicy": "Manual"}, nil, manualIrreversible},
+		"storage Auto to Manual": {nil, fields{"storage.layoutPolicy": "Manual"}, ""},
+		"storage Manual to Auto": {fields{"storage.layoutPolicy": "Manual"}, nil, manualIrreversible},
+		"override Manual with storage Auto": {
+			fields{"layoutPolicy": "Manual"}, fields{"layoutPolicy": "Manual", "storage.layoutPolicy": "Auto"},
+			manualIrreversible,
+		},
+		"another factor": {
+			nil, fields{"replication.factor": int64(2)},
+			"replication.factor is immutable, because nodes with different factors reject each other",
+		},
+		"explicit default factor": {nil, fields{"replication.factor": int64(3)}, ""},
+		"another consistency":     {nil, fields{"replication.consistencyMode": "degraded"}, ""},
+		"other zones":             {nil, fields{"replication.zoneRedundancyMode": "Maximum"}, ""},
+		"another engine": {
+			nil, fields{"database.engine": "sqlite"},
+			"database.engine is immutable, because every node would start with an empty database",
+		},
+		"explicit default engine": {nil, fields{"database": map[string]any{"lmdbMapSize": "1Gi"}}, ""},
+		"another admin port": {
+			nil, fields{"admin.bindPort": int64(4000)},
+			"the Admin API port is immutable, because the operator must reach every node during a rollout or drain",
+		},
+		"another admin port by address": {
+			nil, fields{"admin.bindAddress": "[::]:4000"},
+			"the Admin API port is immutable, because the operator must reach every node during a rollout or drain",
+		},
+		"another admin address":  {nil, fields{"admin.bindAddress": "0.0.0.0:3903"}, ""},
+		"another S3 port":        {nil, fields{"s3Api.bindPort": int64(4000)}, ""},
+		"add RPC secret":         {nil, rpc("s", "k"), "network.rpcSecretRef cannot be added, changed or removed"},
+		"change RPC secret":      {rpc("s", "k"), rpc("s", "l"), "network.rpcSecretRef cannot be added, changed or removed"},
+		"remove RPC secret":      {rpc("s", "k"), nil, "network.rpcSecretRef cannot be added, changed or removed"},
+		"default RPC secret key": {rpc("s", "rpc-secret"), fields{"network.rpcSecretRef": named("s")}, ""},
+		"another image":          {nil, fields{"image": "x:v2.4.1"}, ""},
+		"suspended":              {nil, fields{"maintenance.suspended": true}, ""},
 	}
 	testEdits(t, garage, "c", cases)
 }
@@ -332,11 +527,14 @@ func TestGarageScale(t *testing.T) {
 		scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: replicas}}
 		return e.Client.SubResource("scale").Update(t.Context(), object.DeepCopy(), client.WithSubResourceBody(scale))
 	}
-	for replicas, wantErr := range map[int32]string{5: "", 0: zeroReplicas, 51: "spec.storage.replicas: Invalid value: 51"} {
+	for replicas, wantErr := range map[int32]string{
+		5: "", 0: zeroReplicas, 51: "spec.storage.replicas: Invalid value: 51",
+	} {
 		checkValidation(t, to(replicas), wantErr)
 	}
 	got := &v1beta2.GarageCluster{}
-	if err := e.Client.Get(t.Context(), client.ObjectKeyFromObject(object), got); err != nil || got.Spec.Storage.Replicas == nil || *got.Spec.Storage.Replicas != 5 {
+	if err := e.Client.Get(t.Context(), client.ObjectKeyFromObject(object), got); err != nil ||
+		got.Spec.Storage.Replicas == nil || *got.Spec.Storage.Replicas != 5 {
 		t.Errorf("replicas is %v, %v", got.Spec.Storage.Replicas, err)
 	}
 	got.Status.ScaleReplicas, got.Status.ScaleSelector = new(int32(4)), "a=b"
@@ -344,7 +542,8 @@ func TestGarageScale(t *testing.T) {
 		t.Fatal(err)
 	}
 	scale := &autoscalingv1.Scale{}
-	if err := e.Client.SubResource("scale").Get(t.Context(), got, scale); err != nil || scale.Status.Replicas != 4 || scale.Status.Selector != "a=b" || scale.Spec.Replicas != 5 {
+	if err := e.Client.SubResource("scale").Get(t.Context(), got, scale); err != nil || scale.Status.Replicas != 4 ||
+		scale.Status.Selector != "a=b" || scale.Spec.Replicas != 5 {
 		t.Errorf("scale is %+v, %v", scale, err)
 	}
 }
@@ -354,18 +553,24 @@ func TestGarageDefaults(t *testing.T) {
 	e := start(t)
 	ns := e.Namespace(t)
 	least := map[string]any{
-		"storage":      map[string]any{"replicas": int64(3), "metadata": map[string]any{"size": "1Gi"}, "data": map[string]any{"size": "100Gi"}},
-		"layoutPolicy": "Auto", "imagePullPolicy": "IfNotPresent", "replication": map[string]any{"factor": int64(3), "consistencyMode": "consistent"},
+		"storage": map[string]any{
+			"replicas": int64(3), "metadata": map[string]any{"size": "1Gi"}, "data": map[string]any{"size": "100Gi"},
+		},
+		"layoutPolicy": "Auto", "imagePullPolicy": "IfNotPresent",
+		"replication": map[string]any{"factor": int64(3), "consistencyMode": "consistent"},
 	}
 	empty := map[string]any{}
 	full := garage(ns, "full", fields{
-		"database": empty, "s3Api": empty, "k2vApi": empty, "webApi": empty, "admin": empty, "network.service": empty, "layoutManagement.drain": empty,
+		"database": empty, "s3Api": empty, "k2vApi": empty, "webApi": empty, "admin": empty,
+		"network.service": empty, "layoutManagement.drain": empty,
 		"storage.podDisruptionBudget": empty, "storage.pvcRetentionPolicy": empty,
 	})
 	want := (&unstructured.Unstructured{Object: least}).DeepCopy().Object
 	for path, value := range map[string]any{
-		"database.engine": "lmdb", "s3Api.bindPort": int64(3900), "s3Api.region": "garage", "k2vApi.bindPort": int64(3904), "webApi.bindPort": int64(3902),
-		"webApi.enabled": true, "admin.bindPort": int64(3903), "network.rpcBindPort": int64(3901), "network.service.type": "ClusterIP",
+		"database.engine": "lmdb", "s3Api.bindPort": int64(3900), "s3Api.region": "garage",
+		"k2vApi.bindPort": int64(3904), "webApi.bindPort": int64(3902),
+		"webApi.enabled": true, "admin.bindPort": int64(3903), "network.rpcBindPort": int64(3901),
+		"network.service.type":                         "ClusterIP",
 		"layoutManagement.drain.unverifiedPeersPolicy": "Block", "storage.podDisruptionBudget.enabled": true,
 		"storage.pvcRetentionPolicy.whenDeleted": "Retain", "storage.pvcRetentionPolicy.whenScaled": "Retain",
 	} {
@@ -422,23 +627,38 @@ func TestGarageRatchet(t *testing.T) {
 		cases     map[string]struct{ invalid, other, valid fields }
 	}
 	for name, k := range map[string]kind{
-		"GarageCluster": {garageFile, garage, fields{"zone": "a b"}, "zone", map[string]struct{ invalid, other, valid fields }{
-			"replicas":    {fields{"storage.replicas": int64(99)}, fields{"storage.replicas": int64(98)}, fields{"storage.replicas": int64(9)}},
-			"data":        {disks(), fields{"storage.data": map[string]any{"type": "EmptyDir"}}, nil},
-			"a variable":  {fields{"storage.env": []any{variable("GARAGE_RPC_SECRET")}}, fields{"storage.env": []any{variable("GARAGE_ADMIN_TOKEN")}}, fields{"storage.env": []any{variable("X")}}},
-			"compression": {fields{"blocks.compressionLevel": "23"}, fields{"blocks.compressionLevel": "24"}, fields{"blocks.compressionLevel": "22"}},
-			"a timeout":   {fields{"network.rpcTimeout": "1us"}, fields{"network.rpcTimeout": "2us"}, fields{"network.rpcTimeout": "2s"}},
-		}},
-		"GarageNode": {nodeFile, node, fields{"zone": "a b"}, "priorityClassName", map[string]struct{ invalid, other, valid fields }{
-			"capacity": {fields{"capacity": "7"}, fields{"capacity": "8"}, fields{"capacity": "8Ki"}},
-			"tags":     {fields{"tags": []any{"tier:x"}}, fields{"tags": []any{"tier:y"}}, fields{"tags": []any{"y"}}},
-		}},
+		"GarageCluster": {
+			garageFile, garage, fields{"zone": "a b"}, "zone", map[string]struct{ invalid, other, valid fields }{
+				"replicas": {
+					fields{"storage.replicas": int64(99)}, fields{"storage.replicas": int64(98)}, fields{"storage.replicas": int64(9)},
+				},
+				"data": {disks(), fields{"storage.data": map[string]any{"type": "EmptyDir"}}, nil},
+				"a variable": {
+					fields{"storage.env": []any{variable("GARAGE_RPC_SECRET")}},
+					fields{"storage.env": []any{variable("GARAGE_ADMIN_TOKEN")}}, fields{"storage.env": []any{variable("X")}},
+				},
+				"compression": {
+					fields{"blocks.compressionLevel": "23"}, fields{"blocks.compressionLevel": "24"},
+					fields{"blocks.compressionLevel": "22"},
+				},
+				"a timeout": {
+					fields{"network.rpcTimeout": "1us"}, fields{"network.rpcTimeout": "2us"}, fields{"network.rpcTimeout": "2s"},
+				},
+			},
+		},
+		"GarageNode": {
+			nodeFile, node, fields{"zone": "a b"}, "priorityClassName", map[string]struct{ invalid, other, valid fields }{
+				"capacity": {fields{"capacity": "7"}, fields{"capacity": "8"}, fields{"capacity": "8Ki"}},
+				"tags":     {fields{"tags": []any{"tier:x"}}, fields{"tags": []any{"tier:y"}}, fields{"tags": []any{"y"}}},
+			},
+		},
 	} {
 		loose := copyOfCRD(t, e, k.file)
 		objects := map[string]*unstructured.Unstructured{}
 		for name, c := range k.cases {
 			object := loose.in(k.of(ns, fmt.Sprintf("r-%d", len(objects)), c.invalid))
-			gomega.NewWithT(t).Eventually(func() error { return e.Client.Create(t.Context(), object) }, wait).Should(gomega.Succeed())
+			gomega.NewWithT(t).Eventually(func() error { return e.Client.Create(t.Context(), object) }, wait).
+				Should(gomega.Succeed())
 			objects[name] = object
 		}
 		loose.tighten(t, e, k.of(ns, "probe", k.probe))
@@ -467,12 +687,18 @@ func TestGarageRatchet(t *testing.T) {
 func TestGarageName(t *testing.T) {
 	e := start(t)
 	ns := e.Namespace(t)
-	const tooLong, noLetter = "name must be at most 41 characters, so that the names and labels derived from it fit in 63", "name must start with a letter and contain no dots, because it is used as a Service name"
-	for name, wantErr := range map[string]string{"a": "", strings.Repeat("a", 41): "", strings.Repeat("a", 42): tooLong, "1a": noLetter, "a.b": noLetter} {
+	const tooLong, noLetter = "name must be at most 41 characters, so that the names and labels derived from " +
+		"it fit in 63", "name must start with a letter and contain no dots, because it is used as a Service name"
+	for name, wantErr := range map[string]string{
+		"a": "", strings.Repeat("a", 41): "", strings.Repeat("a", 42): tooLong, "1a": noLetter, "a.b": noLetter,
+	} {
 		checkValidation(t, e.Client.Create(t.Context(), garage(ns, name, nil), client.DryRunAll), wantErr)
 	}
-	const nodeTooLong, dotted = "name must be at most 52 characters, so that the StatefulSet revision label fits in 63", "name must not contain dots, because it is part of the Pod's host name"
-	for name, wantErr := range map[string]string{"1a": "", strings.Repeat("a", 52): "", strings.Repeat("a", 53): nodeTooLong, "a.b": dotted} {
+	const nodeTooLong, dotted = "name must be at most 52 characters, so that the StatefulSet revision label " +
+		"fits in 63", "name must not contain dots, because it is part of the Pod's host name"
+	for name, wantErr := range map[string]string{
+		"1a": "", strings.Repeat("a", 52): "", strings.Repeat("a", 53): nodeTooLong, "a.b": dotted,
+	} {
 		checkValidation(t, e.Client.Create(t.Context(), node(ns, name, nil), client.DryRunAll), wantErr)
 	}
 }
@@ -492,7 +718,8 @@ func TestGarageCRDsFitClientSideApply(t *testing.T) {
 		}
 		annotations := map[string]string{corev1.LastAppliedConfigAnnotation: string(note)}
 		live.SetAnnotations(annotations)
-		gomega.NewWithT(t).Expect(e.Client.Update(t.Context(), live, client.DryRunAll)).To(gomega.Succeed(), "%s, %d bytes", file, size)
+		gomega.NewWithT(t).Expect(e.Client.Update(t.Context(), live, client.DryRunAll)).To(gomega.Succeed(),
+			"%s, %d bytes", file, size)
 		if !apierrors.IsInvalid(tooLarge(t, e, live)) {
 			t.Error("oversized annotation was accepted; maxSize does not match the API server's limit")
 		}

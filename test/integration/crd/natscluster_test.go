@@ -85,7 +85,9 @@ func systemCredentials(f fields) fields {
 }
 
 func claimMeta(f fields) fields {
-	return jetstream(fields{"volumeClaimTemplate": map[string]any{"metadata": map[string]any(f), "spec": map[string]any{}}})
+	return jetstream(fields{
+		"volumeClaimTemplate": map[string]any{"metadata": map[string]any(f), "spec": map[string]any{}},
+	})
 }
 func meta(f fields) fields {
 	return fields{"podTemplate": map[string]any{"metadata": map[string]any(f)}}
@@ -100,16 +102,25 @@ func peers(n int) []any {
 }
 
 const (
-	versionRefused     = "version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.3"
-	tagsTooLong        = "serverTags keys must have 1 to 63 characters, and values at most 63"
-	tagKeyRefused      = "serverTags keys may contain only A-Z a-z 0-9 _ . -"
-	tagValueRefused    = "serverTags values may contain only A-Z a-z 0-9 _ . -"
-	secretRefused      = "spec.routes.tls.secretRef: Invalid value: secretRef cannot be set when routes.tls.enabled is false"
-	standaloneBoundary = "spec.replicas: Forbidden: with jetstream, replicas cannot change between 1 and more than 1, because the servers would delete their streams; create a new NatsCluster and migrate with a stream mirror or backup and restore"
-	jetstreamImmutable = "spec.jetstream: Forbidden: jetstream cannot be enabled or disabled after creation, because servers would lose their streams or have no quorum during the rollout; create a new NatsCluster and migrate the clients"
-	routesImmutable    = "spec.routes: Forbidden: routes.tls cannot change with more than one server, because restarted servers could not connect to the others; delete and recreate the NatsCluster, which keeps its PVCs"
-	authImmutable      = "spec.auth: Forbidden: auth cannot be enabled or disabled after creation, because streams belong to accounts and restarted servers would share no account with the others; create a new NatsCluster and migrate the clients"
-	versionSteps       = "version can change by at most one minor version at a time and must keep its major version; apply each intermediate minor version in turn"
+	versionRefused  = "version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.3"
+	tagsTooLong     = "serverTags keys must have 1 to 63 characters, and values at most 63"
+	tagKeyRefused   = "serverTags keys may contain only A-Z a-z 0-9 _ . -"
+	tagValueRefused = "serverTags values may contain only A-Z a-z 0-9 _ . -"
+	secretRefused   = "spec.routes.tls.secretRef: Invalid value: secretRef cannot be set when " +
+		"routes.tls.enabled is false"
+	standaloneBoundary = "spec.replicas: Forbidden: with jetstream, replicas cannot change between 1 and more than " +
+		"1, because the servers would delete their streams; create a new NatsCluster and migrate with a stream " +
+		"mirror or backup and restore"
+	jetstreamImmutable = "spec.jetstream: Forbidden: jetstream cannot be enabled or disabled after creation, " +
+		"because servers would lose their streams or have no quorum during the rollout; " +
+		"create a new NatsCluster and migrate the clients"
+	routesImmutable = "spec.routes: Forbidden: routes.tls cannot change with more than one server, because " +
+		"restarted servers could not connect to the others; delete and recreate the NatsCluster, which keeps its PVCs"
+	authImmutable = "spec.auth: Forbidden: auth cannot be enabled or disabled after creation, because streams " +
+		"belong to accounts and restarted servers would share no account with the others; " +
+		"create a new NatsCluster and migrate the clients"
+	versionSteps = "version can change by at most one minor version at a time and must keep its major " +
+		"version; apply each intermediate minor version in turn"
 )
 
 // TestNATSCreate checks a valid and an invalid value for each NatsCluster rule.
@@ -120,126 +131,207 @@ func TestNATSCreate(t *testing.T) {
 		changes fields
 		wantErr string // "" = accepted
 	}{
-		"version at the minimum":            {changes: fields{"version": "2.15.0"}},
-		"version of a later major":          {changes: fields{"version": "3.0.0"}},
-		"version with a pre-release":        {changes: fields{"version": "2.16.0-RC.1"}},
-		"version below the minimum":         {fields{"version": "2.14.99"}, versionRefused},
-		"version before the minimum":        {fields{"version": "2.15.0-beta.1"}, versionRefused},
-		"version 1.99.0":                    {fields{"version": "1.99.0"}, versionRefused},
-		"version 2.9.0":                     {fields{"version": "2.9.0"}, versionRefused},
-		"version 2.015.0":                   {fields{"version": "2.015.0"}, versionRefused},
-		"version 2.16.0-01":                 {fields{"version": "2.16.0-01"}, versionRefused},
-		"version 2.16.0-a..b":               {fields{"version": "2.16.0-a..b"}, versionRefused},
-		"version 2.100.0":                   {fields{"version": "2.100.0"}, ""},
-		"version 10.0.0":                    {fields{"version": "10.0.0"}, ""},
-		"version 2.15.1-0a":                 {fields{"version": "2.15.1-0a"}, ""},
-		"version with a v":                  {fields{"version": "v2.15.3"}, versionRefused},
-		"version of two numbers":            {fields{"version": "2.151"}, versionRefused},
-		"version with build metadata":       {fields{"version": "2.15.3+build"}, versionRefused},
-		"version too short":                 {fields{"version": "2.15"}, "spec.version in body should be at least 5 chars long"},
-		"version too long":                  {fields{"version": "2.15.3-" + strings.Repeat("a", 58)}, "spec.version: Too long"},
-		"version of the greatest length":    {changes: fields{"version": "2.15.3-" + strings.Repeat("a", 57)}},
-		"version missing":                   {fields{"version": nil}, "spec.version: Required value"},
-		"replicas missing":                  {fields{"replicas": nil}, "spec.replicas: Required value"},
-		"replicas below minimum":            {fields{"replicas": int64(0)}, "spec.replicas: Invalid value: 0"},
-		"replicas at minimum":               {changes: fields{"replicas": int64(1)}},
-		"replicas at maximum":               {changes: fields{"replicas": int64(64)}},
-		"replicas above maximum":            {fields{"replicas": int64(65)}, "spec.replicas: Invalid value: 65"},
-		"image empty":                       {image(fields{}), "spec.image: Invalid value: 0: spec.image in body should have at least 1 properties"},
-		"image repository":                  {changes: image(fields{"repository": "registry.example.com:5000/a-b/c_d/nats"})},
-		"image repository with a tag":       {image(fields{"repository": "nats:2.15.3"}), "spec.image.repository: Invalid value: \"nats:2.15.3\""},
-		"image repository with a digest":    {image(fields{"repository": "nats@" + digest}), "spec.image.repository"},
-		"image repository empty":            {image(fields{"repository": ""}), "spec.image.repository"},
-		"image repository too long":         {image(fields{"repository": strings.Repeat("a", 256)}), "spec.image.repository: Too long"},
-		"image repository at max length":    {changes: image(fields{"repository": strings.Repeat("a", 255)})},
-		"image digest":                      {changes: image(fields{"digest": digest})},
-		"image digest in capitals":          {image(fields{"digest": strings.ToUpper(digest)}), "spec.image.digest"},
-		"image digest short":                {image(fields{"digest": digest[:70]}), "spec.image.digest"},
-		"image digest long":                 {image(fields{"digest": digest + "0"}), "spec.image.digest: Too long"},
-		"exporter empty":                    {exporter(fields{}), "spec.exporter: Invalid value: 0"},
-		"exporter image empty":              {exporterImage(fields{}), "spec.exporter.image: Invalid value: 0"},
-		"exporter image":                    {changes: exporterImage(fields{"repository": "r.example.com/x", "tag": "0.17.3", "digest": digest})},
-		"exporter image with a tag":         {exporterImage(fields{"repository": "x:0.17.3"}), "spec.exporter.image.repository"},
+		"version at the minimum":         {changes: fields{"version": "2.15.0"}},
+		"version of a later major":       {changes: fields{"version": "3.0.0"}},
+		"version with a pre-release":     {changes: fields{"version": "2.16.0-RC.1"}},
+		"version below the minimum":      {fields{"version": "2.14.99"}, versionRefused},
+		"version before the minimum":     {fields{"version": "2.15.0-beta.1"}, versionRefused},
+		"version 1.99.0":                 {fields{"version": "1.99.0"}, versionRefused},
+		"version 2.9.0":                  {fields{"version": "2.9.0"}, versionRefused},
+		"version 2.015.0":                {fields{"version": "2.015.0"}, versionRefused},
+		"version 2.16.0-01":              {fields{"version": "2.16.0-01"}, versionRefused},
+		"version 2.16.0-a..b":            {fields{"version": "2.16.0-a..b"}, versionRefused},
+		"version 2.100.0":                {fields{"version": "2.100.0"}, ""},
+		"version 10.0.0":                 {fields{"version": "10.0.0"}, ""},
+		"version 2.15.1-0a":              {fields{"version": "2.15.1-0a"}, ""},
+		"version with a v":               {fields{"version": "v2.15.3"}, versionRefused},
+		"version of two numbers":         {fields{"version": "2.151"}, versionRefused},
+		"version with build metadata":    {fields{"version": "2.15.3+build"}, versionRefused},
+		"version too short":              {fields{"version": "2.15"}, "spec.version in body should be at least 5 chars long"},
+		"version too long":               {fields{"version": "2.15.3-" + strings.Repeat("a", 58)}, "spec.version: Too long"},
+		"version of the greatest length": {changes: fields{"version": "2.15.3-" + strings.Repeat("a", 57)}},
+		"version missing":                {fields{"version": nil}, "spec.version: Required value"},
+		"replicas missing":               {fields{"replicas": nil}, "spec.replicas: Required value"},
+		"replicas below minimum":         {fields{"replicas": int64(0)}, "spec.replicas: Invalid value: 0"},
+		"replicas at minimum":            {changes: fields{"replicas": int64(1)}},
+		"replicas at maximum":            {changes: fields{"replicas": int64(64)}},
+		"replicas above maximum":         {fields{"replicas": int64(65)}, "spec.replicas: Invalid value: 65"},
+		"image empty": {
+			image(fields{}), "spec.image: Invalid value: 0: spec.image in body should have at least 1 properties",
+		},
+		"image repository": {changes: image(fields{"repository": "registry.example.com:5000/a-b/c_d/nats"})},
+		"image repository with a tag": {
+			image(fields{"repository": "nats:2.15.3"}), "spec.image.repository: Invalid value: \"nats:2.15.3\"",
+		},
+		"image repository with a digest": {image(fields{"repository": "nats@" + digest}), "spec.image.repository"},
+		"image repository empty":         {image(fields{"repository": ""}), "spec.image.repository"},
+		"image repository too long": {
+			image(fields{"repository": strings.Repeat("a", 256)}), "spec.image.repository: Too long",
+		},
+		"image repository at max length": {changes: image(fields{"repository": strings.Repeat("a", 255)})},
+		"image digest":                   {changes: image(fields{"digest": digest})},
+		"image digest in capitals":       {image(fields{"digest": strings.ToUpper(digest)}), "spec.image.digest"},
+		"image digest short":             {image(fields{"digest": digest[:70]}), "spec.image.digest"},
+		"image digest long":              {image(fields{"digest": digest + "0"}), "spec.image.digest: Too long"},
+		"exporter empty":                 {exporter(fields{}), "spec.exporter: Invalid value: 0"},
+		"exporter image empty":           {exporterImage(fields{}), "spec.exporter.image: Invalid value: 0"},
+		"exporter image": {
+			changes: exporterImage(fields{"repository": "r.example.com/x", "tag": "0.17.3", "digest": digest}),
+		},
+		"exporter image with a tag": {
+			exporterImage(fields{"repository": "x:0.17.3"}), "spec.exporter.image.repository",
+		},
 		"exporter repository at max length": {changes: exporterImage(fields{"repository": strings.Repeat("a", 255)})},
-		"exporter repository too long":      {exporterImage(fields{"repository": strings.Repeat("a", 256)}), "spec.exporter.image.repository: Too long"},
-		"exporter tag empty":                {exporterImage(fields{"tag": ""}), "spec.exporter.image.tag"},
-		"exporter tag with a slash":         {exporterImage(fields{"tag": "a/b"}), "spec.exporter.image.tag: Invalid value: \"a/b\""},
-		"exporter tag at max length":        {changes: exporterImage(fields{"tag": strings.Repeat("a", 128)})},
-		"exporter tag too long":             {exporterImage(fields{"tag": strings.Repeat("a", 129)}), "spec.exporter.image.tag: Too long"},
-		"exporter digest of another kind":   {exporterImage(fields{"digest": "sha512" + digest[6:]}), "spec.exporter.image.digest"},
-		"exporter without peers":            {exporter(fields{"from": []any{}}), "spec.exporter.from: Invalid value: 0"},
-		"exporter with most peers":          {changes: exporter(fields{"from": peers(64)})},
-		"exporter with too many peers":      {exporter(fields{"from": peers(65)}), "spec.exporter.from: Too many: 65"},
-		"monitor empty":                     {fields{"monitor": map[string]any{}}, "spec.monitor: Invalid value: 0"},
-		"server tags":                       {changes: tags(fields{"region": "eu-1", "A.b_c-9": "", strings.Repeat("k", 63): strings.Repeat("v", 63)})},
-		"server tag with a space":           {tags(fields{"region": "eu 1"}), tagValueRefused},
-		"server tag with a colon":           {tags(fields{"a:b": "c"}), tagKeyRefused},
-		"server tag without a key":          {tags(fields{"": "c"}), tagsTooLong},
-		"server tag key too long":           {tags(fields{strings.Repeat("k", 64): "v"}), tagsTooLong},
-		"server tag value too long":         {tags(fields{"k": strings.Repeat("v", 64)}), tagsTooLong},
-		"maximum server tags":               {changes: tags(labels(15))},
-		"too many server tags":              {tags(labels(16)), "spec.serverTags: Too many: 16"},
-		"pod template empty":                {fields{"podTemplate": map[string]any{}}, "spec.podTemplate: Invalid value: 0"},
-		"pod metadata empty":                {meta(fields{}), "spec.podTemplate.metadata: Invalid value: 0"},
-		"maximum pod labels":                {changes: meta(fields{"labels": map[string]any(labels(64))})},
-		"too many pod labels":               {meta(fields{"labels": map[string]any(labels(65))}), "spec.podTemplate.metadata.labels: Too many: 65"},
-		"too many pod annotations":          {meta(fields{"annotations": map[string]any(labels(65))}), "spec.podTemplate.metadata.annotations: Too many: 65"},
-		"maximum pod annotations":           {changes: meta(fields{"annotations": map[string]any(labels(64))})},
-		"claim metadata empty":              {claimMeta(fields{}), "spec.jetstream.volumeClaimTemplate.metadata: Invalid value: 0"},
-		"maximum claim metadata":            {changes: claimMeta(fields{"labels": map[string]any(labels(64)), "annotations": map[string]any(labels(64))})},
-		"too many claim labels":             {claimMeta(fields{"labels": map[string]any(labels(65))}), "spec.jetstream.volumeClaimTemplate.metadata.labels: Too many: 65"},
-		"too many claim annotations":        {claimMeta(fields{"annotations": map[string]any(labels(65))}), "spec.jetstream.volumeClaimTemplate.metadata.annotations: Too many: 65"},
-		"pod spec no object":                {fields{"podTemplate": map[string]any{"spec": "x"}}, "spec.podTemplate.spec: Invalid value: \"string\""},
-		"client TLS without a Secret":       {fields{"tls": map[string]any{}}, "spec.tls.secretRef: Required value"},
-		"client TLS with no name":           {fields{"tls": map[string]any{"secretRef": named("")}}, "spec.tls.secretRef.name"},
-		"client TLS":                        {changes: fields{"tls": map[string]any{"secretRef": named(strings.Repeat("a", 253))}}},
-		"client TLS with too long a name":   {fields{"tls": map[string]any{"secretRef": named(strings.Repeat("a", 254))}}, "spec.tls.secretRef.name: Too long"},
-		"client TLS without name":           {fields{"tls": map[string]any{"secretRef": map[string]any{}}}, "spec.tls.secretRef.name: Required value"},
-		"routes TLS without name":           {routesTLS(fields{"secretRef": map[string]any{}}), "spec.routes.tls.secretRef.name: Required value"},
-		"routes TLS with an empty name":     {routesTLS(fields{"secretRef": named("")}), "spec.routes.tls.secretRef.name"},
-		"routes TLS at max length":          {changes: routesTLS(fields{"secretRef": named(strings.Repeat("a", 253))})},
-		"routes TLS with too long a name":   {routesTLS(fields{"secretRef": named(strings.Repeat("a", 254))}), "spec.routes.tls.secretRef.name: Too long"},
-		"routes empty":                      {fields{"routes": map[string]any{}}, "spec.routes: Invalid value: 0"},
-		"routes TLS empty":                  {routesTLS(fields{}), "spec.routes.tls: Invalid value: 0"},
-		"routes TLS off":                    {changes: routesTLS(fields{"enabled": false})},
-		"routes TLS by a Secret":            {changes: routesTLS(fields{"secretRef": named("s")})},
-		"routes TLS on, by a Secret":        {changes: routesTLS(fields{"enabled": true, "secretRef": named("s")})},
-		"routes TLS off, by a Secret":       {routesTLS(fields{"enabled": false, "secretRef": named("s")}), secretRefused},
-		"jetstream, nothing else":           {changes: jetstream(fields{})},
-		"jetstream limits empty":            {jetstreamLimits(fields{}), "spec.jetstream.limits: Invalid value: 0"},
-		"jetstream limits":                  {changes: jetstreamLimits(fields{"maxMemoryStore": "1Gi", "maxFileStore": int64(0)})},
-		"jetstream memory below zero":       {jetstreamLimits(fields{"maxMemoryStore": "-1"}), "spec.jetstream.limits.maxMemoryStore: Invalid value: \"-1\": must not be negative"},
-		"jetstream file below zero":         {jetstreamLimits(fields{"maxFileStore": int64(-1)}), "spec.jetstream.limits.maxFileStore: Invalid value: -1: must not be negative"},
-		"jetstream always synced":           {changes: jetstream(fields{"syncInterval": "always"})},
-		"jetstream sync interval":           {changes: jetstream(fields{"syncInterval": "1500ms"})},
-		"jetstream zero sync interval":      {jetstream(fields{"syncInterval": "0s"}), "spec.jetstream.syncInterval: Invalid value: \"0s\""},
-		"jetstream sync interval in hours":  {jetstream(fields{"syncInterval": "1h"}), "spec.jetstream.syncInterval: Invalid value: \"1h\""},
-		"jetstream limit no quantity":       {jetstreamLimits(fields{"maxFileStore": "a lot"}), "spec.jetstream.limits.maxFileStore"},
-		"auth empty":                        {fields{"auth": map[string]any{}}, "spec.auth.trustRef: Required value"},
-		"auth without a trust":              {auth(fields{"trustRef": nil, "resolver": "Full"}), "spec.auth.trustRef: Required value"},
-		"auth":                              {changes: auth(nil)},
-		"auth with jetstream":               {changes: fields{"auth": auth(nil)["auth"], "jetstream": map[string]any{}}},
-		"trust without name":                {trustRef(fields{"namespace": "nats-system"}), "spec.auth.trustRef.name: Required value"},
-		"trust with an empty name":          {trustRef(fields{"name": ""}), "spec.auth.trustRef.name: Invalid value: \"\""},
-		"trust name at max length":          {changes: trustRef(fields{"name": strings.Repeat("a", 253)})},
-		"trust name too long":               {trustRef(fields{"name": strings.Repeat("a", 254)}), "spec.auth.trustRef.name: Too long"},
-		"trust with an empty namespace":     {trustRef(fields{"name": "main", "namespace": ""}), "spec.auth.trustRef.namespace: Invalid value: \"\""},
-		"trust namespace at max length":     {changes: trustRef(fields{"name": "main", "namespace": strings.Repeat("a", 63)})},
-		"trust namespace too long":          {trustRef(fields{"name": "main", "namespace": strings.Repeat("a", 64)}), "spec.auth.trustRef.namespace: Too long"},
-		"resolver full":                     {changes: auth(fields{"resolver": "Full"})},
-		"resolver cache":                    {changes: auth(fields{"resolver": "Cache"})},
-		"resolver memory":                   {auth(fields{"resolver": "Memory"}), `spec.auth.resolver: Unsupported value: "Memory": supported values: "Full", "Cache"`},
-		"resolver empty":                    {auth(fields{"resolver": ""}), "spec.auth.resolver: Unsupported value"},
-		"system credentials empty":          {auth(fields{"systemCredentials": map[string]any{}}), "spec.auth.systemCredentials.secretKeyRef: Required value"},
-		"system credentials":                {changes: systemCredentials(fields{"name": "system"})},
-		"system credentials, another key":   {changes: systemCredentials(fields{"name": "system", "key": "sys.creds"})},
-		"system credentials without name":   {systemCredentials(fields{"key": "user.creds"}), "spec.auth.systemCredentials.secretKeyRef.name: Required value"},
-		"system credentials, empty name":    {systemCredentials(fields{"name": ""}), "spec.auth.systemCredentials.secretKeyRef.name: Invalid value: \"\""},
-		"system credentials at max length":  {changes: systemCredentials(fields{"name": strings.Repeat("a", 253), "key": strings.Repeat("a", 253)})},
-		"system credentials, long name":     {systemCredentials(fields{"name": strings.Repeat("a", 254)}), "spec.auth.systemCredentials.secretKeyRef.name: Too long"},
-		"system credentials, empty key":     {systemCredentials(fields{"name": "system", "key": ""}), "spec.auth.systemCredentials.secretKeyRef.key: Invalid value: \"\""},
-		"system credentials, long key":      {systemCredentials(fields{"name": "system", "key": strings.Repeat("a", 254)}), "spec.auth.systemCredentials.secretKeyRef.key: Too long"},
-		"jetstream claim without a spec":    {jetstream(fields{"volumeClaimTemplate": map[string]any{}}), "spec.jetstream.volumeClaimTemplate.spec: Required value"},
+		"exporter repository too long": {
+			exporterImage(fields{"repository": strings.Repeat("a", 256)}), "spec.exporter.image.repository: Too long",
+		},
+		"exporter tag empty": {exporterImage(fields{"tag": ""}), "spec.exporter.image.tag"},
+		"exporter tag with a slash": {
+			exporterImage(fields{"tag": "a/b"}), "spec.exporter.image.tag: Invalid value: \"a/b\"",
+		},
+		"exporter tag at max length": {changes: exporterImage(fields{"tag": strings.Repeat("a", 128)})},
+		"exporter tag too long": {
+			exporterImage(fields{"tag": strings.Repeat("a", 129)}), "spec.exporter.image.tag: Too long",
+		},
+		"exporter digest of another kind": {
+			exporterImage(fields{"digest": "sha512" + digest[6:]}), "spec.exporter.image.digest",
+		},
+		"exporter without peers":       {exporter(fields{"from": []any{}}), "spec.exporter.from: Invalid value: 0"},
+		"exporter with most peers":     {changes: exporter(fields{"from": peers(64)})},
+		"exporter with too many peers": {exporter(fields{"from": peers(65)}), "spec.exporter.from: Too many: 65"},
+		"monitor empty":                {fields{"monitor": map[string]any{}}, "spec.monitor: Invalid value: 0"},
+		"server tags": {
+			changes: tags(fields{"region": "eu-1", "A.b_c-9": "", strings.Repeat("k", 63): strings.Repeat("v", 63)}),
+		},
+		"server tag with a space":   {tags(fields{"region": "eu 1"}), tagValueRefused},
+		"server tag with a colon":   {tags(fields{"a:b": "c"}), tagKeyRefused},
+		"server tag without a key":  {tags(fields{"": "c"}), tagsTooLong},
+		"server tag key too long":   {tags(fields{strings.Repeat("k", 64): "v"}), tagsTooLong},
+		"server tag value too long": {tags(fields{"k": strings.Repeat("v", 64)}), tagsTooLong},
+		"maximum server tags":       {changes: tags(labels(15))},
+		"too many server tags":      {tags(labels(16)), "spec.serverTags: Too many: 16"},
+		"pod template empty":        {fields{"podTemplate": map[string]any{}}, "spec.podTemplate: Invalid value: 0"},
+		"pod metadata empty":        {meta(fields{}), "spec.podTemplate.metadata: Invalid value: 0"},
+		"maximum pod labels":        {changes: meta(fields{"labels": map[string]any(labels(64))})},
+		"too many pod labels": {
+			meta(fields{"labels": map[string]any(labels(65))}), "spec.podTemplate.metadata.labels: Too many: 65",
+		},
+		"too many pod annotations": {
+			meta(fields{"annotations": map[string]any(labels(65))}), "spec.podTemplate.metadata.annotations: Too many: 65",
+		},
+		"maximum pod annotations": {changes: meta(fields{"annotations": map[string]any(labels(64))})},
+		"claim metadata empty":    {claimMeta(fields{}), "spec.jetstream.volumeClaimTemplate.metadata: Invalid value: 0"},
+		"maximum claim metadata": {
+			changes: claimMeta(fields{"labels": map[string]any(labels(64)), "annotations": map[string]any(labels(64))}),
+		},
+		"too many claim labels": {
+			claimMeta(fields{"labels": map[string]any(labels(65))}),
+			"spec.jetstream.volumeClaimTemplate.metadata.labels: Too many: 65",
+		},
+		"too many claim annotations": {
+			claimMeta(fields{"annotations": map[string]any(labels(65))}),
+			"spec.jetstream.volumeClaimTemplate.metadata.annotations: Too many: 65",
+		},
+		"pod spec no object": {
+			fields{"podTemplate": map[string]any{"spec": "x"}}, "spec.podTemplate.spec: Invalid value: \"string\"",
+		},
+		"client TLS without a Secret": {fields{"tls": map[string]any{}}, "spec.tls.secretRef: Required value"},
+		"client TLS with no name":     {fields{"tls": map[string]any{"secretRef": named("")}}, "spec.tls.secretRef.name"},
+		"client TLS":                  {changes: fields{"tls": map[string]any{"secretRef": named(strings.Repeat("a", 253))}}},
+		"client TLS with too long a name": {
+			fields{"tls": map[string]any{"secretRef": named(strings.Repeat("a", 254))}}, "spec.tls.secretRef.name: Too long",
+		},
+		"client TLS without name": {
+			fields{"tls": map[string]any{"secretRef": map[string]any{}}}, "spec.tls.secretRef.name: Required value",
+		},
+		"routes TLS without name": {
+			routesTLS(fields{"secretRef": map[string]any{}}), "spec.routes.tls.secretRef.name: Required value",
+		},
+		"routes TLS with an empty name": {routesTLS(fields{"secretRef": named("")}), "spec.routes.tls.secretRef.name"},
+		"routes TLS at max length":      {changes: routesTLS(fields{"secretRef": named(strings.Repeat("a", 253))})},
+		"routes TLS with too long a name": {
+			routesTLS(fields{"secretRef": named(strings.Repeat("a", 254))}), "spec.routes.tls.secretRef.name: Too long",
+		},
+		"routes empty":                {fields{"routes": map[string]any{}}, "spec.routes: Invalid value: 0"},
+		"routes TLS empty":            {routesTLS(fields{}), "spec.routes.tls: Invalid value: 0"},
+		"routes TLS off":              {changes: routesTLS(fields{"enabled": false})},
+		"routes TLS by a Secret":      {changes: routesTLS(fields{"secretRef": named("s")})},
+		"routes TLS on, by a Secret":  {changes: routesTLS(fields{"enabled": true, "secretRef": named("s")})},
+		"routes TLS off, by a Secret": {routesTLS(fields{"enabled": false, "secretRef": named("s")}), secretRefused},
+		"jetstream, nothing else":     {changes: jetstream(fields{})},
+		"jetstream limits empty":      {jetstreamLimits(fields{}), "spec.jetstream.limits: Invalid value: 0"},
+		"jetstream limits":            {changes: jetstreamLimits(fields{"maxMemoryStore": "1Gi", "maxFileStore": int64(0)})},
+		"jetstream memory below zero": {
+			jetstreamLimits(fields{"maxMemoryStore": "-1"}),
+			"spec.jetstream.limits.maxMemoryStore: Invalid value: \"-1\": must not be negative",
+		},
+		"jetstream file below zero": {
+			jetstreamLimits(fields{"maxFileStore": int64(-1)}),
+			"spec.jetstream.limits.maxFileStore: Invalid value: -1: must not be negative",
+		},
+		"jetstream always synced": {changes: jetstream(fields{"syncInterval": "always"})},
+		"jetstream sync interval": {changes: jetstream(fields{"syncInterval": "1500ms"})},
+		"jetstream zero sync interval": {
+			jetstream(fields{"syncInterval": "0s"}), "spec.jetstream.syncInterval: Invalid value: \"0s\"",
+		},
+		"jetstream sync interval in hours": {
+			jetstream(fields{"syncInterval": "1h"}), "spec.jetstream.syncInterval: Invalid value: \"1h\"",
+		},
+		"jetstream limit no quantity": {
+			jetstreamLimits(fields{"maxFileStore": "a lot"}), "spec.jetstream.limits.maxFileStore",
+		},
+		"auth empty":               {fields{"auth": map[string]any{}}, "spec.auth.trustRef: Required value"},
+		"auth without a trust":     {auth(fields{"trustRef": nil, "resolver": "Full"}), "spec.auth.trustRef: Required value"},
+		"auth":                     {changes: auth(nil)},
+		"auth with jetstream":      {changes: fields{"auth": auth(nil)["auth"], "jetstream": map[string]any{}}},
+		"trust without name":       {trustRef(fields{"namespace": "nats-system"}), "spec.auth.trustRef.name: Required value"},
+		"trust with an empty name": {trustRef(fields{"name": ""}), "spec.auth.trustRef.name: Invalid value: \"\""},
+		"trust name at max length": {changes: trustRef(fields{"name": strings.Repeat("a", 253)})},
+		"trust name too long":      {trustRef(fields{"name": strings.Repeat("a", 254)}), "spec.auth.trustRef.name: Too long"},
+		"trust with an empty namespace": {
+			trustRef(fields{"name": "main", "namespace": ""}), "spec.auth.trustRef.namespace: Invalid value: \"\"",
+		},
+		"trust namespace at max length": {changes: trustRef(fields{"name": "main", "namespace": strings.Repeat("a", 63)})},
+		"trust namespace too long": {
+			trustRef(fields{"name": "main", "namespace": strings.Repeat("a", 64)}), "spec.auth.trustRef.namespace: Too long",
+		},
+		"resolver full":  {changes: auth(fields{"resolver": "Full"})},
+		"resolver cache": {changes: auth(fields{"resolver": "Cache"})},
+		"resolver memory": {
+			auth(fields{"resolver": "Memory"}),
+			`spec.auth.resolver: Unsupported value: "Memory": supported values: "Full", "Cache"`,
+		},
+		"resolver empty": {auth(fields{"resolver": ""}), "spec.auth.resolver: Unsupported value"},
+		"system credentials empty": {
+			auth(fields{"systemCredentials": map[string]any{}}), "spec.auth.systemCredentials.secretKeyRef: Required value",
+		},
+		"system credentials":              {changes: systemCredentials(fields{"name": "system"})},
+		"system credentials, another key": {changes: systemCredentials(fields{"name": "system", "key": "sys.creds"})},
+		"system credentials without name": {
+			systemCredentials(fields{"key": "user.creds"}), "spec.auth.systemCredentials.secretKeyRef.name: Required value",
+		},
+		"system credentials, empty name": {
+			systemCredentials(fields{"name": ""}), "spec.auth.systemCredentials.secretKeyRef.name: Invalid value: \"\"",
+		},
+		"system credentials at max length": {
+			changes: systemCredentials(fields{"name": strings.Repeat("a", 253), "key": strings.Repeat("a", 253)}),
+		},
+		"system credentials, long name": {
+			systemCredentials(fields{"name": strings.Repeat("a", 254)}),
+			"spec.auth.systemCredentials.secretKeyRef.name: Too long",
+		},
+		"system credentials, empty key": {
+			systemCredentials(fields{"name": "system", "key": ""}),
+			"spec.auth.systemCredentials.secretKeyRef.key: Invalid value: \"\"",
+		},
+		"system credentials, long key": {
+			systemCredentials(fields{"name": "system", "key": strings.Repeat("a", 254)}),
+			"spec.auth.systemCredentials.secretKeyRef.key: Too long",
+		},
+		"jetstream claim without a spec": {
+			jetstream(fields{"volumeClaimTemplate": map[string]any{}}),
+			"spec.jetstream.volumeClaimTemplate.spec: Required value",
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -306,16 +398,21 @@ func TestNATSUpdate(t *testing.T) {
 		"routes TLS off":                 {fields{}, routesTLS(fields{"enabled": false}), routesImmutable},
 		"routes TLS on":                  {routesTLS(fields{"enabled": false}), fields{}, routesImmutable},
 		"routes TLS by a Secret":         {fields{}, routesTLS(fields{"secretRef": named("s")}), routesImmutable},
-		"routes TLS by another Secret":   {routesTLS(fields{"secretRef": named("s")}), routesTLS(fields{"secretRef": named("t")}), routesImmutable},
-		"routes TLS explicitly enabled":  {fields{}, routesTLS(fields{"enabled": true}), ""},
-		"auth on with jetstream":         {jetstream(fields{}), trusting("main", on, nil), authImmutable},
-		"auth off with jetstream":        {trusting("main", on, nil), jetstream(fields{}), authImmutable},
-		"another trust with jetstream":   {trusting("main", on, nil), trusting("other", on, nil), ""},
-		"auth changed with jetstream":    {trusting("main", on, nil), trusting("main", on, fields{"resolver": "Cache"}), ""},
-		"auth on without jetstream":      {fields{}, auth(nil), authImmutable},
-		"auth off without jetstream":     {auth(nil), fields{}, authImmutable},
-		"auth on along with jetstream":   {fields{}, trusting("main", on, nil), jetstreamImmutable},
-		"routes TLS off, Secret stays":   {routesTLS(fields{"secretRef": named("s")}), routesTLS(fields{"secretRef": named("s"), "enabled": false}), secretRefused},
+		"routes TLS by another Secret": {
+			routesTLS(fields{"secretRef": named("s")}), routesTLS(fields{"secretRef": named("t")}), routesImmutable,
+		},
+		"routes TLS explicitly enabled": {fields{}, routesTLS(fields{"enabled": true}), ""},
+		"auth on with jetstream":        {jetstream(fields{}), trusting("main", on, nil), authImmutable},
+		"auth off with jetstream":       {trusting("main", on, nil), jetstream(fields{}), authImmutable},
+		"another trust with jetstream":  {trusting("main", on, nil), trusting("other", on, nil), ""},
+		"auth changed with jetstream":   {trusting("main", on, nil), trusting("main", on, fields{"resolver": "Cache"}), ""},
+		"auth on without jetstream":     {fields{}, auth(nil), authImmutable},
+		"auth off without jetstream":    {auth(nil), fields{}, authImmutable},
+		"auth on along with jetstream":  {fields{}, trusting("main", on, nil), jetstreamImmutable},
+		"routes TLS off, Secret stays": {
+			routesTLS(fields{"secretRef": named("s")}), routesTLS(fields{"secretRef": named("s"), "enabled": false}),
+			secretRefused,
+		},
 	}
 	n := 0
 	for name, c := range cases {
@@ -337,7 +434,10 @@ func TestNATSUpdate(t *testing.T) {
 func TestNATSSpecIsStoredAsSent(t *testing.T) {
 	e := start(t)
 	ns := e.Namespace(t)
-	pod := map[string]any{"containers": []any{map[string]any{"name": "nats", "madeUp": []any{int64(1), nil, "x"}}}, "alsoMadeUp": map[string]any{}}
+	pod := map[string]any{
+		"containers": []any{map[string]any{"name": "nats", "madeUp": []any{int64(1), nil, "x"}}},
+		"alsoMadeUp": map[string]any{},
+	}
 	sent := cluster(ns, "x", fields{
 		"podTemplate": map[string]any{"spec": pod, "madeUp": "x"}, "jetstream": map[string]any{"madeUp": "x"}, "madeUp": "x",
 	})
@@ -348,7 +448,9 @@ func TestNATSSpecIsStoredAsSent(t *testing.T) {
 	if err := e.Client.Get(t.Context(), client.ObjectKeyFromObject(stored), stored); err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]any{"version": "2.15.3", "replicas": int64(3), "podTemplate": map[string]any{"spec": pod}, "jetstream": map[string]any{}}
+	want := map[string]any{
+		"version": "2.15.3", "replicas": int64(3), "podTemplate": map[string]any{"spec": pod}, "jetstream": map[string]any{},
+	}
 	if diff := cmp.Diff(want, stored.Object["spec"]); diff != "" {
 		t.Errorf("stored spec (-want +got):\n%s", diff)
 	}

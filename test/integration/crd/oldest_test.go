@@ -32,7 +32,8 @@ func TestRulesCompileOnOldestKubernetes(t *testing.T) {
 		t.Run(file, func(t *testing.T) {
 			rules, cost := 0, uint64(0)
 			eachNode(t, file, func(path string, node *schema.Structural, root bool) {
-				results, err := cel.Compile(node, model.SchemaDeclType(node, root), celconfig.PerCallLimit, environment.MustBaseEnvSet(of), cel.NewExpressionsEnvLoader())
+				results, err := cel.Compile(node, model.SchemaDeclType(node, root), celconfig.PerCallLimit,
+					environment.MustBaseEnvSet(of), cel.NewExpressionsEnvLoader())
 				if err != nil {
 					t.Fatalf("%s: %v", path, err)
 				}
@@ -65,7 +66,8 @@ func eachNode(t *testing.T, file string, visit func(path string, node *schema.St
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, crd); err != nil {
 		t.Fatal(err)
 	}
-	if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(crd.Spec.Versions[0].Schema.OpenAPIV3Schema, internal, nil); err != nil {
+	if err := apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(
+		crd.Spec.Versions[0].Schema.OpenAPIV3Schema, internal, nil); err != nil {
 		t.Fatal(err)
 	}
 	structural, err := schema.NewStructural(internal)

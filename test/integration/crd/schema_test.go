@@ -31,17 +31,21 @@ var standardFields = []string{".metadata", ".status.conditions[]", ".apiVersion"
 // embedded lists the embedded Kubernetes types, which are exempt from the schema checks.
 var embedded = map[string][]string{
 	clusterFile: {
-		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]", ".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
+		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]",
+		".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
 	},
-	garageFile: append(podFields(".spec.storage"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.", ".spec.storage.data.selector.",
+	garageFile: append(podFields(".spec.storage"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
+		".spec.storage.data.selector.",
 		".spec.storage.data.paths[].volume.selector."),
-	nodeFile: append(podFields(".spec"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.", ".spec.storage.data.selector.",
+	nodeFile: append(podFields(".spec"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
+		".spec.storage.data.selector.",
 		".spec.storage.dataPaths[].selector."),
 }
 
 // podFields returns the paths of the Kubernetes types in Garage's Pod template.
 func podFields(at string) []string {
-	fields := strings.Fields(".affinity. .containerSecurityContext. .env[] .envFrom[] .resources. .securityContext. .tolerations[] .topologySpreadConstraints[]")
+	fields := strings.Fields(".affinity. .containerSecurityContext. .env[] .envFrom[] .resources. " +
+		".securityContext. .tolerations[] .topologySpreadConstraints[]")
 	for i := range fields {
 		fields[i] = at + fields[i]
 	}
@@ -52,9 +56,12 @@ func podFields(at string) []string {
 var unboundedMaps = []string{
 	".spec.serverTags", ".spec.podTemplate.metadata.labels", ".spec.podTemplate.metadata.annotations",
 	".spec.jetstream.volumeClaimTemplate.metadata.labels", ".spec.jetstream.volumeClaimTemplate.metadata.annotations",
-	".spec.storage.nodeSelector", ".spec.storage.podAnnotations", ".spec.storage.podLabels", ".spec.nodeSelector", ".spec.podAnnotations", ".spec.podLabels",
-	".spec.network.service.annotations", ".spec.network.service.labels", ".spec.storage.metadata.labels", ".spec.storage.metadata.annotations",
-	".spec.storage.data.labels", ".spec.storage.data.annotations", ".spec.storage.data.paths[].volume.labels", ".spec.storage.data.paths[].volume.annotations",
+	".spec.storage.nodeSelector", ".spec.storage.podAnnotations", ".spec.storage.podLabels", ".spec.nodeSelector",
+	".spec.podAnnotations", ".spec.podLabels",
+	".spec.network.service.annotations", ".spec.network.service.labels", ".spec.storage.metadata.labels",
+	".spec.storage.metadata.annotations",
+	".spec.storage.data.labels", ".spec.storage.data.annotations", ".spec.storage.data.paths[].volume.labels",
+	".spec.storage.data.paths[].volume.annotations",
 	".spec.storage.dataPaths[].labels", ".spec.storage.dataPaths[].annotations",
 }
 
@@ -163,7 +170,8 @@ func checkFields(t *testing.T, file string) int {
 			return
 		}
 		fields++
-		if text, _ := node["description"].(string); text == "" && !strings.HasSuffix(path, "[]") && !strings.HasSuffix(path, "{}") {
+		if text, _ := node["description"].(string); text == "" && !strings.HasSuffix(path, "[]") &&
+			!strings.HasSuffix(path, "{}") {
 			t.Errorf("%s has no description", path)
 		}
 		if value := node["default"]; !cmp.Equal(value, defaults[file+" "+path]) {

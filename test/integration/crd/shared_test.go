@@ -18,7 +18,8 @@ import (
 // shared returns an object in the nats.mikluko.io group. A nil spec is omitted.
 func shared(namespace, kind, name string, spec fields) *unstructured.Unstructured {
 	object := map[string]any{
-		"apiVersion": natsv1beta1.GroupVersion.String(), "kind": kind, "metadata": map[string]any{"namespace": namespace, "name": name},
+		"apiVersion": natsv1beta1.GroupVersion.String(), "kind": kind,
+		"metadata": map[string]any{"namespace": namespace, "name": name},
 	}
 	if spec != nil {
 		object["spec"] = map[string]any(spec)
@@ -46,29 +47,47 @@ var trusts = map[string]struct {
 	spec    fields
 	wantErr string // "" = accepted
 }{
-	"no spec":                         {nil, "spec: Required value"},
-	"spec empty":                      {fields{}, "spec: Invalid value: 0: spec in body should have at least 1 properties"},
-	"both JWTs":                       {literal(nil), ""},
-	"a reference":                     {operatorRef(fields{"name": "main"}), ""},
-	"cross-namespace reference":       {operatorRef(fields{"name": "main", "namespace": "nats-system"}), ""},
-	"a reference and both JWTs":       {literal(operatorRef(fields{"name": "main"})), eitherForm},
-	"the operator's JWT alone":        {literal(fields{"systemAccountJWT": nil}), bothLiterals},
-	"the account's JWT alone":         {literal(fields{"operatorJWT": nil}), bothLiterals},
-	"a reference and an operator's":   {literal(fields{"systemAccountJWT": nil, "operatorRef": named("main")}), bothLiterals},
+	"no spec":                   {nil, "spec: Required value"},
+	"spec empty":                {fields{}, "spec: Invalid value: 0: spec in body should have at least 1 properties"},
+	"both JWTs":                 {literal(nil), ""},
+	"a reference":               {operatorRef(fields{"name": "main"}), ""},
+	"cross-namespace reference": {operatorRef(fields{"name": "main", "namespace": "nats-system"}), ""},
+	"a reference and both JWTs": {literal(operatorRef(fields{"name": "main"})), eitherForm},
+	"the operator's JWT alone":  {literal(fields{"systemAccountJWT": nil}), bothLiterals},
+	"the account's JWT alone":   {literal(fields{"operatorJWT": nil}), bothLiterals},
+	"a reference and an operator's": {
+		literal(fields{"systemAccountJWT": nil, "operatorRef": named("main")}), bothLiterals,
+	},
 	"a reference and an account's":    {literal(fields{"operatorJWT": nil, "operatorRef": named("main")}), bothLiterals},
 	"an operator's JWT empty":         {literal(fields{"operatorJWT": ""}), "spec.operatorJWT: Invalid value: \"\""},
 	"an operator's JWT at max length": {literal(fields{"operatorJWT": strings.Repeat("a", 65536)}), ""},
-	"an operator's JWT too long":      {literal(fields{"operatorJWT": strings.Repeat("a", 65537)}), "spec.operatorJWT: Too long"},
-	"an account's JWT empty":          {literal(fields{"systemAccountJWT": ""}), "spec.systemAccountJWT: Invalid value: \"\""},
-	"an account's JWT at max length":  {literal(fields{"systemAccountJWT": strings.Repeat("a", 65536)}), ""},
-	"an account's JWT too long":       {literal(fields{"systemAccountJWT": strings.Repeat("a", 65537)}), "spec.systemAccountJWT: Too long"},
-	"empty reference":                 {operatorRef(fields{}), "spec.operatorRef.name: Required value"},
-	"a reference without name":        {operatorRef(fields{"namespace": "nats-system"}), "spec.operatorRef.name: Required value"},
-	"a reference with an empty name":  {operatorRef(fields{"name": ""}), "spec.operatorRef.name: Invalid value: \"\""},
-	"a reference at max length":       {operatorRef(fields{"name": strings.Repeat("a", 253), "namespace": strings.Repeat("a", 63)}), ""},
-	"a reference by too long a name":  {operatorRef(fields{"name": strings.Repeat("a", 254)}), "spec.operatorRef.name: Too long"},
-	"a reference to no namespace":     {operatorRef(fields{"name": "main", "namespace": ""}), "spec.operatorRef.namespace: Invalid value: \"\""},
-	"reference namespace too long":    {operatorRef(fields{"name": "main", "namespace": strings.Repeat("a", 64)}), "spec.operatorRef.namespace: Too long"},
+	"an operator's JWT too long": {
+		literal(fields{"operatorJWT": strings.Repeat("a", 65537)}), "spec.operatorJWT: Too long",
+	},
+	"an account's JWT empty": {
+		literal(fields{"systemAccountJWT": ""}), "spec.systemAccountJWT: Invalid value: \"\"",
+	},
+	"an account's JWT at max length": {literal(fields{"systemAccountJWT": strings.Repeat("a", 65536)}), ""},
+	"an account's JWT too long": {
+		literal(fields{"systemAccountJWT": strings.Repeat("a", 65537)}), "spec.systemAccountJWT: Too long",
+	},
+	"empty reference": {operatorRef(fields{}), "spec.operatorRef.name: Required value"},
+	"a reference without name": {
+		operatorRef(fields{"namespace": "nats-system"}), "spec.operatorRef.name: Required value",
+	},
+	"a reference with an empty name": {operatorRef(fields{"name": ""}), "spec.operatorRef.name: Invalid value: \"\""},
+	"a reference at max length": {
+		operatorRef(fields{"name": strings.Repeat("a", 253), "namespace": strings.Repeat("a", 63)}), "",
+	},
+	"a reference by too long a name": {
+		operatorRef(fields{"name": strings.Repeat("a", 254)}), "spec.operatorRef.name: Too long",
+	},
+	"a reference to no namespace": {
+		operatorRef(fields{"name": "main", "namespace": ""}), "spec.operatorRef.namespace: Invalid value: \"\"",
+	},
+	"reference namespace too long": {
+		operatorRef(fields{"name": "main", "namespace": strings.Repeat("a", 64)}), "spec.operatorRef.namespace: Too long",
+	},
 }
 
 func TestNATSTrustRequiresReferenceOrJWTs(t *testing.T) {
@@ -85,7 +104,8 @@ func TestNATSTrustRequiresReferenceOrJWTs(t *testing.T) {
 	}
 	for name, c := range trusts {
 		t.Run(name, func(t *testing.T) {
-			checkValidation(t, e.Client.Create(t.Context(), shared(ns, natsv1beta1.KindNatsOperatorTrust, "x", c.spec), client.DryRunAll), c.wantErr)
+			checkValidation(t, e.Client.Create(t.Context(),
+				shared(ns, natsv1beta1.KindNatsOperatorTrust, "x", c.spec), client.DryRunAll), c.wantErr)
 		})
 		for from, object := range stored {
 			t.Run(name+" "+from, func(t *testing.T) {
@@ -126,12 +146,16 @@ func TestNATSReferenceGrantValidation(t *testing.T) {
 		spec    fields
 		wantErr string
 	}{
-		"no spec":         {nil, "spec: Required value"},
-		"spec empty":      {fields{}, "spec.from: Required value"},
-		"from missing":    {fields{"to": many(1, object)}, "spec.from: Required value"},
-		"to missing":      {fields{"from": many(1, referrer)}, "spec.to: Required value"},
-		"from empty":      {grant(many(0, nil), many(1, object)), "spec.from: Invalid value: 0: spec.from in body should have at least 1 items"},
-		"to empty":        {grant(many(1, referrer), many(0, nil)), "spec.to: Invalid value: 0: spec.to in body should have at least 1 items"},
+		"no spec":      {nil, "spec: Required value"},
+		"spec empty":   {fields{}, "spec.from: Required value"},
+		"from missing": {fields{"to": many(1, object)}, "spec.from: Required value"},
+		"to missing":   {fields{"from": many(1, referrer)}, "spec.to: Required value"},
+		"from empty": {
+			grant(many(0, nil), many(1, object)), "spec.from: Invalid value: 0: spec.from in body should have at least 1 items",
+		},
+		"to empty": {
+			grant(many(1, referrer), many(0, nil)), "spec.to: Invalid value: 0: spec.to in body should have at least 1 items",
+		},
 		"all of a kind":   {grant(many(1, referrer), many(1, object)), ""},
 		"one by name":     {to(fields{"name": "main"}), ""},
 		"maximum entries": {grant(many(64, referrer), many(64, object)), ""},
@@ -163,7 +187,8 @@ func TestNATSReferenceGrantValidation(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			checkValidation(t, e.Client.Create(t.Context(), shared(ns, natsv1beta1.KindNatsReferenceGrant, "x", c.spec), client.DryRunAll), c.wantErr)
+			checkValidation(t, e.Client.Create(t.Context(),
+				shared(ns, natsv1beta1.KindNatsReferenceGrant, "x", c.spec), client.DryRunAll), c.wantErr)
 		})
 	}
 }

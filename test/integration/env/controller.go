@@ -14,7 +14,9 @@ import (
 
 // Run starts a manager with the controller that setup adds, until stop is called or the test ends. Metrics and probes
 // are disabled.
-func Run(tb testing.TB, config *rest.Config, options manager.Options, setup func(ctrlmanager.Manager, controller.Options) error) (stop func()) {
+func Run(
+	tb testing.TB, config *rest.Config, options manager.Options, setup func(ctrlmanager.Manager, controller.Options) error,
+) (stop func()) {
 	tb.Helper()
 	options.Scheme, options.MetricsAddress, options.ProbeAddress = NewScheme(), "0", "0"
 	mgr, err := manager.New(config, options)
@@ -22,7 +24,9 @@ func Run(tb testing.TB, config *rest.Config, options manager.Options, setup func
 		tb.Fatal(err)
 	}
 	skipNameValidation := true // tests run several controllers with the same name
-	if err := setup(mgr, controller.Options{MaxConcurrentReconciles: 8, RateLimiter: manager.RateLimiter(), SkipNameValidation: &skipNameValidation}); err != nil {
+	if err := setup(mgr, controller.Options{
+		MaxConcurrentReconciles: 8, RateLimiter: manager.RateLimiter(), SkipNameValidation: &skipNameValidation,
+	}); err != nil {
 		tb.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())

@@ -149,7 +149,8 @@ func start() (*Env, error) {
 // share one.
 func NewScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme),
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme),
+		natsv1beta1.AddToScheme(scheme),
 		v1beta2.AddToScheme(scheme), garagev1beta1.AddToScheme(scheme)); err != nil {
 		panic(err) // the same kinds every time
 	}

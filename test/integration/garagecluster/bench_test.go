@@ -100,7 +100,9 @@ func (l *fixture) putFirst() time.Time {
 	l.Helper()
 	ordinal := -1
 	l.Eventually(func() bool {
-		ordinal = slices.IndexFunc(threePods, func(pod string) bool { return slices.Contains(l.snapshot(l.Context(), nil).serving, pod) })
+		ordinal = slices.IndexFunc(threePods, func(pod string) bool {
+			return slices.Contains(l.snapshot(l.Context(), nil).serving, pod)
+		})
 		return ordinal >= 0
 	}).WithPolling(pollInterval).Should(gomega.BeTrue())
 	bucket, err := realgarage.NewBucket(l.Context(), l.server(ordinal), "bucket")
@@ -123,7 +125,9 @@ func BenchmarkImageChange(b *testing.B) {
 
 func (l *fixture) changeImage() benchutil.Rolled {
 	l.Helper()
-	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
+	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Image = "dxflrs/garage:v2.3.0"
+	})
 	l.waitReady(cluster)
 	l.putFirst() // an empty server shuts down unrealistically fast
 	l.waitHealthy(l.observe(threePods...))
@@ -145,7 +149,9 @@ func (l *fixture) changeImage() benchutil.Rolled {
 			until = r.Servers[i+1].Signalled
 		}
 		pod := server.Name + "-0"
-		server.Out = since(seen, idle, server.Signalled, func(now snapshot) bool { return !slices.Contains(now.serving, pod) })
+		server.Out = since(seen, idle, server.Signalled, func(now snapshot) bool {
+			return !slices.Contains(now.serving, pod)
+		})
 		server.Back = first(seen, server.Started, func(now snapshot) bool { return slices.Contains(now.answering, pod) })
 		server.Healthy = since(seen, server.Back, until, snapshot.healthy)
 		idle = server.Healthy

@@ -33,7 +33,9 @@ func TestEmptyMetadataVolumeBlocksNode(t *testing.T) {
 	l.waitReady(cluster)
 	before := l.nodes()["garage-storage-1"]
 	l.kubelet.EmptyClaim("metadata-garage-storage-1-0")
-	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "garage-storage-1-0"}})).To(gomega.Succeed())
+	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "garage-storage-1-0"},
+	})).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		node := l.nodes()["garage-storage-1"]
 		ready := meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionReady)
@@ -43,7 +45,8 @@ func TestEmptyMetadataVolumeBlocksNode(t *testing.T) {
 		g.Expect(node.Status.NodeID).To(gomega.Equal(before.Status.NodeID))
 	}).Should(gomega.Succeed())
 	var pod corev1.Pod
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}, &pod)).To(gomega.Succeed())
+	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}, &pod)).
+		To(gomega.Succeed())
 	if pod.Labels[v1beta2.LabelS3Member] != "" {
 		t.Error("a process without a role is in the S3 Service")
 	}
@@ -62,7 +65,9 @@ func TestForeignStagingBlocksLayoutChange(t *testing.T) {
 	api := l.admin("garage-storage-2-0")
 	theirs := adminapi.Assign(adminapi.NodeID("ee00000000000000000000000000000000000000000000000000000000000000"),
 		adminapi.Role{Zone: "theirs", Capacity: adminapi.Bytes(1 << 30)})
-	if _, err := api.UpdateClusterLayout(t.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{theirs}}); err != nil {
+	if _, err := api.UpdateClusterLayout(t.Context(), adminapi.LayoutChange{
+		Roles: []adminapi.RoleChange{theirs},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	moved := cluster.DeepCopy()
@@ -70,7 +75,8 @@ func TestForeignStagingBlocksLayoutChange(t *testing.T) {
 	l.Expect(l.client.Patch(t.Context(), moved, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
-		g.Expect(cluster.Status.LayoutDiagnosis).To(gomega.ContainSubstring("node ee00000000000000 with 1073741824 bytes in zone theirs"))
+		g.Expect(cluster.Status.LayoutDiagnosis).
+			To(gomega.ContainSubstring("node ee00000000000000 with 1073741824 bytes in zone theirs"))
 	}).Should(gomega.Succeed())
 	l.Consistently(func(g gomega.Gomega) {
 		layout, err := api.GetClusterLayout(t.Context())
@@ -97,12 +103,16 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Workers = v1beta2.WorkersSpec{ResyncWorkerCount: 3, ResyncTranquility: new(int32(0)), ScrubTranquility: new(int32(9))}
+		cluster.Spec.Workers = v1beta2.WorkersSpec{
+			ResyncWorkerCount: 3, ResyncTranquility: new(int32(0)), ScrubTranquility: new(int32(9)),
+		}
 	})
 	l.waitReady(cluster)
 	for i := range 3 {
 		api := l.admin(fmt.Sprintf("garage-storage-%d-0", i))
-		for variable, want := range map[string]string{"resync-worker-count": "3", "resync-tranquility": "0", "scrub-tranquility": "9"} {
+		for variable, want := range map[string]string{
+			"resync-worker-count": "3", "resync-tranquility": "0", "scrub-tranquility": "9",
+		} {
 			l.Eventually(func(g gomega.Gomega) {
 				answer, err := api.GetWorkerVariable(t.Context(), variable)
 				g.Expect(err).NotTo(gomega.HaveOccurred())
@@ -112,7 +122,8 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	}
 	l.Eventually(func(g gomega.Gomega) {
 		var serving corev1.PodList
-		g.Expect(l.client.List(t.Context(), &serving, client.InNamespace(l.namespace), client.HasLabels{v1beta2.LabelS3Member})).To(gomega.Succeed())
+		g.Expect(l.client.List(t.Context(), &serving, client.InNamespace(l.namespace),
+			client.HasLabels{v1beta2.LabelS3Member})).To(gomega.Succeed())
 		g.Expect(serving.Items).To(gomega.HaveLen(3))
 	}).Should(gomega.Succeed())
 	// Hostnames and addresses spread by gossip, so they can reach the status a minute later.
@@ -133,7 +144,8 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	disks, after := 0, l.nodes()
 	for name, was := range before {
 		is := after[name]
-		if !reflect.DeepEqual(was.Status.DataPartition, is.Status.DataPartition) || !reflect.DeepEqual(was.Status.MetadataPartition, is.Status.MetadataPartition) {
+		if !reflect.DeepEqual(was.Status.DataPartition, is.Status.DataPartition) ||
+			!reflect.DeepEqual(was.Status.MetadataPartition, is.Status.MetadataPartition) {
 			disks++
 		}
 	}
@@ -142,7 +154,9 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	}
 
 	// A disabled PodDisruptionBudget must be deleted, or it would keep blocking evictions.
-	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.BudgetName(clusterName)}}
+	budget := &policyv1.PodDisruptionBudget{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.BudgetName(clusterName)},
+	}
 	l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget)).To(gomega.Succeed())
 	without := cluster.DeepCopy()
 	without.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
@@ -171,21 +185,29 @@ func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
 	l := start(t)
 	cluster := l.cluster()
 	l.waitReady(cluster)
-	theirs := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "data-garage-storage-3-0"}, Spec: corev1.PersistentVolumeClaimSpec{
-		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
-	}}
+	theirs := &corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "data-garage-storage-3-0"},
+		Spec: corev1.PersistentVolumeClaimSpec{
+			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			Resources: corev1.VolumeResourceRequirements{
+				Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+			},
+		},
+	}
 	l.Expect(l.client.Create(t.Context(), theirs)).To(gomega.Succeed())
 	more := cluster.DeepCopy()
 	more.Spec.Storage.Replicas = new(int32(4))
 	l.Expect(l.client.Patch(t.Context(), more, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
-		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).To(gomega.HavePrefix("Name conflict with existing objects that this GarageCluster does not control: PersistentVolumeClaim data-garage-storage-3-0."))
+		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady).Message).
+			To(gomega.HavePrefix("Name conflict with existing objects that this GarageCluster does not control: " +
+				"PersistentVolumeClaim data-garage-storage-3-0."))
 		g.Expect(cluster.Status.Phase).To(gomega.Equal(v1beta2.PhaseFailed))
 	}).Should(gomega.Succeed())
 
-	l.Expect(l.client.DeleteAllOf(t.Context(), &corev1.ConfigMap{}, client.InNamespace(l.namespace), client.HasLabels{v1beta2.LabelCluster})).To(gomega.Succeed())
+	l.Expect(l.client.DeleteAllOf(t.Context(), &corev1.ConfigMap{}, client.InNamespace(l.namespace),
+		client.HasLabels{v1beta2.LabelCluster})).To(gomega.Succeed())
 	replaced := client.ObjectKey{Namespace: l.namespace, Name: "garage-storage-1-0"}
 	var before, after corev1.Pod
 	l.Expect(l.client.Get(t.Context(), replaced, &before)).To(gomega.Succeed())

@@ -56,7 +56,8 @@ func TestKilledAtEveryCall(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(4)) })
 	l.runWithCrashes(r, controllerOptions{}, l.converged(cluster))
 	expectRolloutCalls(t, r)
-	if layout, err := l.admin("garage-storage-0-0").GetClusterLayout(t.Context()); err != nil || layout.Version != 2 || len(layout.Roles) != 4 {
+	if layout, err := l.admin("garage-storage-0-0").GetClusterLayout(t.Context()); err != nil ||
+		layout.Version != 2 || len(layout.Roles) != 4 {
 		t.Errorf("the layout is %+v, %v", layout, err)
 	}
 	after := l.identities()
@@ -75,7 +76,9 @@ func (l *fixture) waitForPDB(cluster *v1beta2.GarageCluster) {
 	l.Helper()
 	l.Eventually(func(g gomega.Gomega) {
 		var budget policyv1.PodDisruptionBudget
-		g.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: cluster.Namespace, Name: render.BudgetName(cluster.Name)}, &budget)).To(gomega.Succeed())
+		g.Expect(l.client.Get(l.Context(), client.ObjectKey{
+			Namespace: cluster.Namespace, Name: render.BudgetName(cluster.Name),
+		}, &budget)).To(gomega.Succeed())
 		g.Expect(budget.Spec.Selector.MatchLabels).To(gomega.HaveKey(v1beta2.LabelS3Member))
 	}).Should(gomega.Succeed())
 }
@@ -94,7 +97,9 @@ func expectRolloutCalls(t *testing.T, r *crashinject.Injector) {
 				t.Errorf("crash injection never saw %s", wanted)
 			}
 		}
-		applied = applied || r.Saw(crashinject.Call{Step: growing, Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node})
+		applied = applied || r.Saw(crashinject.Call{
+			Step: growing, Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node,
+		})
 	}
 	if !applied {
 		t.Error("crash injection never saw ApplyClusterLayout")
@@ -108,7 +113,8 @@ func allCrashesFired(r *crashinject.Injector) bool {
 
 // occursInAnyStep reports whether a call is independent of the Pod being replaced.
 func occursInAnyStep(verb, object string) bool {
-	return object == crashinject.Events || object == connecting || verb == http.MethodPut && strings.HasPrefix(object, "garagenodes/")
+	return object == crashinject.Events || object == connecting || verb == http.MethodPut &&
+		strings.HasPrefix(object, "garagenodes/")
 }
 
 // currentStep extracts the node being replaced, or the drain phase, from a status write.
@@ -134,25 +140,30 @@ func stableName(object string) string {
 // newInjector crashes the controller before and after each mutating call, and drops the reply to each call. When
 // sampling, it applies one of those three faults per mutating call and drops one in 32 reads.
 func newInjector() *crashinject.Injector {
-	return crashinject.New(crashinject.Options{Anytime: occursInAnyStep, Part: currentStep, Named: stableName, Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
-		due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
-		switch {
-		case !isMutating(c):
-			if crashinject.Every() || c.Number()%32 == 0 {
-				return due[2:]
+	return crashinject.New(crashinject.Options{
+		Anytime: occursInAnyStep, Part: currentStep, Named: stableName,
+		Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
+			due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
+			switch {
+			case !isMutating(c):
+				if crashinject.Every() || c.Number()%32 == 0 {
+					return due[2:]
+				}
+				return nil
+			case crashinject.Every():
+				return due
 			}
-			return nil
-		case crashinject.Every():
-			return due
-		}
-		return c.One(due)
-	}})
+			return c.One(due)
+		},
+	})
 }
 
 // isMutating reports whether a call changes state. Some Garage queries use POST.
 func isMutating(c crashinject.Call) bool {
 	endpoint, _, _ := strings.Cut(c.Object, " ")
-	return c.Effect() && !slices.Contains([]string{"ListWorkers", "GetWorkerVariable", "PreviewClusterLayoutChanges"}, endpoint)
+	return c.Effect() && !slices.Contains([]string{
+		"ListWorkers", "GetWorkerVariable", "PreviewClusterLayoutChanges",
+	}, endpoint)
 }
 
 func printCrashSummary(t *testing.T, r *crashinject.Injector) {
@@ -166,7 +177,8 @@ func printCrashSummary(t *testing.T, r *crashinject.Injector) {
 		violations = "it failed"
 	}
 	fmt.Printf("%d calls of %s, %d crashes, %d replies lost, %d of %d that were due, %s\n",
-		calls, t.Name(), r.Fired(crashinject.Before)+r.Fired(crashinject.After), r.Fired(crashinject.Lost), fired, due, violations)
+		calls, t.Name(), r.Fired(crashinject.Before)+r.Fired(crashinject.After), r.Fired(crashinject.Lost), fired,
+		due, violations)
 }
 
 // runWithCrashes starts controllers, crashing each at the next untested call, until one satisfies the condition.

@@ -34,7 +34,8 @@ func TestClusterBootstraps(t *testing.T) {
 	identities := map[string]bool{}
 	for name, node := range l.nodes() {
 		identities[node.Status.NodeID] = true
-		if node.Status.InLayout == nil || !*node.Status.InLayout || node.Status.Zone != "default" || node.Status.ObservedPodUID == "" {
+		if node.Status.InLayout == nil || !*node.Status.InLayout || node.Status.Zone != "default" ||
+			node.Status.ObservedPodUID == "" {
 			t.Errorf("%s: %+v", name, node.Status)
 		}
 	}
@@ -43,7 +44,8 @@ func TestClusterBootstraps(t *testing.T) {
 	}
 	l.Eventually(func(g gomega.Gomega) {
 		var pods corev1.PodList
-		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
+		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace),
+			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))
 	}).Should(gomega.Succeed())
 }
@@ -86,7 +88,8 @@ func TestManyNodesJoin(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Replicas = new(int32(8)) })
 	l.Eventually(func(g gomega.Gomega) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
-		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady).Message).To(gomega.ContainSubstring("may have blocks to move until"))
+		g.Expect(meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady).Message).
+			To(gomega.ContainSubstring("may have blocks to move until"))
 	}).Should(gomega.Succeed())
 	l.waitReady(cluster)
 	readable()

@@ -54,7 +54,9 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 			return []crashinject.Ending{crashinject.After}
 		}
 		return nil
-	}}).RunOne(l.victim(o), l.untilDoneOrCrashed(func(g gomega.Gomega) { g.Expect(false).To(gomega.BeTrue(), "nothing is staged") }))
+	}}).RunOne(l.victim(o), l.untilDoneOrCrashed(func(g gomega.Gomega) {
+		g.Expect(false).To(gomega.BeTrue(), "nothing is staged")
+	}))
 	r.Begin(withdrawing)
 	l.setDrainAnnotation(source, "")
 	l.runWithCrashes(r, o, l.drainIdle)
@@ -62,7 +64,9 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 
 	r.Begin(draining)
 	l.setDrainAnnotation(source, "true")
-	l.runWithCrashes(r, o, func(g gomega.Gomega) { g.Expect(l.getCluster(g).Status.StorageDrain.SettledAt).NotTo(gomega.BeNil()) })
+	l.runWithCrashes(r, o, func(g gomega.Gomega) {
+		g.Expect(l.getCluster(g).Status.StorageDrain.SettledAt).NotTo(gomega.BeNil())
+	})
 	r.Begin(restoring)
 	l.setDrainAnnotation(source, "")
 	l.runWithCrashes(r, o, l.drainIdle)
@@ -108,7 +112,8 @@ func expectDrainCalls(t *testing.T, r *crashinject.Injector, source string) {
 		"VerifyingSourceEmpty": {{Verb: http.MethodPost, Object: "pods"}},
 		"FinalCheck":           {{Verb: http.MethodPost, Object: "pods"}},
 		"proved": {
-			{Verb: http.MethodDelete, Object: "garagenodes/" + source}, {Verb: http.MethodDelete, Object: "statefulsets/" + source},
+			{Verb: http.MethodDelete, Object: "garagenodes/" + source},
+			{Verb: http.MethodDelete, Object: "statefulsets/" + source},
 			{Verb: http.MethodDelete, Object: "persistentvolumeclaims/data-" + render.PodName(source)},
 			{Verb: http.MethodDelete, Object: "persistentvolumeclaims/metadata-" + render.PodName(source)},
 		},
@@ -172,11 +177,17 @@ func (l *fixture) expectLayoutVersion(wanted uint64, nodes int) {
 // to trigger reconciles.
 func (l *drainFixture) createForeignObjects() []client.Object {
 	l.Helper()
-	about := metav1.ObjectMeta{Namespace: l.namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName}}
-	config, pvc := &corev1.ConfigMap{ObjectMeta: about}, &corev1.PersistentVolumeClaim{ObjectMeta: about, Spec: corev1.PersistentVolumeClaimSpec{
-		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
-	}}
+	about := metav1.ObjectMeta{
+		Namespace: l.namespace, Name: "foreign", Labels: map[string]string{v1beta2.LabelCluster: clusterName},
+	}
+	config, pvc := &corev1.ConfigMap{ObjectMeta: about}, &corev1.PersistentVolumeClaim{
+		ObjectMeta: about, Spec: corev1.PersistentVolumeClaimSpec{
+			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			Resources: corev1.VolumeResourceRequirements{
+				Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+			},
+		},
+	}
 	for _, object := range []client.Object{config, pvc} {
 		l.Expect(l.client.Create(l.Context(), object)).To(gomega.Succeed())
 	}
@@ -188,7 +199,8 @@ func (l *drainFixture) createForeignObjects() []client.Object {
 			case <-ctx.Done():
 			case now := <-ticks.C:
 				patch := fmt.Appendf(nil, `{"data":{"at":%q}}`, now)
-				_ = l.client.Patch(ctx, &corev1.ConfigMap{ObjectMeta: about}, client.RawPatch("application/merge-patch+json", patch))
+				_ = l.client.Patch(ctx, &corev1.ConfigMap{ObjectMeta: about},
+					client.RawPatch("application/merge-patch+json", patch))
 			}
 		}
 	}()

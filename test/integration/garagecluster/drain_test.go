@@ -41,14 +41,17 @@ func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drai
 	l = &drainFixture{fixture: startServers(t, kubelet.ShortDelayGarageFromEnv(t)), clock: fastclock.Clock{}}
 	stop = l.startController(controllerOptions{clock: l.clock})
 	l.cluster, l.objects, l.bucket = l.clusterWithObjects(append(changes, func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"} // Garage checks a written block after twice this timeout
+		// Garage checks a written block after twice this timeout
+		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "10s"}
 		cluster.Spec.Blocks = v1beta2.BlocksSpec{Size: new(resource.MustParse("64Ki"))}
 	})...)
 	return l, stop
 }
 
 // clusterWithObjects creates a four-node cluster with whenScaled: Delete and writes objects to it.
-func (l *fixture) clusterWithObjects(changes ...func(*v1beta2.GarageCluster)) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
+func (l *fixture) clusterWithObjects(
+	changes ...func(*v1beta2.GarageCluster),
+) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
 	l.Helper()
 	cluster := l.cluster(append(changes, l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(int32(4))
@@ -61,7 +64,8 @@ func (l *fixture) clusterWithObjects(changes ...func(*v1beta2.GarageCluster)) (*
 	for i := range 40 { // one to nine blocks each
 		name := fmt.Sprintf("object-%d", i)
 		objects[name] = []byte(strings.Repeat(name+" has blocks of its own ", 1+i*500))
-		l.Eventually(func() error { return bucket.Put(l.Context(), l.server(i%4), name, objects[name]) }).Should(gomega.Succeed())
+		l.Eventually(func() error { return bucket.Put(l.Context(), l.server(i%4), name, objects[name]) }).
+			Should(gomega.Succeed())
 	}
 	l.waitForMerkleTrees(l.server(0), l.server(1), l.server(2), l.server(3))
 	return cluster, objects, bucket
@@ -132,7 +136,8 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l.waitForReason(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
 	l.scale(cluster, 3)
 	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
-	l.requestOperation(cluster, v1beta2.AnnotationTriggerRepair, "Blocks", "garage-storage-3 is draining, and a manual repair would interfere; retry after the drain completes")
+	l.requestOperation(cluster, v1beta2.AnnotationTriggerRepair, "Blocks",
+		"garage-storage-3 is draining, and a manual repair would interfere; retry after the drain completes")
 	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
 	if _, exists := l.nodes()["garage-storage-3"]; exists {
 		t.Error("garage-storage-3 is still there")
@@ -171,7 +176,8 @@ func TestDeletionDuringDrainRetainsPVCs(t *testing.T) {
 	l.Eventually(func(g gomega.Gomega) {
 		ready := meta.FindStatusCondition(l.getCluster(g).Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
-		g.Expect(ready.Message).To(gomega.ContainSubstring("may hold the only replica of some data: data-garage-storage-3-0, metadata-garage-storage-3-0"))
+		g.Expect(ready.Message).To(gomega.ContainSubstring(
+			"may hold the only replica of some data: data-garage-storage-3-0, metadata-garage-storage-3-0"))
 	}).Should(gomega.Succeed())
 	l.expectSamePVCs(pvcs)
 }
@@ -198,7 +204,8 @@ func TestCancelledDrainRestoresRole(t *testing.T) {
 	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
 	l.waitReady(cluster)
 	node := l.nodes()["garage-storage-1"]
-	if !*node.Status.InLayout || node.Status.DrainProof.NodeID != "" || meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionDrainPrepared) != nil {
+	if !*node.Status.InLayout || node.Status.DrainProof.NodeID != "" ||
+		meta.FindStatusCondition(node.Status.Conditions, v1beta1.ConditionDrainPrepared) != nil {
 		t.Errorf("garage-storage-1 was not restored: %+v", node.Status)
 	}
 	l.expectReadable(1)
@@ -229,7 +236,9 @@ func (l *drainFixture) removeRoleOf(ordinal int) {
 	api, err := adminapi.New(l.server(0).Admin, realgarage.Token, nil)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	source := adminapi.NodeID(l.nodes()[render.NodeName(clusterName, ordinal)].Status.NodeID)
-	at, err := api.UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(source)}})
+	at, err := api.UpdateClusterLayout(l.Context(), adminapi.LayoutChange{
+		Roles: []adminapi.RoleChange{adminapi.Remove(source)},
+	})
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	_, err = api.ApplyClusterLayout(l.Context(), at.Version+1)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -242,7 +251,9 @@ func (l *drainFixture) expectRepaired(ordinal int) {
 	answer, err := api.ListWorkers(l.Context())
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	name, _ := adminapi.RepairBlocks.Worker()
-	if !slices.ContainsFunc(answer.Value, func(w adminapi.Worker) bool { return w.Name == name && w.State == adminapi.WorkerDone }) {
+	if !slices.ContainsFunc(answer.Value, func(w adminapi.Worker) bool {
+		return w.Name == name && w.State == adminapi.WorkerDone
+	}) {
 		l.Errorf("node %d has no finished block repair: %+v", ordinal, answer.Value)
 	}
 }

@@ -22,10 +22,14 @@ import (
 func TestExternalNodeIsDrained(t *testing.T) {
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.LayoutManagement.Drain = &v1beta2.DrainSpec{UnverifiedPeersPolicy: v1beta2.UnverifiedPeersAssumeConsistent}
+		cluster.Spec.LayoutManagement.Drain = &v1beta2.DrainSpec{
+			UnverifiedPeersPolicy: v1beta2.UnverifiedPeersAssumeConsistent,
+		}
 	})
 	var secret corev1.Secret
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.RPCSecretName(clusterName)}, &secret)).To(gomega.Succeed())
+	l.Expect(l.client.Get(t.Context(), client.ObjectKey{
+		Namespace: l.namespace, Name: render.RPCSecretName(clusterName),
+	}, &secret)).To(gomega.Succeed())
 	program, err := realgarage.ShortDelay()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	outside := l.startExternalWith(program, map[string]any{
@@ -40,7 +44,8 @@ func TestExternalNodeIsDrained(t *testing.T) {
 
 	l.setDrainAnnotation("elsewhere", "true")
 	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonCompleted)
-	if got := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady).Message; !strings.HasPrefix(got, "elsewhere is external, so its disks are not scanned") {
+	if got := meta.FindStatusCondition(l.cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady).
+		Message; !strings.HasPrefix(got, "elsewhere is external, so its disks are not scanned") {
 		t.Errorf("unexpected condition message: %s", got)
 	}
 	l.Expect(l.deleteNode("elsewhere")).To(gomega.Succeed())

@@ -87,7 +87,9 @@ func newFixture(tb testing.TB) *fixture {
 	l.client, l.namespace = l.env.Client, l.env.Namespace(tb)
 	// The controller gets exactly the RBAC permissions of the chart's ServiceAccount.
 	there, everywhere := env.ShippedRules(tb, "holdfast-garage")
-	l.user = l.env.UserWithRole(tb, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace}, Rules: there}, &rbacv1.ClusterRole{Rules: everywhere})
+	l.user = l.env.UserWithRole(tb, &rbacv1.Role{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace}, Rules: there,
+	}, &rbacv1.ClusterRole{Rules: everywhere})
 	l.user.Wrap(l.requests.Through)
 	return l
 }
@@ -126,10 +128,13 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 	if o.transport != nil {
 		config.Wrap(o.transport)
 	}
-	options := manager.Options{FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(), WatchNamespaces: []string{l.namespace}}
+	options := manager.Options{
+		FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(), WatchNamespaces: []string{l.namespace},
+	}
 	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		reconciler := &garagecontroller.Reconciler{
-			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
+			Client: mgr.GetClient(), Live: mgr.GetAPIReader(),
+			Clock: cmp.Or[clock.PassiveClock](o.clock, clock.RealClock{}), Transport: o.admin,
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
 			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
 			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator",
@@ -172,7 +177,8 @@ func (l *fixture) cluster(changes ...func(*v1beta2.GarageCluster)) *v1beta2.Gara
 func (l *fixture) withToken() func(*v1beta2.GarageCluster) {
 	l.Helper()
 	l.Expect(l.client.Create(l.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "token"}, StringData: map[string]string{"admin-token": realgarage.Token},
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "token"},
+		StringData: map[string]string{"admin-token": realgarage.Token},
 	})).To(gomega.Succeed())
 	return func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}}
@@ -207,7 +213,9 @@ func (l *fixture) nodes() map[string]v1beta1.GarageNode {
 func (l *fixture) admin(pod string) *adminapi.Client {
 	l.Helper()
 	var secret corev1.Secret
-	l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: credentials.AdminName(clusterName)}, &secret)).To(gomega.Succeed())
+	l.Expect(l.client.Get(l.Context(), client.ObjectKey{
+		Namespace: l.namespace, Name: credentials.AdminName(clusterName),
+	}, &secret)).To(gomega.Succeed())
 	api, err := adminapi.New("http://"+l.kubelet.Addr(pod)+":3903", string(secret.Data[render.KeyAdminToken]), nil)
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	return api

@@ -32,13 +32,15 @@ func TestRandomSpecs(t *testing.T) {
 	accepted := specfuzz.Create(t, l.client, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), l.namespace,
 		specGenerator{specfuzz.Generator{Rand: rand.New(rand.NewPCG(seed, seed))}}.spec)
 	good := l.cluster()
-	l.Eventually(func() string { return l.missingStatefulSet(good) }).Should(gomega.BeEmpty(), "an invalid cluster blocks the valid one")
+	l.Eventually(func() string { return l.missingStatefulSet(good) }).Should(gomega.BeEmpty(),
+		"an invalid cluster blocks the valid one")
 	held, refused := 0, 0
 	for name, sent := range accepted {
 		var why string
 		l.Eventually(func(g gomega.Gomega) {
 			var cluster v1beta2.GarageCluster
-			g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &cluster)).To(gomega.Succeed())
+			g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: name}, &cluster)).
+				To(gomega.Succeed())
 			ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
 			g.Expect(ready).NotTo(gomega.BeNil())
 			why = ""
@@ -99,7 +101,8 @@ func (d specGenerator) spec() any {
 		d.Maybe(spec, 16, listener, func() any { return d.some(map[string]any{}, 3, listenerFields...) })
 	}
 	d.Maybe(spec, 10, "replication", func() any {
-		return d.some(map[string]any{"factor": d.One(int64(1), int64(2), int64(3), int64(0), int64(8))}, 4, replicationFields...)
+		return d.some(map[string]any{"factor": d.One(int64(1), int64(2), int64(3), int64(0), int64(8))}, 4,
+			replicationFields...)
 	})
 	d.Maybe(spec, 8, "admin", func() any { return d.some(map[string]any{}, 3, adminFields...) })
 	d.Maybe(spec, 6, "network", func() any { return d.some(map[string]any{}, 5, networkFields...) })
@@ -111,7 +114,10 @@ func (d specGenerator) storage() any {
 	d.Maybe(storage, 5, "data", func() any {
 		return map[string]any{"paths": []any{
 			map[string]any{"path": d.One("/data/hdd1", "/data/hdd1", "/data/../x", "/data"), "volume": d.volume()},
-			map[string]any{"path": d.One("/data/hdd2", "/data/hdd2", "/data/hdd1/in", "hdd"), "volume": d.volume(), "readOnly": d.One(true, false)},
+			map[string]any{
+				"path": d.One("/data/hdd2", "/data/hdd2", "/data/hdd1/in", "hdd"), "volume": d.volume(),
+				"readOnly": d.One(true, false),
+			},
 		}}
 	})
 	d.Maybe(storage, 8, "resources", d.Resources)
@@ -133,11 +139,30 @@ var (
 		{"defaultNodeTags", []any{[]any{"ssd"}, []any{"tier:x"}, []any{"a", "a"}, []any{""}, []any{"\u00df"}}},
 		{"image", []any{"dxflrs/garage:v2.4.1", "dxflrs/garage", "a b", "x@sha256:0a"}},
 		{"imageRepository", []any{"registry.example.com:5000/a/b", "Upper", "a//b"}},
-		{"imagePullSecrets", []any{[]any{map[string]any{"name": "there"}}, []any{map[string]any{"name": "Not A Name"}}, []any{map[string]any{}}}},
+		{
+			"imagePullSecrets", []any{
+				[]any{map[string]any{"name": "there"}}, []any{map[string]any{"name": "Not A Name"}}, []any{map[string]any{}},
+			},
+		},
 		{"serviceAccountName", []any{"garage", "Not A Name", ""}},
-		{"database", []any{map[string]any{"engine": "sqlite"}, map[string]any{"engine": "fjall", "lmdbMapSize": "1Gi"}, map[string]any{"lmdbMapSize": "1e30"}, map[string]any{"lmdbMapSize": "9000000P"}}},
-		{"blocks", []any{map[string]any{"size": "10M"}, map[string]any{"size": "1"}, map[string]any{"compressionLevel": "99"}, map[string]any{"ramBufferMax": "9000000G"}}},
-		{"logging", []any{map[string]any{"level": "garage=debug"}, map[string]any{"level": "\u0000"}, map[string]any{"level": "a\nb"}, map[string]any{}}},
+		{
+			"database", []any{
+				map[string]any{"engine": "sqlite"}, map[string]any{"engine": "fjall", "lmdbMapSize": "1Gi"},
+				map[string]any{"lmdbMapSize": "1e30"}, map[string]any{"lmdbMapSize": "9000000P"},
+			},
+		},
+		{
+			"blocks", []any{
+				map[string]any{"size": "10M"}, map[string]any{"size": "1"}, map[string]any{"compressionLevel": "99"},
+				map[string]any{"ramBufferMax": "9000000G"},
+			},
+		},
+		{
+			"logging", []any{
+				map[string]any{"level": "garage=debug"}, map[string]any{"level": "\u0000"},
+				map[string]any{"level": "a\nb"}, map[string]any{},
+			},
+		},
 		{"workers", []any{map[string]any{"resyncWorkerCount": int64(8)}, map[string]any{"resyncWorkerCount": int64(9)}}},
 		{"layoutPolicy", []any{"Auto", "auto"}},
 	}
@@ -153,7 +178,11 @@ var (
 	}
 	adminFields = []field{
 		{"bindPort", []any{int64(8083), int64(3900)}},
-		{"adminTokenSecretRef", []any{map[string]any{"name": "nowhere"}, map[string]any{"name": "Not A Name"}, map[string]any{}}},
+		{
+			"adminTokenSecretRef", []any{
+				map[string]any{"name": "nowhere"}, map[string]any{"name": "Not A Name"}, map[string]any{},
+			},
+		},
 		{"metricsTokenSecretRef", []any{map[string]any{"name": "nowhere"}, map[string]any{"name": "nowhere", "key": "a/b"}}},
 		{"traceSink", []any{"http://otel:4317", "otel", "http://"}},
 	}
@@ -162,11 +191,18 @@ var (
 		{"rpcPublicAddrSubnet", []any{"10.0.0.0/8", "10.0.0.0/99", "::/0"}},
 		{"rpcPingTimeout", []any{"10s", "0s", "1e9s"}},
 		{"rpcSecretRef", []any{map[string]any{"name": "nowhere"}, map[string]any{"name": "Not A Name"}}},
-		{"bootstrapPeers", []any{[]any{strings.Repeat("0a", 32) + "@peer:3901"}, []any{strings.Repeat("0a", 32) + "@peer:0"}, []any{"peer"}}},
+		{
+			"bootstrapPeers", []any{
+				[]any{strings.Repeat("0a", 32) + "@peer:3901"}, []any{strings.Repeat("0a", 32) + "@peer:0"}, []any{"peer"},
+			},
+		},
 		{"service", []any{
-			map[string]any{"type": "LoadBalancer", "loadBalancerIP": "10.0.0.1"}, map[string]any{"type": "ClusterIP", "externalTrafficPolicy": "Local"},
-			map[string]any{"labels": map[string]any{"a": "not a label!"}}, map[string]any{"type": "LoadBalancer", "loadBalancerSourceRanges": []any{"300.0.0.0/8"}},
-			map[string]any{"loadBalancerSourceRanges": []any{"10.0.0.0/8"}}, map[string]any{"loadBalancerIP": "1.2"}, map[string]any{"type": "ExternalName"},
+			map[string]any{"type": "LoadBalancer", "loadBalancerIP": "10.0.0.1"},
+			map[string]any{"type": "ClusterIP", "externalTrafficPolicy": "Local"},
+			map[string]any{"labels": map[string]any{"a": "not a label!"}},
+			map[string]any{"type": "LoadBalancer", "loadBalancerSourceRanges": []any{"300.0.0.0/8"}},
+			map[string]any{"loadBalancerSourceRanges": []any{"10.0.0.0/8"}}, map[string]any{"loadBalancerIP": "1.2"},
+			map[string]any{"type": "ExternalName"},
 		}},
 	}
 	storageFields = []field{
@@ -174,26 +210,72 @@ var (
 		{"capacityReservePercent", []any{int64(10), int64(51)}},
 		{"metadataAutoSnapshotInterval", []any{"6h", "1d 12h", "1s", "soon"}},
 		{"metadataSnapshotsDir", []any{"/data/metadata/s", "/tmp/s", "/data/metadata/../x"}},
-		{"podDisruptionBudget", []any{map[string]any{"minAvailable": "50%"}, map[string]any{"minAvailable": int64(1), "maxUnavailable": int64(1)}, map[string]any{"maxUnavailable": "x"}}},
+		{
+			"podDisruptionBudget", []any{
+				map[string]any{"minAvailable": "50%"}, map[string]any{"minAvailable": int64(1), "maxUnavailable": int64(1)},
+				map[string]any{"maxUnavailable": "x"},
+			},
+		},
 		{"rpcPublicAddr", []any{"garage-{ordinal}.example.com:3901", "garage:{ordinal}", "{ordinal}"}},
-		{"podAnnotations", []any{map[string]any{"a": "b"}, map[string]any{"garage.rajsingh.info/drain": "true"}, map[string]any{"a b": "c"}}},
-		{"tolerations", []any{[]any{map[string]any{"operator": "Exists"}}, []any{map[string]any{"key": "a", "operator": "Perhaps"}}, []any{map[string]any{"key": "a b"}}}},
+		{
+			"podAnnotations", []any{
+				map[string]any{"a": "b"}, map[string]any{"garage.rajsingh.info/drain": "true"}, map[string]any{"a b": "c"},
+			},
+		},
+		{
+			"tolerations", []any{
+				[]any{map[string]any{"operator": "Exists"}},
+				[]any{map[string]any{"key": "a", "operator": "Perhaps"}}, []any{map[string]any{"key": "a b"}},
+			},
+		},
 		{"priorityClassName", []any{"high", "Not A Name"}},
 		{"securityContext", []any{map[string]any{"runAsUser": int64(1000)}, map[string]any{"runAsUser": int64(-5)}}},
-		{"containerSecurityContext", []any{map[string]any{"privileged": true, "allowPrivilegeEscalation": false}, map[string]any{"readOnlyRootFilesystem": true}}},
-		{"topologySpreadConstraints", []any{[]any{map[string]any{"maxSkew": int64(0), "topologyKey": "a", "whenUnsatisfiable": "DoNotSchedule"}}, []any{map[string]any{}}}},
-		{"affinity", []any{map[string]any{"nodeAffinity": map[string]any{"requiredDuringSchedulingIgnoredDuringExecution": map[string]any{"nodeSelectorTerms": []any{}}}}}},
+		{
+			"containerSecurityContext", []any{
+				map[string]any{"privileged": true, "allowPrivilegeEscalation": false},
+				map[string]any{"readOnlyRootFilesystem": true},
+			},
+		},
+		{
+			"topologySpreadConstraints", []any{
+				[]any{map[string]any{"maxSkew": int64(0), "topologyKey": "a", "whenUnsatisfiable": "DoNotSchedule"}},
+				[]any{map[string]any{}},
+			},
+		},
+		{
+			"affinity", []any{
+				map[string]any{
+					"nodeAffinity": map[string]any{
+						"requiredDuringSchedulingIgnoredDuringExecution": map[string]any{"nodeSelectorTerms": []any{}},
+					},
+				},
+			},
+		},
 		{"env", []any{
-			[]any{map[string]any{"name": "A", "value": "b"}}, []any{map[string]any{"name": "=", "value": "b"}}, []any{map[string]any{"name": "GARAGE_RPC_SECRET", "value": "b"}},
-			[]any{map[string]any{"name": "A", "value": "b", "valueFrom": map[string]any{"fieldRef": map[string]any{"fieldPath": "metadata.name"}}}},
+			[]any{map[string]any{"name": "A", "value": "b"}}, []any{map[string]any{"name": "=", "value": "b"}},
+			[]any{map[string]any{"name": "GARAGE_RPC_SECRET", "value": "b"}},
+			[]any{
+				map[string]any{
+					"name": "A", "value": "b", "valueFrom": map[string]any{"fieldRef": map[string]any{"fieldPath": "metadata.name"}},
+				},
+			},
 		}},
-		{"envFrom", []any{[]any{map[string]any{"prefix": "A_"}}, []any{map[string]any{"configMapRef": map[string]any{"name": "a"}}},
-			[]any{map[string]any{"prefix": "A_", "configMapRef": map[string]any{"name": "a"}}}}},
+		{
+			"envFrom", []any{
+				[]any{map[string]any{"prefix": "A_"}}, []any{map[string]any{"configMapRef": map[string]any{"name": "a"}}},
+				[]any{map[string]any{"prefix": "A_", "configMapRef": map[string]any{"name": "a"}}},
+			},
+		},
 	}
 	volumeFields = []field{
 		{"type", []any{"PersistentVolumeClaim", "EmptyDir", "Tape"}},
 		{"accessModes", []any{[]any{"ReadWriteMany"}, []any{"Sometimes"}, []any{"ReadWriteOncePod", "ReadWriteOnce"}}},
 		{"storageClassName", []any{"standard", "Not A Class"}},
-		{"selector", []any{map[string]any{"matchExpressions": []any{map[string]any{"key": "a", "operator": "Perhaps"}}}, map[string]any{"matchLabels": map[string]any{"a b": "c"}}}},
+		{
+			"selector", []any{
+				map[string]any{"matchExpressions": []any{map[string]any{"key": "a", "operator": "Perhaps"}}},
+				map[string]any{"matchLabels": map[string]any{"a b": "c"}},
+			},
+		},
 	}
 )

@@ -47,7 +47,9 @@ func TestInvalidResponsesBlockChanges(t *testing.T) {
 			t.Errorf("%s: Pods (-before +after):\n%s", flaw.name, diff)
 		}
 		// A change that was staged before its response was corrupted must be neither applied nor reverted.
-		if wrote := adminProxy.wrote()[made:]; slices.ContainsFunc(wrote, func(call string) bool { return call != "UpdateClusterLayout" }) || len(wrote) > 1 {
+		if wrote := adminProxy.wrote()[made:]; slices.ContainsFunc(wrote, func(call string) bool {
+			return call != "UpdateClusterLayout"
+		}) || len(wrote) > 1 {
 			t.Errorf("%s: the layout was written with %v", flaw.name, wrote)
 		}
 	}
@@ -72,7 +74,8 @@ func (l *fixture) expectImageAndZone(image, zone string) int {
 	nodes := l.nodes()
 	for name, node := range nodes {
 		var pod corev1.Pod
-		l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)}, &pod)).To(gomega.Succeed())
+		l.Expect(l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)},
+			&pod)).To(gomega.Succeed())
 		if runs := pod.Spec.Containers[0].Image; node.Status.Zone != zone || runs != image {
 			l.Errorf("%s runs %s in zone %s", name, runs, node.Status.Zone)
 		}

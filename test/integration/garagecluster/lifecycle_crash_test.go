@@ -43,7 +43,9 @@ func TestLifecycleKilledAtEveryCall(t *testing.T) {
 		identities, kept := l.identities(), l.pvcUIDs()
 		r.Begin(deleting)
 		l.Expect(l.client.Delete(t.Context(), first)).To(gomega.Succeed())
-		l.runWithCrashes(r, controllerOptions{}, func(g gomega.Gomega) { g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token")) })
+		l.runWithCrashes(r, controllerOptions{}, func(g gomega.Gomega) {
+			g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token"))
+		})
 		l.expectPVCsReleased(kept)
 
 		r.Begin(creating)
@@ -75,15 +77,20 @@ func expectLifecycleCalls(t *testing.T, r *crashinject.Injector) {
 	node := render.NodeName(clusterName, 0)
 	for step, calls := range map[string][]crashinject.Call{
 		creating: {
-			{Verb: http.MethodPost, Object: "secrets"}, {Verb: http.MethodPost, Object: "garagenodes"}, {Verb: http.MethodPost, Object: "statefulsets"},
-			{Verb: http.MethodPut, Object: "garagenodes/" + node + "/status"}, {Verb: http.MethodPatch, Object: "persistentvolumeclaims/data-" + render.PodName(node)},
-			{Verb: http.MethodPost, Object: "UpdateClusterLayout of " + node}, {Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node},
+			{Verb: http.MethodPost, Object: "secrets"}, {Verb: http.MethodPost, Object: "garagenodes"},
+			{Verb: http.MethodPost, Object: "statefulsets"},
+			{Verb: http.MethodPut, Object: "garagenodes/" + node + "/status"},
+			{Verb: http.MethodPatch, Object: "persistentvolumeclaims/data-" + render.PodName(node)},
+			{Verb: http.MethodPost, Object: "UpdateClusterLayout of " + node},
+			{Verb: http.MethodPost, Object: "ApplyClusterLayout of " + node},
 		},
 		deleting: {
-			{Verb: http.MethodPut, Object: "garagenodes/" + node + "/status"}, {Verb: http.MethodDelete, Object: "statefulsets/" + node},
+			{Verb: http.MethodPut, Object: "garagenodes/" + node + "/status"},
+			{Verb: http.MethodDelete, Object: "statefulsets/" + node},
 			{Verb: http.MethodPatch, Object: "persistentvolumeclaims/data-" + render.PodName(node)},
 			{Verb: http.MethodDelete, Object: "persistentvolumeclaims/data-" + render.PodName(node)},
-			{Verb: http.MethodPatch, Object: "garagenodes/" + node}, {Verb: http.MethodPatch, Object: "garageclusters/" + clusterName},
+			{Verb: http.MethodPatch, Object: "garagenodes/" + node},
+			{Verb: http.MethodPatch, Object: "garageclusters/" + clusterName},
 		},
 	} {
 		for _, wanted := range calls {
@@ -99,7 +106,8 @@ func (l *fixture) serves(cluster *v1beta2.GarageCluster) func(gomega.Gomega) {
 	return func(g gomega.Gomega) {
 		l.converged(cluster)(g)
 		var serving corev1.PodList
-		g.Expect(l.client.List(l.Context(), &serving, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
+		g.Expect(l.client.List(l.Context(), &serving, client.InNamespace(l.namespace),
+			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(serving.Items).To(gomega.HaveLen(3))
 	}
 }

@@ -29,12 +29,16 @@ func (l *fixture) startExternal() *realgarage.Server {
 	l.Helper()
 	programs, err := realgarage.Programs()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	return l.startExternalWith(programs[len(programs)-1], map[string]any{"rpc_secret": rpcSecret, "bootstrap_peers": []string{}})
+	return l.startExternalWith(programs[len(programs)-1], map[string]any{
+		"rpc_secret": rpcSecret, "bootstrap_peers": []string{},
+	})
 }
 
 func (l *fixture) startExternalWith(program realgarage.Program, settings map[string]any) *realgarage.Server {
 	l.Helper()
-	servers, err := realgarage.New(program, l.TempDir(), realgarage.Options{Nodes: 1, Settings: func(int) map[string]any { return settings }})
+	servers, err := realgarage.New(program, l.TempDir(), realgarage.Options{
+		Nodes: 1, Settings: func(int) map[string]any { return settings },
+	})
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	l.Cleanup(func() { l.Expect(servers.Close()).To(gomega.Succeed()) })
 	l.Expect(servers[0].Start()).To(gomega.Succeed())
@@ -57,7 +61,9 @@ func (l *fixture) userNode(name string, change func(*v1beta1.GarageNodeSpec)) {
 	capacity := resource.MustParse("1Gi")
 	node := &v1beta1.GarageNode{
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
-		Spec:       v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: clusterName}, Zone: "default", Capacity: &capacity},
+		Spec: v1beta1.GarageNodeSpec{
+			ClusterRef: v1beta1.ClusterReference{Name: clusterName}, Zone: "default", Capacity: &capacity,
+		},
 	}
 	change(&node.Spec)
 	l.Expect(l.client.Create(l.Context(), node)).To(gomega.Succeed())
@@ -70,7 +76,9 @@ func (l *fixture) userPVC(name string) v1beta1.NodeVolume {
 		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+			Resources: corev1.VolumeResourceRequirements{
+				Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+			},
 		},
 	})).To(gomega.Succeed())
 	return v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: name}}
@@ -116,8 +124,10 @@ func TestUserManagedNodes(t *testing.T) {
 	left := cluster.DeepCopy()
 	left.Spec.LayoutPolicy = v1beta2.LayoutPolicyManual
 	l.Expect(l.client.Patch(t.Context(), left, client.MergeFrom(cluster))).To(gomega.Succeed())
-	l.Eventually(func() []metav1.OwnerReference { return l.nodes()["garage-storage-0"].OwnerReferences }).Should(gomega.BeEmpty())
-	l.Expect(l.nodes()["garage-storage-0"].Labels).NotTo(gomega.HaveKey(render.LabelInstance)) // Argo CD would prune a node with this label
+	l.Eventually(func() []metav1.OwnerReference { return l.nodes()["garage-storage-0"].OwnerReferences }).
+		Should(gomega.BeEmpty())
+	// Argo CD would prune a node with this label
+	l.Expect(l.nodes()["garage-storage-0"].Labels).NotTo(gomega.HaveKey(render.LabelInstance))
 	l.waitReady(left)
 	if diff := cmp.Diff(pods, l.podUIDs()); diff != "" {
 		t.Errorf("switching to Manual restarted a Pod:\n%s", diff)

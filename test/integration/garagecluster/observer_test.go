@@ -144,7 +144,8 @@ func queryMember(ctx context.Context, address string, nodes int) member {
 		return member{answers: true, problem: fmt.Sprintf("sees %d of %d, %v", len(up), nodes, err)}
 	}
 	health, err := api.GetClusterHealth(ctx)
-	if err != nil || health.Status != adminapi.Healthy || health.StorageNodesUp != uint64(nodes) || health.PartitionsAllOK != health.Partitions {
+	if err != nil || health.Status != adminapi.Healthy || health.StorageNodesUp != uint64(nodes) ||
+		health.PartitionsAllOK != health.Partitions {
 		return member{answers: true, sees: true, problem: fmt.Sprintf("reports %+v, %v", health, err)}
 	}
 	history, err := api.GetClusterLayoutHistory(ctx)

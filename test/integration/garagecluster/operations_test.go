@@ -35,14 +35,19 @@ func TestAnnotationOperations(t *testing.T) {
 		}).Should(gomega.Succeed())
 	}
 	l.requestOperation(cluster, v1beta2.AnnotationTriggerSnapshot, "true", "")
-	l.requestOperation(cluster, v1beta2.AnnotationScrubCommand, "stop", "the value must be one of start, pause, resume, cancel")
+	l.requestOperation(cluster, v1beta2.AnnotationScrubCommand, "stop",
+		"the value must be one of start, pause, resume, cancel")
 	l.requestOperation(cluster, v1beta2.AnnotationSkipDeadNodes, "true", "the layout is not waiting for any dead node")
-	l.requestOperation(cluster, v1beta2.AnnotationForceLayoutApply, "true", "a layout already exists; force-layout-apply only affects the initial layout")
+	l.requestOperation(cluster, v1beta2.AnnotationForceLayoutApply, "true",
+		"a layout already exists; force-layout-apply only affects the initial layout")
 
 	// revert-layout discards foreign staged changes without creating a version.
 	api := l.admin("garage-storage-2-0")
-	theirs := adminapi.Assign(adminapi.NodeID("ee00000000000000000000000000000000000000000000000000000000000000"), adminapi.Role{Zone: "theirs", Capacity: adminapi.Bytes(1 << 30)})
-	if _, err := api.UpdateClusterLayout(t.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{theirs}}); err != nil {
+	theirs := adminapi.Assign(adminapi.NodeID("ee00000000000000000000000000000000000000000000000000000000000000"),
+		adminapi.Role{Zone: "theirs", Capacity: adminapi.Bytes(1 << 30)})
+	if _, err := api.UpdateClusterLayout(t.Context(), adminapi.LayoutChange{
+		Roles: []adminapi.RoleChange{theirs},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	l.Eventually(func(g gomega.Gomega) { // the staging has reached the others

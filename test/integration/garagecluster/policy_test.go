@@ -24,7 +24,9 @@ func TestDeletePolicy(t *testing.T) {
 	l := newFixture(t)
 	id, other := strings.Repeat("0a", 32), strings.Repeat("0b", 32)
 	proof := func(id string) v1beta1.DrainProof {
-		return v1beta1.DrainProof{TransactionID: "t", NodeID: id, LayoutVersion: 2, RoleHash: "h", CompletedAt: new(metav1.Now())}
+		return v1beta1.DrainProof{
+			TransactionID: "t", NodeID: id, LayoutVersion: 2, RoleHash: "h", CompletedAt: new(metav1.Now()),
+		}
 	}
 	cases := map[string]struct {
 		external bool
@@ -32,20 +34,35 @@ func TestDeletePolicy(t *testing.T) {
 		status   v1beta1.GarageNodeStatus
 		refused  bool
 	}{
-		"new":       {},
-		"known":     {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false)}},
-		"member":    {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(true)}, refused: true},
-		"was":       {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)}, refused: true},
-		"drained":   {status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), DrainProof: proof(id)}},
-		"back":      {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(true), DrainProof: proof(id)}, refused: true},
-		"restarted": {status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), ObservedPodUID: "p", DrainProof: proof(id)}, refused: true},
-		"exchanged": {status: v1beta1.GarageNodeStatus{NodeID: other, EverInLayout: new(true), DrainProof: proof(id)}, refused: true},
-		"no-id":     {status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}, refused: true},
-		"outside":   {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true)}, refused: true},
-		"emptied":   {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}},
-		"lost":      {givenUp: true, status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)}},
-		"too-early": {givenUp: true, status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(true), EverInLayout: new(true)}, refused: true},
-		"torn-down": {status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), TeardownSince: new(metav1.Now())}},
+		"new":    {},
+		"known":  {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false)}},
+		"member": {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(true)}, refused: true},
+		"was": {
+			status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)}, refused: true,
+		},
+		"drained": {status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), DrainProof: proof(id)}},
+		"back":    {status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(true), DrainProof: proof(id)}, refused: true},
+		"restarted": {
+			status:  v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), ObservedPodUID: "p", DrainProof: proof(id)},
+			refused: true,
+		},
+		"exchanged": {
+			status: v1beta1.GarageNodeStatus{NodeID: other, EverInLayout: new(true), DrainProof: proof(id)}, refused: true,
+		},
+		"no-id":   {status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}, refused: true},
+		"outside": {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true)}, refused: true},
+		"emptied": {external: true, status: v1beta1.GarageNodeStatus{EverInLayout: new(true), DrainProof: proof(id)}},
+		"lost": {
+			givenUp: true, status: v1beta1.GarageNodeStatus{NodeID: id, InLayout: new(false), EverInLayout: new(true)},
+		},
+		"too-early": {
+			givenUp: true, status: v1beta1.GarageNodeStatus{
+				NodeID: id, InLayout: new(true), EverInLayout: new(true),
+			}, refused: true,
+		},
+		"torn-down": {
+			status: v1beta1.GarageNodeStatus{NodeID: id, EverInLayout: new(true), TeardownSince: new(metav1.Now())},
+		},
 	}
 	for name, c := range cases {
 		l.userNode(name, func(spec *v1beta1.GarageNodeSpec) {
@@ -72,8 +89,10 @@ func TestDeletePolicy(t *testing.T) {
 		}
 	}
 	everything := &v1beta1.GarageNode{}
-	l.Expect(l.client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.namespace))).To(gomega.Satisfy(apierrors.IsForbidden))
-	l.Expect(l.client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}})).To(gomega.Succeed())
+	l.Expect(l.client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.namespace))).
+		To(gomega.Satisfy(apierrors.IsForbidden))
+	l.Expect(l.client.Delete(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}})).
+		To(gomega.Succeed())
 	l.Eventually(func() error {
 		return l.client.DeleteAllOf(t.Context(), everything, client.InNamespace(l.namespace))
 	}).WithPolling(200 * time.Millisecond).Should(gomega.Succeed())
@@ -92,11 +111,13 @@ func TestUpdatePolicy(t *testing.T) {
 			l.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 			five := new(int32(5))
 			cluster.Status = v1beta2.GarageClusterStatus{LayoutVersion: new(int64(1)), Health: &v1beta2.ClusterHealth{
-				Status: "healthy", Healthy: new(true), Available: new(true), KnownNodes: five, ConnectedNodes: five, StorageNodes: five, StorageNodesOK: five,
+				Status: "healthy", Healthy: new(true), Available: new(true), KnownNodes: five, ConnectedNodes: five,
+				StorageNodes: five, StorageNodesOK: five,
 				Partitions: five, PartitionsQuorum: five, PartitionsAllOK: five,
 			}}
 			cluster.Status.Conditions = []metav1.Condition{{
-				Type: v1beta2.ConditionStorageRolloutReady, Status: metav1.ConditionTrue, Reason: "x", LastTransitionTime: metav1.Now(), ObservedGeneration: 1,
+				Type: v1beta2.ConditionStorageRolloutReady, Status: metav1.ConditionTrue, Reason: "x",
+				LastTransitionTime: metav1.Now(), ObservedGeneration: 1,
 			}}
 			change(&cluster.Status)
 			l.Expect(l.client.Status().Update(t.Context(), cluster)).To(gomega.Succeed())
@@ -107,7 +128,8 @@ func TestUpdatePolicy(t *testing.T) {
 	draining := is(func(status *v1beta2.GarageClusterStatus) {
 		id := strings.Repeat("0a", 32)
 		status.StorageDrain = v1beta2.StorageDrain{
-			GarageNodeName: "garage-storage-5", GarageNodeID: id, LayoutVersion: 2, TargetHash: id, StartedAt: new(metav1.Now()), Step: "MovingMetadata",
+			GarageNodeName: "garage-storage-5", GarageNodeID: id, LayoutVersion: 2, TargetHash: id,
+			StartedAt: new(metav1.Now()), Step: "MovingMetadata",
 			Role: v1beta2.DrainedRole{Zone: "a", Capacity: resource.NewQuantity(1024, resource.BinarySI)},
 		}
 	})
@@ -144,7 +166,8 @@ func TestUpdatePolicy(t *testing.T) {
 	} {
 		c.is()
 		switch err := edit(c.replicas, c.others); {
-		case c.refused == "" && err != nil, c.refused != "" && (!apierrors.IsForbidden(err) || !strings.Contains(err.Error(), c.refused)):
+		case c.refused == "" && err != nil,
+			c.refused != "" && (!apierrors.IsForbidden(err) || !strings.Contains(err.Error(), c.refused)):
 			t.Errorf("%s: %v, want %q", c.name, err, c.refused)
 		}
 	}

@@ -38,13 +38,17 @@ type flaw struct {
 	// wantError is a pattern for the error that the status must report.
 	wantError string
 	// answer produces the corrupted response. It may forward the request to server.
-	answer func(request *http.Request, server func(*http.Request) (*http.Response, error), over <-chan struct{}) (*http.Response, error)
+	answer func(
+		request *http.Request, server func(*http.Request) (*http.Response, error), over <-chan struct{},
+	) (*http.Response, error)
 	// writes applies the flaw to layout writes instead of the target's reads.
 	writes bool
 }
 
 // reads are the endpoints that every observation queries.
-var reads = []string{"GetNodeInfo", "GetClusterStatus", "GetClusterHealth", "GetClusterLayout", "GetClusterLayoutHistory"}
+var reads = []string{
+	"GetNodeInfo", "GetClusterStatus", "GetClusterHealth", "GetClusterLayout", "GetClusterLayoutHistory",
+}
 
 func (p *proxy) setTarget(member string) {
 	p.mu.Lock()
@@ -94,7 +98,8 @@ func (p *proxy) shouldCorrupt(request *http.Request) bool {
 	if queried && endpoint == reads[0] {
 		p.observations++
 	}
-	if p.flaw == nil || p.flaw.writes && !layoutCall(request) || !p.flaw.writes && (!queried || endpoint != reads[p.observations%len(reads)]) {
+	if p.flaw == nil || p.flaw.writes && !layoutCall(request) ||
+		!p.flaw.writes && (!queried || endpoint != reads[p.observations%len(reads)]) {
 		return false
 	}
 	p.corrupted++
@@ -110,7 +115,8 @@ func layoutCall(request *http.Request) bool {
 func (p *proxy) server(request *http.Request) (*http.Response, error) {
 	response, err := p.servers.RoundTrip(request)
 	endpoint := path.Base(request.URL.Path)
-	if layoutCall(request) && endpoint != "PreviewClusterLayoutChanges" && (err != nil || response.StatusCode != http.StatusForbidden) {
+	if layoutCall(request) && endpoint != "PreviewClusterLayoutChanges" &&
+		(err != nil || response.StatusCode != http.StatusForbidden) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.written = append(p.written, endpoint)
@@ -123,7 +129,8 @@ func (p *proxy) server(request *http.Request) (*http.Response, error) {
 func flaws(seed uint64) []*flaw {
 	random := rand.New(rand.NewPCG(seed, seed)) // used by one request at a time
 	html := cannedResponse(http.StatusInternalServerError, "<html><body>It is not you, it is us.</body></html>")
-	failed := cannedResponse(http.StatusOK, fmt.Sprintf(`{"success":{},"error":{"%064d":"InternalError (500): Internal error: Timeout"}}`, 0))
+	failed := cannedResponse(http.StatusOK,
+		fmt.Sprintf(`{"success":{},"error":{"%064d":"InternalError (500): Internal error: Timeout"}}`, 0))
 	cut := rewriteBody(func(body []byte) io.Reader {
 		return io.MultiReader(bytes.NewReader(body[:len(body)/2]), iotest.ErrReader(io.ErrUnexpectedEOF))
 	})
@@ -137,24 +144,38 @@ func flaws(seed uint64) []*flaw {
 		{name: "no answer in time", wantError: "context deadline exceeded", answer: late},
 		{name: "a web page for a write", wantError: "status 500", answer: html, writes: true},
 		{name: "a node's error, with status 200, for a write", wantError: "not understood", answer: failed, writes: true},
-		{name: "a token that is not the member's, for a write", wantError: string(adminapi.AccessDenied), answer: wrongToken, writes: true},
+		{
+			name: "a token that is not the member's, for a write", wantError: string(adminapi.AccessDenied),
+			answer: wrongToken, writes: true,
+		},
 		{name: "a body that is cut, of a write", wantError: "unexpected EOF", answer: cut, writes: true},
-		{name: "JSON that ends early, of a write", wantError: "not understood: the reply is not JSON", answer: truncated, writes: true},
+		{
+			name: "JSON that ends early, of a write", wantError: "not understood: the reply is not JSON",
+			answer: truncated, writes: true,
+		},
 	}
 }
 
-type answering = func(*http.Request, func(*http.Request) (*http.Response, error), <-chan struct{}) (*http.Response, error)
+type answering = func(
+	*http.Request, func(*http.Request) (*http.Response, error), <-chan struct{},
+) (*http.Response, error)
 
 // cannedResponse responds without contacting the server.
 func cannedResponse(status int, body string) answering {
-	return func(request *http.Request, _ func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
-		return &http.Response{StatusCode: status, Request: request, Body: io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body))}, nil
+	return func(
+		request *http.Request, _ func(*http.Request) (*http.Response, error), _ <-chan struct{},
+	) (*http.Response, error) {
+		return &http.Response{
+			StatusCode: status, Request: request, Body: io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body)),
+		}, nil
 	}
 }
 
 // rewriteBody transforms the server's response body.
 func rewriteBody(change func([]byte) io.Reader) answering {
-	return func(request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
+	return func(
+		request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{},
+	) (*http.Response, error) {
 		response, err := server(request)
 		if err != nil {
 			return nil, err
@@ -169,14 +190,18 @@ func rewriteBody(change func([]byte) io.Reader) answering {
 }
 
 // wrongToken forwards the request with an invalid token.
-func wrongToken(request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{}) (*http.Response, error) {
+func wrongToken(
+	request *http.Request, server func(*http.Request) (*http.Response, error), _ <-chan struct{},
+) (*http.Response, error) {
 	strange := request.Clone(request.Context())
 	strange.Header.Set("Authorization", "Bearer another-member")
 	return server(strange)
 }
 
 // late blocks until the request times out or the flaw is replaced.
-func late(request *http.Request, _ func(*http.Request) (*http.Response, error), over <-chan struct{}) (*http.Response, error) {
+func late(
+	request *http.Request, _ func(*http.Request) (*http.Response, error), over <-chan struct{},
+) (*http.Response, error) {
 	select {
 	case <-request.Context().Done():
 		return nil, request.Context().Err()

@@ -41,7 +41,9 @@ func (l *fixture) installPolicy(name string, probe func() error) {
 }
 
 func (l *fixture) deleteNode(name string, options ...client.DeleteOption) error {
-	return l.client.Delete(l.Context(), &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name}}, options...)
+	return l.client.Delete(l.Context(), &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: name},
+	}, options...)
 }
 
 func (l *fixture) pvcs() map[string]corev1.PersistentVolumeClaim {
@@ -60,7 +62,8 @@ func (l *fixture) remainingObjects() []string {
 	l.Helper()
 	var found []string
 	for _, list := range []client.ObjectList{
-		&v1beta2.GarageClusterList{}, &v1beta1.GarageNodeList{}, &appsv1.StatefulSetList{}, &corev1.PodList{}, &corev1.ServiceList{},
+		&v1beta2.GarageClusterList{}, &v1beta1.GarageNodeList{}, &appsv1.StatefulSetList{}, &corev1.PodList{},
+		&corev1.ServiceList{},
 		&corev1.SecretList{}, &corev1.ConfigMapList{}, &policyv1.PodDisruptionBudgetList{},
 	} {
 		l.Expect(l.client.List(l.Context(), list, client.InNamespace(l.namespace))).To(gomega.Succeed())
@@ -96,7 +99,8 @@ func TestDeletedMember(t *testing.T) {
 		held := meta.FindStatusCondition(l.nodes()["garage-storage-1"].Status.Conditions, v1beta1.ConditionDrainPrepared)
 		g.Expect(held).NotTo(gomega.BeNil())
 		g.Expect(held.Reason).To(gomega.Equal(v1beta1.ReasonPreparationBlocked))
-		g.Expect(held.Message).To(gomega.HaveSuffix("kubectl annotate garagenode garage-storage-1 -n " + l.namespace + " garage.rajsingh.info/drain=true"))
+		g.Expect(held.Message).To(gomega.HaveSuffix("kubectl annotate garagenode garage-storage-1 -n " +
+			l.namespace + " garage.rajsingh.info/drain=true"))
 	}).Should(gomega.Succeed())
 	// Its StatefulSet is recreated if deleted, because a stopped node cannot be drained.
 	before, set := l.pvcs(), &appsv1.StatefulSet{}
@@ -120,7 +124,8 @@ func TestDeletedMember(t *testing.T) {
 	grown := cluster.DeepCopy()
 	grown.Spec.Storage.Replicas = new(int32(4))
 	l.Expect(l.client.Patch(t.Context(), grown, client.MergeFrom(cluster))).To(gomega.Succeed())
-	l.Eventually(func() bool { in := l.nodes()["garage-storage-3"].Status.InLayout; return in != nil && *in }).Should(gomega.BeTrue())
+	l.Eventually(func() bool { in := l.nodes()["garage-storage-3"].Status.InLayout; return in != nil && *in }).
+		Should(gomega.BeTrue())
 	node := l.nodes()["garage-storage-1"]
 	l.removeRole(adminapi.NodeID(node.Status.NodeID))
 	l.Eventually(func(g gomega.Gomega) {
@@ -134,7 +139,8 @@ func TestDeletedMember(t *testing.T) {
 		}
 		return l.client.Status().Update(t.Context(), &node)
 	}).Should(gomega.Succeed())
-	l.Eventually(func() v1beta1.DrainProof { return l.nodes()["garage-storage-1"].Status.DrainProof }).Should(gomega.BeZero())
+	l.Eventually(func() v1beta1.DrainProof { return l.nodes()["garage-storage-1"].Status.DrainProof }).
+		Should(gomega.BeZero())
 	if l.nodes()["garage-storage-1"].UID != node.UID {
 		t.Error("garage-storage-1 was deleted")
 	}
@@ -150,7 +156,9 @@ func (l *fixture) removeRole(id adminapi.NodeID) {
 	l.Helper()
 	api := l.admin("garage-storage-0-0")
 	l.Eventually(func() error {
-		layout, err := api.UpdateClusterLayout(l.Context(), adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id)}})
+		layout, err := api.UpdateClusterLayout(l.Context(), adminapi.LayoutChange{
+			Roles: []adminapi.RoleChange{adminapi.Remove(id)},
+		})
 		if err != nil {
 			return err
 		}
@@ -195,7 +203,8 @@ func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(other), other)).To(gomega.Succeed())
 		ready := meta.FindStatusCondition(other.Status.Conditions, v1beta2.ConditionReady)
 		g.Expect(ready).NotTo(gomega.BeNil())
-		g.Expect(ready.Message).To(gomega.ContainSubstring("Retained PVCs data-garage-storage-0-0, data-garage-storage-1-0, data-garage-storage-2-0"))
+		g.Expect(ready.Message).To(gomega.ContainSubstring(
+			"Retained PVCs data-garage-storage-0-0, data-garage-storage-1-0, data-garage-storage-2-0"))
 	}).Should(gomega.Succeed())
 	l.Expect(l.nodes()).To(gomega.BeEmpty())
 	l.Expect(l.client.Delete(t.Context(), other)).To(gomega.Succeed())

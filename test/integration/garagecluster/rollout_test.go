@@ -52,7 +52,8 @@ func (l *fixture) uids() map[string]types.UID {
 	found := map[string]types.UID{}
 	for name := range l.nodes() {
 		var pod corev1.Pod
-		if err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)}, &pod); client.IgnoreNotFound(err) != nil {
+		if err := l.client.Get(l.Context(), client.ObjectKey{Namespace: l.namespace, Name: render.PodName(name)},
+			&pod); client.IgnoreNotFound(err) != nil {
 			l.Fatal(err)
 		}
 		found[name] = pod.UID
@@ -71,7 +72,8 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.4.1" })
 	l.waitReady(cluster)
 	for name, node := range l.nodes() {
-		if node.Status.NodeID != before[name].Status.NodeID || node.Status.ObservedPodUID == before[name].Status.ObservedPodUID {
+		if node.Status.NodeID != before[name].Status.NodeID ||
+			node.Status.ObservedPodUID == before[name].Status.ObservedPodUID {
 			t.Errorf("%s: it is %s in Pod %s, and was %s in Pod %s", name, node.Status.NodeID, node.Status.ObservedPodUID,
 				before[name].Status.NodeID, before[name].Status.ObservedPodUID)
 		}
@@ -80,7 +82,8 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 		}
 	}
 	l.Expect(l.client.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "metrics"}, StringData: map[string]string{"metrics-token": "a-token-for-metrics"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "metrics"},
+		StringData: map[string]string{"metrics-token": "a-token-for-metrics"},
 	})).To(gomega.Succeed())
 	tokens := cluster.Status.CredentialSnapshots
 	l.Expect(tokens).To(gomega.HaveLen(1))
@@ -97,7 +100,8 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 		g.Expect(l.client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
 		g.Expect(cluster.Status.CredentialSnapshots).To(gomega.HaveLen(1))
 		g.Expect(cluster.Status.CredentialSnapshots).NotTo(gomega.Equal(tokens))
-		g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: tokens[0]}, &corev1.Secret{})).To(gomega.MatchError(apierrors.IsNotFound, "is gone"))
+		g.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: tokens[0]}, &corev1.Secret{})).
+			To(gomega.MatchError(apierrors.IsNotFound, "is gone"))
 	}).Should(gomega.Succeed())
 	var pvcs corev1.PersistentVolumeClaimList
 	l.Expect(l.client.List(t.Context(), &pvcs, client.InNamespace(l.namespace))).To(gomega.Succeed())
@@ -107,7 +111,8 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 		}
 	}
 	var configs corev1.ConfigMapList
-	l.Expect(l.client.List(t.Context(), &configs, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelCluster: cluster.Name})).To(gomega.Succeed())
+	l.Expect(l.client.List(t.Context(), &configs, client.InNamespace(l.namespace),
+		client.MatchingLabels{v1beta2.LabelCluster: cluster.Name})).To(gomega.Succeed())
 	if len(configs.Items) != 1 {
 		t.Errorf("%d ConfigMaps remain, want 1", len(configs.Items))
 	}
@@ -133,7 +138,9 @@ func TestMissingImageStopsRollout(t *testing.T) {
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.99.0" })
 	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.ContainSubstring(
-		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from " + image + " to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff"))
+		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for " +
+			"3s), from " + image + " to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not " +
+			"ready: container garage, ImagePullBackOff"))
 	l.Consistently(func(g gomega.Gomega) {
 		for _, name := range []string{"garage-storage-1-0", "garage-storage-2-0"} {
 			var pod corev1.Pod
@@ -142,7 +149,9 @@ func TestMissingImageStopsRollout(t *testing.T) {
 		}
 	}, 10*time.Second, time.Second).Should(gomega.Succeed())
 	for i := range 19 {
-		l.Eventually(func() error { return bucket.Delete(t.Context(), l.server(1+i%2), fmt.Sprintf("object-%d", i)) }).Should(gomega.Succeed())
+		l.Eventually(func() error {
+			return bucket.Delete(t.Context(), l.server(1+i%2), fmt.Sprintf("object-%d", i))
+		}).Should(gomega.Succeed())
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
 	l.waitReady(cluster)
@@ -165,7 +174,8 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	servers["garage"], servers["garage:edge"] = servers["garage:v2.3.0"], servers["garage:v2.4.1"]
 	l := startServers(t, servers)
 	l.startController(controllerOptions{})
-	const older, newer = "dxflrs/garage@sha256:" + "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "dxflrs/garage:edge"
+	const older, newer = "dxflrs/garage@sha256:" +
+		"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", "dxflrs/garage:edge"
 	cluster := l.clusterOf(older)
 	l.waitReady(cluster)
 	before := l.uids()
@@ -183,7 +193,8 @@ func TestAnOlderImageByItsDigest(t *testing.T) {
 	before = l.uids()
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = older })
 	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.ContainSubstring(
-		"waits for this node: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
+		"waits for this node: it runs Garage 2.3.0, after 2.4.1 (garage-storage-1 runs 2.4.1, garage-storage-2 " +
+			"runs 2.4.1): Garage cannot be downgraded to an earlier minor version"))
 	l.Consistently(replaced, 15*time.Second, time.Second).Should(gomega.Equal([]string{"garage-storage-0"}))
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
 	l.waitReady(cluster)
@@ -215,7 +226,8 @@ func (l *fixture) overlappingOutages() (violations []string) {
 			away[event.Pod] = true
 		}
 		if event.Kind == kubelet.Stopping && len(away) > 1 {
-			violations = append(violations, fmt.Sprintf("%s was stopped while other Pods were down: %v", event.Pod, slices.Sorted(maps.Keys(away))))
+			violations = append(violations,
+				fmt.Sprintf("%s was stopped while other Pods were down: %v", event.Pod, slices.Sorted(maps.Keys(away))))
 		}
 	}
 	return violations

@@ -67,17 +67,21 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 // is replacing a second Pod.
 func lateDelete(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
-	r := crashinject.New(crashinject.Options{Part: currentStep, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
-		if node != "" && c.Verb == http.MethodDelete && c.Object == "pods/"+render.PodName(node) {
-			return []crashinject.Ending{crashinject.Sending}
-		}
-		return nil
-	}})
+	r := crashinject.New(crashinject.Options{
+		Part: currentStep, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
+			if node != "" && c.Verb == http.MethodDelete && c.Object == "pods/"+render.PodName(node) {
+				return []crashinject.Ending{crashinject.Sending}
+			}
+			return nil
+		},
+	})
 	l.crashDuringRollout(r, cluster, with)
 	first := render.PodName(r.Part())
 	l.startController(controllerOptions{api: with.api})
 	l.Eventually(func() bool {
-		return slices.ContainsFunc(l.kubelet.History(), func(event kubelet.Event) bool { return event.Kind == kubelet.Stopping && event.Pod != first })
+		return slices.ContainsFunc(l.kubelet.History(), func(event kubelet.Event) bool {
+			return event.Kind == kubelet.Stopping && event.Pod != first
+		})
 	}).Should(gomega.BeTrue(), "a Pod other than %s should be stopped", first)
 	close(r.Release)
 	if code := <-r.Arrived; code != http.StatusConflict {
@@ -89,27 +93,33 @@ func lateDelete(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 // healthy cluster, so trusting that peer alone would let the step proceed.
 func frozenNode(l *fixture, cluster *v1beta2.GarageCluster, with fault) {
 	l.Helper()
-	r := crashinject.New(crashinject.Options{Part: currentStep, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
-		if node != "" && c.Verb == http.MethodPut && strings.HasPrefix(c.Object, "garageclusters/") {
-			return []crashinject.Ending{crashinject.After}
-		}
-		return nil
-	}})
+	r := crashinject.New(crashinject.Options{
+		Part: currentStep, Ends: func(c crashinject.Call, node string) []crashinject.Ending {
+			if node != "" && c.Verb == http.MethodPut && strings.HasPrefix(c.Object, "garageclusters/") {
+				return []crashinject.Ending{crashinject.After}
+			}
+			return nil
+		},
+	})
 	l.crashDuringRollout(r, cluster, with)
-	others := slices.DeleteFunc([]string{render.NodeName(clusterName, 2), render.NodeName(clusterName, 1), render.NodeName(clusterName, 0)},
+	others := slices.DeleteFunc([]string{
+		render.NodeName(clusterName, 2), render.NodeName(clusterName, 1), render.NodeName(clusterName, 0),
+	},
 		func(name string) bool { return name == r.Part() })
 	silent, neighbour := others[0], others[1]
 	defer l.kubelet.Halt(render.PodName(silent))()
 	l.startController(controllerOptions{admin: with.over(&http.Transport{DisableKeepAlives: true})})
 	l.Eventually(func() bool {
-		return len(l.overlappingOutages()) > 0 || strings.Contains(l.rolloutCondition(cluster), silent+" did not report its status")
+		return len(l.overlappingOutages()) > 0 ||
+			strings.Contains(l.rolloutCondition(cluster), silent+" did not report its status")
 	}).Should(gomega.BeTrue(), "the step should proceed or be blocked by %s", silent)
 	if len(l.overlappingOutages()) > 0 {
 		return
 	}
 	reported, err := l.admin(render.PodName(neighbour)).GetClusterHealth(l.Context())
 	l.Expect(err).NotTo(gomega.HaveOccurred())
-	l.Logf("%s reports %s, with %d of %d storage nodes", neighbour, reported.Status, reported.StorageNodesUp, reported.StorageNodes)
+	l.Logf("%s reports %s, with %d of %d storage nodes", neighbour, reported.Status, reported.StorageNodesUp,
+		reported.StorageNodes)
 	l.Expect(reported.Status).To(gomega.Equal(adminapi.Healthy))
 	l.Expect(reported.StorageNodesUp).To(gomega.Equal(uint64(3)))
 }
@@ -119,7 +129,8 @@ func (l *fixture) crashDuringRollout(r *crashinject.Injector, cluster *v1beta2.G
 	l.Helper()
 	v := r.Victim()
 	stop := l.startController(controllerOptions{
-		api: with.api, transport: v.Through, admin: v.WrapServerTransport(with.over(&http.Transport{DisableKeepAlives: true}), l.describeRequest),
+		api: with.api, transport: v.Through,
+		admin: v.WrapServerTransport(with.over(&http.Transport{DisableKeepAlives: true}), l.describeRequest),
 	})
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "debug" })
 	l.Eventually(v.Dead).Should(gomega.BeClosed())

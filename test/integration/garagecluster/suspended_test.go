@@ -36,14 +36,17 @@ func TestSuspended(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
-	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) { cluster.Spec.Image = "dxflrs/garage:v2.3.0" })
+	cluster := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Image = "dxflrs/garage:v2.3.0"
+	})
 	l.waitReady(cluster)
 	const one = "garage-storage-1"
 	before := l.uids()
 	l.suspend(one, true)
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
 	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.Equal(
-		"False Waiting: Waiting to replace 1 of 3 nodes, " + one + " first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
+		"False Waiting: Waiting to replace 1 of 3 nodes, " + one +
+			" first: NotSuspended (spec.maintenance.suspended of GarageNode " + one + " is true)"))
 	for name, uid := range l.uids() {
 		if (uid == before[name]) != (name == one) {
 			t.Errorf("%s has Pod %s, and had %s", name, uid, before[name])
@@ -68,7 +71,9 @@ func TestSuspended(t *testing.T) {
 		}
 		return fmt.Sprintf("%s %s", found.Status, found.Reason)
 	}
-	l.Eventually(func() string { return reports(v1beta2.ConditionSuspended) }).Should(gomega.Equal("True " + v1beta2.ReasonMaintenanceSuspended))
+	l.Eventually(func() string {
+		return reports(v1beta2.ConditionSuspended)
+	}).Should(gomega.Equal("True " + v1beta2.ReasonMaintenanceSuspended))
 	observer := l.observe(threePods...)
 	l.Consistently(func(g gomega.Gomega) {
 		g.Expect(maps.Equal(l.uids(), before)).To(gomega.BeTrue())
@@ -79,14 +84,20 @@ func TestSuspended(t *testing.T) {
 	// which was interrupted.
 	looks := observer.seen[:len(observer.seen)-1]
 	if at := slices.IndexFunc(looks, func(now snapshot) bool { return !now.healthy() }); at >= 0 {
-		t.Errorf("cluster became unhealthy after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli), looks[at].problems)
+		t.Errorf("cluster became unhealthy after the rollout, at %s: %q", looks[at].at.Format(time.StampMilli),
+			looks[at].problems)
 	}
 	// A lost Pod is still reported during suspension.
-	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(one)}})).To(gomega.Succeed())
-	l.Eventually(func() string { return reports(v1beta2.ConditionReady) }).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
+	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: render.PodName(one)},
+	})).To(gomega.Succeed())
+	l.Eventually(func() string {
+		return reports(v1beta2.ConditionReady)
+	}).Should(gomega.Equal("False " + v1beta2.ReasonNotAllReplicasReady))
 	l.Eventually(func(g gomega.Gomega) { // and its replacement rejoins the S3 Service
 		var pods corev1.PodList
-		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
+		g.Expect(l.client.List(t.Context(), &pods, client.InNamespace(l.namespace),
+			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))
 		g.Expect(reports(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
 	}).Should(gomega.Succeed())

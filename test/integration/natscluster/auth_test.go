@@ -49,9 +49,11 @@ func trusting(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
 }
 
 func trust(operator *testjwt.Operator) *natsv1beta1.NatsOperatorTrust {
-	return &natsv1beta1.NatsOperatorTrust{ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: natsv1beta1.NatsOperatorTrustSpec{
-		OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
-	}}
+	return &natsv1beta1.NatsOperatorTrust{
+		ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: natsv1beta1.NatsOperatorTrustSpec{
+			OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
+		},
+	}
 }
 
 func credentials(operator *testjwt.Operator) *corev1.Secret {
@@ -144,11 +146,14 @@ func TestReloads(t *testing.T) {
 
 	// A restart-only change still restarts servers that have reloaded before.
 	from := l.mark()
-	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxFileStore = new(resource.MustParse("20Gi")) })
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.JetStream.Limits.MaxFileStore = new(resource.MustParse("20Gi"))
+	})
 	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
 	l.checkAllRestarted(processes)
-	if got := cluster.Status.Config; got.AppliedBy != v1beta1.ApplyRestart || got.RestartReason != "jetstream.max_file_store is restart-only" {
+	if got := cluster.Status.Config; got.AppliedBy != v1beta1.ApplyRestart ||
+		got.RestartReason != "jetstream.max_file_store is restart-only" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -236,7 +241,8 @@ func TestTrustChanges(t *testing.T) {
 		t.Fatal("a user of an account that was pushed before the restarts:", err)
 	}
 	user.Close()
-	if _, err := nats.Connect(l.clientURL("demo-0")); err == nil || !strings.Contains(strings.ToLower(err.Error()), "authorization") {
+	if _, err := nats.Connect(l.clientURL("demo-0")); err == nil ||
+		!strings.Contains(strings.ToLower(err.Error()), "authorization") {
 		t.Errorf("connecting without credentials: %v", err)
 	}
 }
@@ -299,7 +305,8 @@ func TestInvalidTrustBlocks(t *testing.T) {
 		t.Helper()
 		l.until("demo", why, reason(v1beta1.ConditionProgressing, why))
 		var configs corev1.ConfigMapList
-		if err := l.client.List(t.Context(), &configs, client.InNamespace(l.namespace), client.MatchingLabels{v1beta1.LabelCluster: "demo"}); err != nil {
+		if err := l.client.List(t.Context(), &configs, client.InNamespace(l.namespace),
+			client.MatchingLabels{v1beta1.LabelCluster: "demo"}); err != nil {
 			t.Fatal(err)
 		}
 		if len(configs.Items) != 0 {
@@ -314,10 +321,16 @@ func TestInvalidTrustBlocks(t *testing.T) {
 		}
 	}
 	blocked(v1beta1.ReasonNoGrant)
-	grant := &natsv1beta1.NatsReferenceGrant{ObjectMeta: metav1.ObjectMeta{Name: "apps"}, Spec: natsv1beta1.NatsReferenceGrantSpec{
-		From: []natsv1beta1.ReferenceGrantFrom{{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.namespace}},
-		To:   []natsv1beta1.ReferenceGrantTo{{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust, Name: "main"}},
-	}}
+	grant := &natsv1beta1.NatsReferenceGrant{
+		ObjectMeta: metav1.ObjectMeta{Name: "apps"}, Spec: natsv1beta1.NatsReferenceGrantSpec{
+			From: []natsv1beta1.ReferenceGrantFrom{
+				{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: l.namespace},
+			},
+			To: []natsv1beta1.ReferenceGrantTo{
+				{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust, Name: "main"},
+			},
+		},
+	}
 	put(grant.DeepCopy())
 	blocked(v1beta1.ReasonTrustNotFound)
 	mixed := trust(operator)
@@ -326,7 +339,9 @@ func TestInvalidTrustBlocks(t *testing.T) {
 	blocked(v1beta1.ReasonTrustInvalid)
 	reference := mixed
 	l.edit(reference, func(o client.Object) {
-		o.(*natsv1beta1.NatsOperatorTrust).Spec = natsv1beta1.NatsOperatorTrustSpec{OperatorRef: natsv1beta1.ObjectReference{Name: "main"}}
+		o.(*natsv1beta1.NatsOperatorTrust).Spec = natsv1beta1.NatsOperatorTrustSpec{
+			OperatorRef: natsv1beta1.ObjectReference{Name: "main"},
+		}
 	})
 	blocked(v1beta1.ReasonTrustNotReady)
 	l.edit(reference, func(o client.Object) {
@@ -359,9 +374,11 @@ func TestMissingCredentialsBlockRollout(t *testing.T) {
 	l.delete(get(l, "system", &corev1.Secret{}))
 	l.change("demo", moreMemory)
 	l.until("demo", "unknown", func(c *v1beta1.NatsCluster) bool {
-		return condition(c, v1beta1.ConditionSettled).Status == metav1.ConditionUnknown && c.Status.Rollout != nil && c.Status.Rollout.Gate != nil
+		return condition(c, v1beta1.ConditionSettled).Status == metav1.ConditionUnknown && c.Status.Rollout != nil &&
+			c.Status.Rollout.Gate != nil
 	})
-	if message := condition(l.cluster("demo"), v1beta1.ConditionSettled).Message; !strings.Contains(message, "Secret system does not exist") {
+	if message := condition(l.cluster("demo"), v1beta1.ConditionSettled).Message; !strings.Contains(message,
+		"Secret system does not exist") {
 		t.Errorf("message %q", message)
 	}
 	if got := l.processes(); !cmp.Equal(before, got) {
@@ -385,7 +402,8 @@ func TestRecreateWithOtherSystemAccountIsBlocked(t *testing.T) {
 	l.untilSteady("demo")
 	l.delete(l.cluster("demo"))
 	var claim corev1.PersistentVolumeClaim // a StatefulSet reuses it by name, even without labels
-	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "data-demo-0-0"}, &claim)).To(gomega.Succeed())
+	l.Expect(l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: "data-demo-0-0"}, &claim)).
+		To(gomega.Succeed())
 	claim.Labels = nil
 	l.Expect(l.client.Update(t.Context(), &claim)).To(gomega.Succeed())
 

@@ -141,7 +141,9 @@ func (l *lab) whenCurrent(from mark, server string) time.Time {
 
 // happened reports whether the server has had an event of this kind since the mark.
 func (l *lab) happened(from mark, kind kubelet.EventKind, server string) bool {
-	return slices.ContainsFunc(l.since(from), func(event kubelet.Event) bool { return event.Kind == kind && event.Server == server })
+	return slices.ContainsFunc(l.since(from), func(event kubelet.Event) bool {
+		return event.Kind == kind && event.Server == server
+	})
 }
 
 func healthy(ctx context.Context, address string) bool {

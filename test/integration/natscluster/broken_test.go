@@ -33,7 +33,8 @@ func startWithCrasher(t *testing.T) *lab {
 	l := newLab(t)
 	dir := t.TempDir()
 	source, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "nats-server")
-	if err := os.WriteFile(source, []byte("package main\n\nimport \"os\"\n\nfunc main() { os.Exit(1) }\n"), 0o600); err != nil {
+	if err := os.WriteFile(source, []byte("package main\n\nimport \"os\"\n\nfunc main() { os.Exit(1) }\n"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	build := exec.Command("go", "build", "-o", program, source)
@@ -82,13 +83,16 @@ func TestBadRevisionReachesOneServer(t *testing.T) {
 	first := l.untilJournalled()
 	l.untilProgress("CrashLoopBackOff")
 	leader := l.cluster("demo").Status.JetStream.MetaLeader
-	victim := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(s string) bool { return s == first || s == leader })[0]
+	victim := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(s string) bool {
+		return s == first || s == leader
+	})[0]
 	before := l.processes()[victim]
 	if err := l.client.Delete(t.Context(), get(l, victim+"-0", &corev1.Pod{})); err != nil {
 		t.Fatal(err)
 	}
 	l.Eventually(func() int { return l.processes()[victim] }).ShouldNot(gomega.Or(gomega.Equal(before), gomega.BeZero()))
-	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).Should(gomega.Equal("nats:" + version))
+	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).
+		Should(gomega.Equal("nats:" + version))
 	l.change("demo", ofVersion(version))
 	l.untilSteady("demo")
 }
@@ -130,7 +134,8 @@ func TestScaledToZeroIsRestored(t *testing.T) {
 	})
 	l.Eventually(func() map[string]int { return l.processes() }).Should(gomega.HaveLen(2))
 	l.startController(controllerOptions{})
-	l.Eventually(func() int32 { return *get(l, "demo-2", &appsv1.StatefulSet{}).Spec.Replicas }).Should(gomega.Equal(int32(1)))
+	l.Eventually(func() int32 { return *get(l, "demo-2", &appsv1.StatefulSet{}).Spec.Replicas }).
+		Should(gomega.Equal(int32(1)))
 	l.untilSteady("demo")
 	if got := l.processes(); len(got) != 3 {
 		t.Errorf("processes %v", got)
@@ -148,8 +153,10 @@ func TestLostLabelsAreRestored(t *testing.T) {
 	l.untilProgress("ImagePullBackOff")
 	victim := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(s string) bool { return s == first })[0]
 	l.editAs("kubectl-label", get(l, victim, &appsv1.StatefulSet{}), func(o client.Object) { o.SetLabels(nil) })
-	l.Eventually(func() string { return get(l, victim, &appsv1.StatefulSet{}).Labels[v1beta1.LabelCluster] }).Should(gomega.Equal("demo"))
-	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).Should(gomega.Equal("nats:" + version))
+	l.Eventually(func() string { return get(l, victim, &appsv1.StatefulSet{}).Labels[v1beta1.LabelCluster] }).
+		Should(gomega.Equal("demo"))
+	l.Consistently(func() string { return l.image(victim) }).WithTimeout(5 * time.Second).
+		Should(gomega.Equal("nats:" + version))
 	l.change("demo", ofVersion(version))
 	l.untilSteady("demo")
 }
@@ -164,7 +171,8 @@ func TestTwoRemovals(t *testing.T) {
 	thaw := l.kubelet.Freeze("demo-4-0")
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 2 })
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.Equal([]string{"demo-4"}))
-	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).Should(gomega.Equal([]string{"demo-4"}))
+	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).
+		Should(gomega.Equal([]string{"demo-4"}))
 	thaw()
 	l.untilSteady("demo")
 	if diff := cmp.Diff([]string{"demo-4", "demo-3", "demo-2"}, l.stops(from)[:3]); diff != "" {
@@ -181,7 +189,8 @@ func TestEditedConfigurations(t *testing.T) {
 		config := get(l, "demo-1-config", &corev1.ConfigMap{})
 		was := config.Data["nats.conf"]
 		l.editAs("kubectl-edit", config, func(o client.Object) { o.(*corev1.ConfigMap).Data["nats.conf"] = how(was) })
-		l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).Should(gomega.Equal(was), name)
+		l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).
+			Should(gomega.Equal(was), name)
 		l.untilSteady("demo")
 	}
 }
@@ -196,7 +205,9 @@ func TestAServerStartedWithAnEdit(t *testing.T) {
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(true) })
 	config := get(l, "demo-1-config", &corev1.ConfigMap{})
 	was, digest := config.Data["nats.conf"], l.varz("demo-1").ConfigDigest
-	l.editAs("kubectl-edit", config, func(o client.Object) { o.(*corev1.ConfigMap).Data["nats.conf"] = edits()["a smaller limit"](was) })
+	l.editAs("kubectl-edit", config, func(o client.Object) {
+		o.(*corev1.ConfigMap).Data["nats.conf"] = edits()["a smaller limit"](was)
+	})
 	l.kubelet.Kill("demo-1-0")
 	l.Eventually(func() string {
 		varz, err := monitorapi.Client{}.Varz(t.Context(), "http://"+l.kubelet.Addr("demo-1-0")+":8222")
@@ -206,7 +217,8 @@ func TestAServerStartedWithAnEdit(t *testing.T) {
 		return varz.ConfigDigest
 	}).ShouldNot(gomega.Equal(digest))
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = nil })
-	l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).Should(gomega.Equal(was))
+	l.Eventually(func() string { return get(l, "demo-1-config", &corev1.ConfigMap{}).Data["nats.conf"] }).
+		Should(gomega.Equal(was))
 	l.untilSteady("demo")
 	if now := l.varz("demo-1").ConfigDigest; now != digest {
 		t.Errorf("demo-1 runs %s, and ran %s before the edit", now, digest)

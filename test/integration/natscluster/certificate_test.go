@@ -53,7 +53,8 @@ func selfSigned(t *testing.T, name, host string) (*corev1.Secret, *x509.CertPool
 	secret.Type = corev1.SecretTypeTLS
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	secret.Data = map[string][]byte{
-		corev1.TLSCertKey: certificate, corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+		corev1.TLSCertKey:       certificate,
+		corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(certificate)
@@ -79,7 +80,8 @@ func (l *lab) poke(service string) {
 	l.Helper()
 	body := []byte(`{"metadata":{"annotations":{"poked":"` + time.Now().Format(time.RFC3339Nano) + `"}}}`)
 	object := get(l, service, &corev1.Service{})
-	if err := l.client.Patch(l.Context(), object, client.RawPatch("application/merge-patch+json", body), client.FieldOwner("kubectl-annotate")); err != nil {
+	if err := l.client.Patch(l.Context(), object, client.RawPatch("application/merge-patch+json", body),
+		client.FieldOwner("kubectl-annotate")); err != nil {
 		l.Fatal(err)
 	}
 }
@@ -97,7 +99,8 @@ func TestClientCertificate(t *testing.T) {
 		return c.Reason == v1beta1.ReasonClientCertificateNotReady && strings.Contains(c.Message, "relay-client")
 	}
 	waiting := l.until("relay", "waiting", missing)
-	if found := append(l.labelled(&appsv1.StatefulSetList{}), l.labelled(&corev1.ConfigMapList{})...); len(found) > 0 || waiting.Status.Config.Revision != "" {
+	if found := append(l.labelled(&appsv1.StatefulSetList{}), l.labelled(&corev1.ConfigMapList{})...); len(found) > 0 ||
+		waiting.Status.Config.Revision != "" {
 		t.Errorf("without the certificate: %v, revision %q", found, waiting.Status.Config.Revision)
 	}
 
@@ -245,12 +248,15 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	shows := func(server string) bool {
 		block, _ := pem.Decode(renewed[corev1.TLSCertKey])
 		var shown []byte
-		config := &tls.Config{RootCAs: ca.Pool(), ServerName: host, VerifyPeerCertificate: func(raw [][]byte, _ [][]*x509.Certificate) error {
-			shown = raw[0]
-			return nil
-		}}
+		config := &tls.Config{
+			RootCAs: ca.Pool(), ServerName: host, VerifyPeerCertificate: func(raw [][]byte, _ [][]*x509.Certificate) error {
+				shown = raw[0]
+				return nil
+			},
+		}
 		// Authentication fails, but only after the TLS handshake.
-		if connection, err := nats.Connect(strings.Replace(l.clientURL(server), "nats://", "tls://", 1), nats.Secure(config), nats.Timeout(10*time.Second)); err == nil {
+		if connection, err := nats.Connect(strings.Replace(l.clientURL(server), "nats://", "tls://", 1),
+			nats.Secure(config), nats.Timeout(10*time.Second)); err == nil {
 			connection.Close()
 		}
 		return bytes.Equal(shown, block.Bytes) && l.varz(server).Cluster.CertificateNotAfter.After(routes)
@@ -287,7 +293,8 @@ func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
 	}
 	replace(unrelated())
 	l.untilProgress("has routes to")
-	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).Should(gomega.Equal([]string{"demo-2"}))
+	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(10 * time.Second).
+		Should(gomega.Equal([]string{"demo-2"}))
 	replace(good)
 	l.untilSteady("demo")
 }

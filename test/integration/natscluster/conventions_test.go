@@ -82,8 +82,9 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonUpToDate: metav1.ConditionFalse, v1beta1.ReasonCreating: metav1.ConditionTrue,
 		v1beta1.ReasonClaimTerminating: metav1.ConditionTrue, v1beta1.ReasonRollingRestart: metav1.ConditionTrue,
 		v1beta1.ReasonScalingDown: metav1.ConditionTrue, v1beta1.ReasonClientCertificateNotReady: metav1.ConditionTrue,
-		v1beta1.ReasonRouteCertificateNotReady: metav1.ConditionTrue, v1beta1.ReasonObservationFailed: metav1.ConditionUnknown,
-		v1beta1.ReasonNoGrant: metav1.ConditionFalse, v1beta1.ReasonTrustNotFound: metav1.ConditionFalse,
+		v1beta1.ReasonRouteCertificateNotReady: metav1.ConditionTrue,
+		v1beta1.ReasonObservationFailed:        metav1.ConditionUnknown,
+		v1beta1.ReasonNoGrant:                  metav1.ConditionFalse, v1beta1.ReasonTrustNotFound: metav1.ConditionFalse,
 		v1beta1.ReasonTrustNotReady: metav1.ConditionFalse, v1beta1.ReasonTrustInvalid: metav1.ConditionFalse,
 		v1beta1.ReasonReloadPending: metav1.ConditionTrue, v1beta1.ReasonRolloutPaused: metav1.ConditionTrue,
 	},
@@ -98,7 +99,8 @@ func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 	for kind, reasons := range statuses {
 		c := condition(cluster, kind)
 		if c.ObservedGeneration != status.ObservedGeneration || c.LastTransitionTime.IsZero() ||
-			reasons[c.Reason] == "" || reasons[c.Reason] != c.Status || c.Message == "" || utf8.RuneCountInString(c.Message) > 1024 {
+			reasons[c.Reason] == "" || reasons[c.Reason] != c.Status || c.Message == "" ||
+			utf8.RuneCountInString(c.Message) > 1024 {
 			l.Errorf("%s at generation %d: %+v", cluster.Name, status.ObservedGeneration, c)
 		}
 	}
@@ -115,7 +117,8 @@ func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 // conformsDeleting checks the Deleting condition.
 func (l *lab) conformsDeleting(cluster *v1beta1.NatsCluster, deleting metav1.Condition) {
 	reasons := []string{v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonObservationFailed}
-	if deleting.Status != metav1.ConditionTrue || cluster.DeletionTimestamp == nil || deleting.Message == "" || !slices.Contains(reasons, deleting.Reason) {
+	if deleting.Status != metav1.ConditionTrue || cluster.DeletionTimestamp == nil || deleting.Message == "" ||
+		!slices.Contains(reasons, deleting.Reason) {
 		l.Errorf("%s at generation %d: %+v", cluster.Name, cluster.Status.ObservedGeneration, deleting)
 	}
 }

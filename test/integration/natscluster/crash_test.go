@@ -23,7 +23,9 @@ import (
 )
 
 // newInjector returns a crash injector. ends selects the crash points for each call.
-func newInjector(change string, ends func(c crashinject.Call, server string) []crashinject.Ending) *crashinject.Injector {
+func newInjector(
+	change string, ends func(c crashinject.Call, server string) []crashinject.Ending,
+) *crashinject.Injector {
 	return crashinject.New(crashinject.Options{Change: change, Ends: ends, Part: currentServer})
 }
 

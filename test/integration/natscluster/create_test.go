@@ -38,7 +38,9 @@ func plain(name string, replicas int32) *v1beta1.NatsCluster {
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: v1beta1.NatsClusterSpec{
 			Version: version, Replicas: replicas,
-			Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("4Gi")}},
+			Resources: corev1.ResourceRequirements{
+				Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("4Gi")},
+			},
 		},
 	}
 }
@@ -59,7 +61,8 @@ func TestCreate(t *testing.T) {
 		})
 	}
 	want := v1beta1.NatsClusterStatus{
-		ObservedGeneration: 1, Version: version, Replicas: ptr.To[int32](3), ReadyReplicas: ptr.To[int32](3), Servers: entries,
+		ObservedGeneration: 1, Version: version, Replicas: ptr.To[int32](3), ReadyReplicas: ptr.To[int32](3),
+		Servers: entries,
 		Endpoints: v1beta1.Endpoints{
 			Client:  fmt.Sprintf("nats://demo.%s.svc:4222", l.namespace),
 			Monitor: fmt.Sprintf("http://demo-headless.%s.svc:8222", l.namespace),
@@ -72,7 +75,8 @@ func TestCreate(t *testing.T) {
 			},
 		},
 	}
-	if diff := cmp.Diff(want, cluster.Status, cmpopts.IgnoreFields(v1beta1.NatsClusterStatus{}, "Conditions")); diff != "" {
+	if diff := cmp.Diff(want, cluster.Status,
+		cmpopts.IgnoreFields(v1beta1.NatsClusterStatus{}, "Conditions")); diff != "" {
 		t.Error(diff)
 	}
 	if len(cluster.Status.Config.Revision) != 10 || cluster.Status.JetStream.MetaLeader == "" {
@@ -82,7 +86,9 @@ func TestCreate(t *testing.T) {
 	rest, writes := time.After(15*time.Second), l.watchWrites(everything()...)
 	stop()
 	asked := &counting{next: &http.Transport{}}
-	l.startController(controllerOptions{everywhere: true, monitor: &monitorapi.Client{HTTP: &http.Client{Transport: asked}}})
+	l.startController(controllerOptions{
+		everywhere: true, monitor: &monitorapi.Client{HTTP: &http.Client{Transport: asked}},
+	})
 	l.Eventually(asked.requests.Load).Should(gomega.BeNumerically(">=", 6), "the second controller did not reconcile")
 	<-rest
 	if found := writes(); len(found) > 0 {

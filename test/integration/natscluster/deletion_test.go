@@ -48,7 +48,8 @@ func TestDeletionGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
-	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To delete the cluster anyway, run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
+	want := "1 stream is on NATS cluster demo: $G/KEEP. Move or delete the streams. To delete the cluster anyway, " +
+		"run: kubectl annotate natscluster demo -n " + l.namespace + " cluster.nats.mikluko.io/force-delete="
 	if diff := cmp.Diff(want, condition(blocked, v1beta1.ConditionDeleting).Message); diff != "" {
 		t.Error(diff)
 	}
@@ -61,7 +62,9 @@ func TestDeletionGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	needed := []string{stream.CachedInfo().Cluster.Leader, blocked.Status.JetStream.MetaLeader}
-	silent := slices.DeleteFunc([]string{"demo-0", "demo-1", "demo-2"}, func(s string) bool { return slices.Contains(needed, s) })[0]
+	silent := slices.DeleteFunc([]string{"demo-0", "demo-1", "demo-2"}, func(s string) bool {
+		return slices.Contains(needed, s)
+	})[0]
 	thaw := l.kubelet.Freeze(silent + "-0")
 	l.until("demo", "unknown", reason(v1beta1.ConditionDeleting, v1beta1.ReasonObservationFailed))
 	js, end = connect(t, l.clientURL(needed...))
@@ -108,8 +111,11 @@ func TestDeletionInTheForeground(t *testing.T) {
 	l.untilSteady("demo")
 	env.Policy(t, l.client, l.namespace, "cluster.nats.mikluko.io_natscluster-delete.yaml")
 	foreground := client.PropagationPolicy(metav1.DeletePropagationForeground)
-	l.Eventually(func() error { return l.client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll) }).Should(gomega.Satisfy(apierrors.IsForbidden))
-	if err := l.client.Delete(t.Context(), l.cluster("demo"), foreground); err == nil || !strings.Contains(err.Error(), "kubectl delete --cascade=background") {
+	l.Eventually(func() error {
+		return l.client.Delete(t.Context(), l.cluster("demo"), foreground, client.DryRunAll)
+	}).Should(gomega.Satisfy(apierrors.IsForbidden))
+	if err := l.client.Delete(t.Context(), l.cluster("demo"), foreground); err == nil ||
+		!strings.Contains(err.Error(), "kubectl delete --cascade=background") {
 		t.Errorf("the refusal says nothing: %v", err)
 	}
 	if err := l.client.Delete(t.Context(), l.cluster("demo"), client.DryRunAll); err != nil {
@@ -141,7 +147,8 @@ func TestSpecAppliesWhileDeletionIsBlocked(t *testing.T) {
 		return condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonRollingRestart
 	})
 	l.until("demo", "changed, and still blocked", func(c *v1beta1.NatsCluster) bool {
-		return c.Status.ObservedGeneration == c.Generation && condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonUpToDate &&
+		return c.Status.ObservedGeneration == c.Generation &&
+			condition(c, v1beta1.ConditionProgressing).Reason == v1beta1.ReasonUpToDate &&
 			condition(c, v1beta1.ConditionDeleting).Reason == v1beta1.ReasonJetStreamDataRemains
 	})
 }

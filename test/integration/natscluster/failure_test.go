@@ -44,7 +44,9 @@ func (l *lab) failInSteadyState(from mark) (leader string) {
 	l.Helper()
 	before := l.processes()
 	l.kubelet.Kill("demo-1-0")
-	l.Eventually(func() int { return l.processes()["demo-1"] }).ShouldNot(gomega.Or(gomega.Equal(before["demo-1"]), gomega.BeZero()))
+	l.Eventually(func() int {
+		return l.processes()["demo-1"]
+	}).ShouldNot(gomega.Or(gomega.Equal(before["demo-1"]), gomega.BeZero()))
 	before = l.processes()
 	l.untilSteady("demo")
 
@@ -66,14 +68,18 @@ func (l *lab) failInSteadyState(from mark) (leader string) {
 // failDuringRollout freezes one follower while the other restarts.
 func (l *lab) failDuringRollout(from mark, leader string) {
 	l.Helper()
-	followers := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(server string) bool { return server == leader })
+	followers := slices.DeleteFunc([]string{"demo-2", "demo-1", "demo-0"}, func(server string) bool {
+		return server == leader
+	})
 	l.change("demo", moreMemory)
 	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.Equal(followers[:1]))
 	thaw := l.kubelet.Freeze(followers[1] + "-0")
-	l.Eventually(func() bool { return l.readySince(from, followers[0]) }).Should(gomega.BeTrue(), "%s is back", followers[0])
+	l.Eventually(func() bool { return l.readySince(from, followers[0]) }).Should(gomega.BeTrue(),
+		"%s is back", followers[0])
 	blocked := l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)
-		return c.Reason == v1beta1.ReasonRollingRestart && strings.Contains(c.Message, "waiting for Settled: "+followers[1]+" does not answer") &&
+		return c.Reason == v1beta1.ReasonRollingRestart &&
+			strings.Contains(c.Message, "waiting for Settled: "+followers[1]+" does not answer") &&
 			*cluster.Status.ReadyReplicas == 2
 	})
 	if gate := blocked.Status.Rollout.Gate; gate == nil || gate.WaitingFor != v1beta1.GateSettled || gate.Since.IsZero() {
@@ -113,8 +119,12 @@ func TestLostDiskIsResynced(t *testing.T) {
 	fill(t, l.clientURL("demo-0", "demo-1", "demo-2"), 3)
 	l.untilSteady("demo")
 	l.kubelet.EmptyClaim("data-demo-1-0")
-	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "demo-1-0"}})).To(gomega.Succeed())
-	l.Eventually(func() metav1.ConditionStatus { return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status }).ShouldNot(gomega.Equal(metav1.ConditionTrue))
+	l.Expect(l.client.Delete(t.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.namespace, Name: "demo-1-0"},
+	})).To(gomega.Succeed())
+	l.Eventually(func() metav1.ConditionStatus {
+		return condition(l.cluster("demo"), v1beta1.ConditionSettled).Status
+	}).ShouldNot(gomega.Equal(metav1.ConditionTrue))
 	l.untilSteady("demo")
 	checkMessages(t, l.clientURL("demo-1"))
 }
@@ -155,7 +165,8 @@ func TestEdits(t *testing.T) {
 	if err := l.client.Update(t.Context(), service, user); err != nil {
 		t.Fatal(err)
 	}
-	l.Eventually(func() corev1.ServiceSpec { return get(l, "demo", &corev1.Service{}).Spec }).Should(gomega.Equal(original))
+	l.Eventually(func() corev1.ServiceSpec { return get(l, "demo", &corev1.Service{}).Spec }).
+		Should(gomega.Equal(original))
 
 	from := l.mark()
 	set := get(l, "demo-0", &appsv1.StatefulSet{})
@@ -164,7 +175,9 @@ func TestEdits(t *testing.T) {
 	if err := l.client.Patch(t.Context(), set, client.MergeFrom(before), user); err != nil {
 		t.Fatal(err)
 	}
-	l.Eventually(func() string { return get(l, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image }).Should(gomega.Equal("nats:" + version))
+	l.Eventually(func() string {
+		return get(l, "demo-0", &appsv1.StatefulSet{}).Spec.Template.Spec.Containers[0].Image
+	}).Should(gomega.Equal("nats:" + version))
 	l.untilSteady("demo")
 	l.oneAtATime(from)
 	for _, server := range l.stops(from) {

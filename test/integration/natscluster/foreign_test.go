@@ -30,15 +30,19 @@ func foreignObjects() map[string]client.Object {
 	}
 	none := int32(0)
 	objects := map[string]client.Object{
-		"Service demo":             &corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}},
-		"Service demo-headless":    &corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}},
-		"PodDisruptionBudget demo": &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{Selector: &selector}},
-		"NetworkPolicy demo":       &networkingv1.NetworkPolicy{},
-		"Secret demo-routes-ca":    &corev1.Secret{StringData: map[string]string{"ca": "theirs"}},
-		"Secret demo-routes-tls":   &corev1.Secret{StringData: map[string]string{"tls": "theirs"}},
-		"ConfigMap demo-0-config":  &corev1.ConfigMap{Data: map[string]string{"nats.conf": "{}"}},
-		"ConfigMap demo-2-config":  &corev1.ConfigMap{Data: map[string]string{"nats.conf": "{}"}},
-		"StatefulSet demo-1":       &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Selector: &selector, Template: pod, Replicas: &none}},
+		"Service demo":          &corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}},
+		"Service demo-headless": &corev1.Service{Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}},
+		"PodDisruptionBudget demo": &policyv1.PodDisruptionBudget{
+			Spec: policyv1.PodDisruptionBudgetSpec{Selector: &selector},
+		},
+		"NetworkPolicy demo":      &networkingv1.NetworkPolicy{},
+		"Secret demo-routes-ca":   &corev1.Secret{StringData: map[string]string{"ca": "theirs"}},
+		"Secret demo-routes-tls":  &corev1.Secret{StringData: map[string]string{"tls": "theirs"}},
+		"ConfigMap demo-0-config": &corev1.ConfigMap{Data: map[string]string{"nats.conf": "{}"}},
+		"ConfigMap demo-2-config": &corev1.ConfigMap{Data: map[string]string{"nats.conf": "{}"}},
+		"StatefulSet demo-1": &appsv1.StatefulSet{
+			Spec: appsv1.StatefulSetSpec{Selector: &selector, Template: pod, Replicas: &none},
+		},
 	}
 	for called, object := range objects {
 		_, name, _ := strings.Cut(called, " ")

@@ -85,7 +85,9 @@ func start(tb testing.TB) *lab {
 }
 
 func (l *lab) startKubelet() {
-	l.kubelet = kubelet.Start(l.TB, l.env.Config, kubelet.Options{Namespace: l.namespace, Servers: kubelet.ServersFromEnv(l.TB)})
+	l.kubelet = kubelet.Start(l.TB, l.env.Config, kubelet.Options{
+		Namespace: l.namespace, Servers: kubelet.ServersFromEnv(l.TB),
+	})
 }
 
 // controllerOptions customizes the controller under test.
@@ -121,7 +123,9 @@ func (l *lab) startController(o controllerOptions) (stop func()) {
 	if o.transport != nil {
 		config.Wrap(o.transport)
 	}
-	options := manager.Options{FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(), WatchNamespaces: namespaces}
+	options := manager.Options{
+		FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(), WatchNamespaces: namespaces,
+	}
 	end := env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		return l.reconciler(mgr, o).Setup(mgr, options)
 	})

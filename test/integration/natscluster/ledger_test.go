@@ -42,7 +42,8 @@ type gaps struct{ LongestMillis, P99Millis float64 }
 func (l *lab) buildLedger() string {
 	l.Helper()
 	program := filepath.Join(l.TempDir(), "ledger")
-	build := exec.CommandContext(l.Context(), "go", "-C", filepath.Join("..", "..", "ledger"), "build", "-o", program, "./cmd/ledger")
+	build := exec.CommandContext(l.Context(), "go", "-C", filepath.Join("..", "..", "ledger"), "build", "-o",
+		program, "./cmd/ledger")
 	if message, err := build.CombinedOutput(); err != nil {
 		l.Fatalf("%v\n%s", err, message)
 	}
@@ -55,7 +56,8 @@ func (l *lab) startLedger(program, name string) *ledgerProcess {
 	l.Helper()
 	address := fmt.Sprintf("127.0.0.1:%d", freePorts(l.TB, 1)[0])
 	var output bytes.Buffer
-	cmd := exec.Command(program, "nats", "--url", l.clientURL(trio...), "--http", address, "--name", name, "--streams", "11", "--rate", "20")
+	cmd := exec.Command(program, "nats", "--url", l.clientURL(trio...), "--http", address, "--name", name,
+		"--streams", "11", "--rate", "20")
 	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {

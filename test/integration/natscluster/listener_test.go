@@ -62,12 +62,15 @@ func TestOldCertificateSecretDeleted(t *testing.T) {
 	l.change("demo", named("third"))
 	l.until("demo", "unreachable with the new CA", func(c *v1beta1.NatsCluster) bool {
 		settled := condition(c, v1beta1.ConditionSettled)
-		return settled.ObservedGeneration == c.Generation && settled.Status == metav1.ConditionUnknown && strings.Contains(settled.Message, "Secret second does not exist")
+		return settled.ObservedGeneration == c.Generation && settled.Status == metav1.ConditionUnknown &&
+			strings.Contains(settled.Message, "Secret second does not exist")
 	})
 	if stops := l.stops(from); len(stops) != 0 {
 		t.Errorf("restarted: %v", stops)
 	}
-	l.edit(l.cluster("demo"), func(o client.Object) { o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "demo-2"}) })
+	l.edit(l.cluster("demo"), func(o client.Object) {
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceStep: "demo-2"})
+	})
 	l.untilSteady("demo")
 	l.oneAtATime(from)
 }

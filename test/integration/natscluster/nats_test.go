@@ -38,7 +38,9 @@ func fill(t *testing.T, url string, copies int) {
 	defer end()
 	ctx, cancel := context.WithTimeout(t.Context(), wait)
 	defer cancel()
-	config := jetstream.StreamConfig{Name: "KEEP", Subjects: []string{"keep"}, Storage: jetstream.FileStorage, Replicas: copies}
+	config := jetstream.StreamConfig{
+		Name: "KEEP", Subjects: []string{"keep"}, Storage: jetstream.FileStorage, Replicas: copies,
+	}
 	if _, err := realnats.CreateStream(ctx, js, config); err != nil {
 		t.Fatal("making the stream:", err)
 	}

@@ -44,23 +44,27 @@ func TestScaleUp(t *testing.T) {
 			t.Errorf("the journal and the servers differ:\n%s", diff)
 		}
 		first := l.firstJournalled("demo", order[0])
-		if got := condition(first, v1beta1.ConditionSettled).Status; got != metav1.ConditionTrue || *first.Status.ReadyReplicas != 5 {
+		if got := condition(first, v1beta1.ConditionSettled).Status; got != metav1.ConditionTrue ||
+			*first.Status.ReadyReplicas != 5 {
 			t.Errorf("the first of the old servers was touched while %s", conditionsOf(first))
 		}
 	}
 	if cluster.Status.Config.RestartReason != "cluster.routes is restart-only without auth.systemCredentials" {
 		t.Errorf("restartReason %q", cluster.Status.Config.RestartReason)
 	}
-	if after := l.processes(); len(after) != 5 || slices.ContainsFunc([]string{"demo-0", "demo-1", "demo-2"}, func(s string) bool { return after[s] == before[s] }) {
+	if after := l.processes(); len(after) != 5 || slices.ContainsFunc([]string{"demo-0", "demo-1", "demo-2"},
+		func(s string) bool { return after[s] == before[s] }) {
 		t.Errorf("%v ran, now %v", before, after)
 	}
 
-	l.checkBlocked("demo", v1beta1.ReasonScaleDownBlocked, []string{"demo-3, demo-4", "Set spec.replicas to 5"}, func(spec *v1beta1.NatsClusterSpec) {
-		spec.Replicas = 3
-	})
-	l.checkBlocked("demo", v1beta1.ReasonReplacementBlocked, []string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
-		spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("40Gi")
-	})
+	l.checkBlocked("demo", v1beta1.ReasonScaleDownBlocked, []string{"demo-3, demo-4", "Set spec.replicas to 5"},
+		func(spec *v1beta1.NatsClusterSpec) {
+			spec.Replicas = 3
+		})
+	l.checkBlocked("demo", v1beta1.ReasonReplacementBlocked,
+		[]string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
+			spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("40Gi")
+		})
 	checkMessages(t, l.clientURL("demo-4"))
 }
 
@@ -95,8 +99,9 @@ func (l *lab) checkBlocked(name, why string, want []string, how func(*v1beta1.Na
 			l.Errorf("message lacks %q: %s", text, message)
 		}
 	}
-	l.Consistently(func() string { return l.cluster(name).ResourceVersion }).WithTimeout(3*time.Second).Should(gomega.Equal(cluster.ResourceVersion),
-		"retries must not rewrite the status")
+	l.Consistently(func() string { return l.cluster(name).ResourceVersion }).WithTimeout(3*time.Second).
+		Should(gomega.Equal(cluster.ResourceVersion),
+			"retries must not rewrite the status")
 	l.change(name, func(spec *v1beta1.NatsClusterSpec) { *spec = good })
 	l.untilSteady(name)
 	// A reverted step leaves a fence annotation, which does not affect the server.
@@ -127,7 +132,8 @@ func TestScaleDownWithoutJetStream(t *testing.T) {
 		&appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "relay-2"}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "relay-2-config"}},
 	} {
-		if err := l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: object.GetName()}, object); !apierrors.IsNotFound(err) {
+		if err := l.client.Get(t.Context(), client.ObjectKey{Namespace: l.namespace, Name: object.GetName()},
+			object); !apierrors.IsNotFound(err) {
 			t.Errorf("%T %s is there: %v", object, object.GetName(), err)
 		}
 	}

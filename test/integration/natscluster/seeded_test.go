@@ -134,12 +134,16 @@ func silentServer(l *lab, with fault) []string {
 	silent := slices.DeleteFunc(servers(cluster), func(server string) bool {
 		return server == r.Part() || server == cluster.Status.JetStream.MetaLeader
 	})[0]
-	l.startController(controllerOptions{monitor: closed{}, system: func(original clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
-		return with.accounts(func(ctx context.Context, key string, options sysapi.Options, trust []byte) (clustercontroller.System, error) {
-			system, err := original(ctx, key, options, trust)
-			return unresponsive{system, silent}, err
-		})
-	}})
+	l.startController(controllerOptions{
+		monitor: closed{}, system: func(original clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {
+			return with.accounts(func(
+				ctx context.Context, key string, options sysapi.Options, trust []byte,
+			) (clustercontroller.System, error) {
+				system, err := original(ctx, key, options, trust)
+				return unresponsive{system, silent}, err
+			})
+		},
+	})
 	var found []string
 	l.Eventually(func() bool {
 		for _, server := range l.stops(from) {

@@ -40,7 +40,8 @@ func TestSingleServer(t *testing.T) {
 
 	cluster.Spec.Replicas = 3
 	err := l.client.Update(t.Context(), cluster)
-	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.replicas") || !strings.Contains(err.Error(), "create a new NatsCluster") {
+	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.replicas") ||
+		!strings.Contains(err.Error(), "create a new NatsCluster") {
 		t.Errorf("1 to 3 servers: %v", err)
 	}
 
@@ -49,11 +50,14 @@ func TestSingleServer(t *testing.T) {
 	l.Eventually(l.processes).Should(gomega.BeEmpty())
 	l.create(withJetStream("solo", 3))
 	blocked := l.until("solo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
-	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "spec.replicas is 3") ||
+	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message,
+		"spec.replicas is 3") ||
 		!strings.Contains(message, "solo-0") || !strings.Contains(message, "Recreate this NatsCluster with spec.replicas 1") {
 		t.Error(message)
 	}
-	for _, list := range []client.ObjectList{&appsv1.StatefulSetList{}, &corev1.ConfigMapList{}, &corev1.ServiceList{}, &corev1.SecretList{}} {
+	for _, list := range []client.ObjectList{
+		&appsv1.StatefulSetList{}, &corev1.ConfigMapList{}, &corev1.ServiceList{}, &corev1.SecretList{},
+	} {
 		if found := l.labelled(list); len(found) > 0 {
 			t.Errorf("while blocked: %v", found)
 		}
@@ -68,7 +72,8 @@ func TestSingleServer(t *testing.T) {
 // labelled returns the names of the listed objects that carry the cluster label.
 func (l *lab) labelled(list client.ObjectList) []string {
 	l.Helper()
-	if err := l.client.List(l.Context(), list, client.InNamespace(l.namespace), client.HasLabels{v1beta1.LabelCluster}); err != nil {
+	if err := l.client.List(l.Context(), list, client.InNamespace(l.namespace),
+		client.HasLabels{v1beta1.LabelCluster}); err != nil {
 		l.Fatal(err)
 	}
 	content, err := json.Marshal(list)
@@ -207,9 +212,11 @@ func TestRestartWithoutPVC(t *testing.T) {
 	before := l.processes()
 	l.change("brief", func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"disk": "fast"} })
 	blocked := l.until("brief", "blocked", func(c *v1beta1.NatsCluster) bool {
-		return c.Status.Rollout != nil && c.Status.Rollout.Gate != nil && c.Status.Rollout.Gate.WaitingFor == v1beta1.GateEvacuated
+		return c.Status.Rollout != nil && c.Status.Rollout.Gate != nil &&
+			c.Status.Rollout.Gate.WaitingFor == v1beta1.GateEvacuated
 	})
-	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "$G/KEEP") || !strings.Contains(message, "force-step=brief-0") {
+	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message, "$G/KEEP") ||
+		!strings.Contains(message, "force-step=brief-0") {
 		t.Error(message)
 	}
 	checkMessages(t, l.clientURL("brief-0"))

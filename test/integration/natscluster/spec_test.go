@@ -32,8 +32,11 @@ func TestInvalidSpecsAreReported(t *testing.T) {
 	good := l.untilSteady("relay").Spec
 	l.checkBlocked("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec.containers[nats].image"},
 		podTemplate(`{"containers": [{"name": "nats", "image": "other"}]}`))
-	l.checkBlocked("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec"}, podTemplate(`{"containers": "none"}`))
-	l.checkBlocked("relay", v1beta1.ReasonReconcileFailed, []string{"StatefulSet relay-2", "spec.template.spec.tolerations[0].operator"},
+	l.checkBlocked("relay", v1beta1.ReasonUnsupportedSpec, []string{"spec.podTemplate.spec"},
+		podTemplate(`{"containers": "none"}`))
+	l.checkBlocked("relay", v1beta1.ReasonReconcileFailed, []string{
+		"StatefulSet relay-2", "spec.template.spec.tolerations[0].operator",
+	},
 		podTemplate(`{"tolerations": [{"key": "a", "operator": "Perhaps"}]}`))
 
 	from := l.mark()

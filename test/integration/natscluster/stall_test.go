@@ -89,12 +89,14 @@ func (v *valve) await(t *testing.T) *http.Request {
 
 // rereads matches an uncached list of StatefulSets.
 func rereads(request *http.Request) bool {
-	return request.Method == http.MethodGet && path.Base(request.URL.Path) == "statefulsets" && request.URL.Query().Get("watch") == ""
+	return request.Method == http.MethodGet && path.Base(request.URL.Path) == "statefulsets" &&
+		request.URL.Query().Get("watch") == ""
 }
 
 // restarts matches a write to a StatefulSet.
 func restarts(request *http.Request) bool {
-	return request.Method == http.MethodPatch && strings.Contains(request.URL.Path, "/statefulsets/") && request.URL.Query().Get("dryRun") == ""
+	return request.Method == http.MethodPatch && strings.Contains(request.URL.Path, "/statefulsets/") &&
+		request.URL.Query().Get("dryRun") == ""
 }
 
 // Stalls a controller at two points. If a server fails before the re-read, the step must not run. If another controller
@@ -104,7 +106,9 @@ func TestLeaderThatStalls(t *testing.T) {
 	l := newLab(t)
 	l.startKubelet()
 	blocked := &valve{}
-	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked }})
+	l.startController(controllerOptions{
+		transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked },
+	})
 	l.create(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from, before := l.mark(), l.processes()
@@ -113,13 +117,17 @@ func TestLeaderThatStalls(t *testing.T) {
 	l.change("demo", moreMemory)
 	blocked.await(t)
 	chosen := l.journalled()
-	failed := slices.DeleteFunc([]string{"demo-0", "demo-1", "demo-2"}, func(server string) bool { return server == chosen })[0]
+	failed := slices.DeleteFunc([]string{"demo-0", "demo-1", "demo-2"}, func(server string) bool {
+		return server == chosen
+	})[0]
 	thaw := l.kubelet.Freeze(failed + "-0")
-	l.Eventually(func() []corev1.PodCondition { return get(l, failed+"-0", &corev1.Pod{}).Status.Conditions }).Should(gomega.ContainElement(
-		gomega.And(gomega.HaveField("Type", corev1.PodReady), gomega.HaveField("Status", corev1.ConditionFalse))))
+	l.Eventually(func() []corev1.PodCondition { return get(l, failed+"-0", &corev1.Pod{}).Status.Conditions }).
+		Should(gomega.ContainElement(
+			gomega.And(gomega.HaveField("Type", corev1.PodReady), gomega.HaveField("Status", corev1.ConditionFalse))))
 	blocked.resume()
 	l.until("demo", "blocked by the gate", func(cluster *v1beta1.NatsCluster) bool {
-		return strings.Contains(condition(cluster, v1beta1.ConditionProgressing).Message, "waiting for Settled: "+failed+" does not answer")
+		return strings.Contains(condition(cluster, v1beta1.ConditionProgressing).Message,
+			"waiting for Settled: "+failed+" does not answer")
 	})
 	if stops := l.stops(from); len(stops) > 0 {
 		t.Errorf("%v stopped while %s was down", stops, failed)
@@ -161,7 +169,9 @@ func TestLateWrite(t *testing.T) {
 	l := newLab(t)
 	l.startKubelet()
 	blocked := &valve{}
-	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked }})
+	l.startController(controllerOptions{
+		transport: func(next http.RoundTripper) http.RoundTripper { blocked.next = next; return blocked },
+	})
 	l.create(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from, seen := l.mark(), map[string]bool{}
@@ -192,7 +202,9 @@ func TestStallsBeforeItRereads(t *testing.T) {
 	l := newLab(t)
 	l.startKubelet()
 	first, second := &valve{}, &valve{}
-	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { first.next = next; return first }})
+	l.startController(controllerOptions{
+		transport: func(next http.RoundTripper) http.RoundTripper { first.next = next; return first },
+	})
 	l.create(withJetStream("demo", 3))
 	l.untilSteady("demo")
 	from := l.mark()
@@ -204,10 +216,13 @@ func TestStallsBeforeItRereads(t *testing.T) {
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) {
 		spec.Resources.Limits[corev1.ResourceMemory] = resource.MustParse("16Gi")
 	})
-	l.startController(controllerOptions{transport: func(next http.RoundTripper) http.RoundTripper { second.next = next; return second }})
+	l.startController(controllerOptions{
+		transport: func(next http.RoundTripper) http.RoundTripper { second.next = next; return second },
+	})
 	second.await(t)
 	first.resume()
-	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(5 * time.Second).ShouldNot(gomega.Equal([]string{begun, begun}))
+	l.Consistently(func() []string { return l.stops(from) }).WithTimeout(5 * time.Second).
+		ShouldNot(gomega.Equal([]string{begun, begun}))
 	second.resume()
 	<-second.answer
 	l.untilSteady("demo")

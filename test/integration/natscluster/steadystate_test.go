@@ -40,7 +40,8 @@ func TestFiftyClustersInSteadyState(t *testing.T) {
 	for i := range resting {
 		address := fmt.Sprintf("10.1.%d.", i)
 		l.Eventually(func() error {
-			return steadystate.FakeNATSPods(t.Context(), l.client, servers, l.cluster(name(i)), address+"1", address+"2", address+"3")
+			return steadystate.FakeNATSPods(t.Context(), l.client, servers, l.cluster(name(i)), address+"1",
+				address+"2", address+"3")
 		}).Should(gomega.Succeed())
 	}
 	for i := range resting {

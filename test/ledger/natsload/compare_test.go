@@ -44,7 +44,9 @@ var compareCases = map[string]struct {
 		history: History{Acknowledged: all, Stored: all, Delivered: got(all...)},
 	},
 	"sequences may have holes": {
-		history: History{Acknowledged: []Message{one, at(9, "b")}, Stored: []Message{one, at(9, "b")}, Delivered: got(one, at(9, "b"))},
+		history: History{
+			Acknowledged: []Message{one, at(9, "b")}, Stored: []Message{one, at(9, "b")}, Delivered: got(one, at(9, "b")),
+		},
 	},
 	"gone after it was seen": {
 		history: History{Acknowledged: all, Stored: []Message{one, three}, Delivered: got(all...)},
@@ -63,12 +65,17 @@ var compareCases = map[string]struct {
 		want:    []ledger.Finding{found(ledger.Unseen, three)},
 	},
 	"second copy, seen by the consumer too, is one finding": {
-		history: History{Acknowledged: all, Stored: append(all[:3:3], at(4, "b")), Delivered: got(one, two, three, at(4, "b"))},
-		want:    []ledger.Finding{found(ledger.Doubled, at(4, "b"))},
+		history: History{
+			Acknowledged: all, Stored: append(all[:3:3], at(4, "b")), Delivered: got(one, two, three, at(4, "b")),
+		},
+		want: []ledger.Finding{found(ledger.Doubled, at(4, "b"))},
 	},
 	"the acknowledged copy is the original though it came second": {
-		history: History{Acknowledged: []Message{at(2, "a")}, Stored: []Message{at(1, "a"), at(2, "a")}, Delivered: got(at(1, "a"), at(2, "a"))},
-		want:    []ledger.Finding{found(ledger.Doubled, at(1, "a"))},
+		history: History{
+			Acknowledged: []Message{at(2, "a")}, Stored: []Message{at(1, "a"), at(2, "a")},
+			Delivered: got(at(1, "a"), at(2, "a")),
+		},
+		want: []ledger.Finding{found(ledger.Doubled, at(1, "a"))},
 	},
 	"three copies are two doubled": {
 		history: History{Acknowledged: []Message{one}, Stored: []Message{one, at(2, "a"), at(3, "a")}, Delivered: got(one)},
@@ -83,8 +90,11 @@ var compareCases = map[string]struct {
 		want:    []ledger.Finding{found(ledger.OutOfOrder, at(5, "a")), found(ledger.Doubled, at(6, "a"))},
 	},
 	"acknowledged below an earlier one": {
-		history: History{Acknowledged: []Message{at(2, "a"), at(1, "b")}, Stored: []Message{at(1, "b"), at(2, "a")}, Delivered: got(at(1, "b"), at(2, "a"))},
-		want:    []ledger.Finding{found(ledger.OutOfOrder, at(1, "b"))},
+		history: History{
+			Acknowledged: []Message{at(2, "a"), at(1, "b")}, Stored: []Message{at(1, "b"), at(2, "a")},
+			Delivered: got(at(1, "b"), at(2, "a")),
+		},
+		want: []ledger.Finding{found(ledger.OutOfOrder, at(1, "b"))},
 	},
 	"delivered late": {
 		history: History{Acknowledged: all, Stored: all, Delivered: got(one, three, two)},
@@ -95,11 +105,16 @@ var compareCases = map[string]struct {
 		want:    []ledger.Finding{found(ledger.Doubled, at(2, "a")), found(ledger.OutOfOrder, at(2, "a"))},
 	},
 	"a foreign message replaces an acknowledged one": {
-		history: History{Acknowledged: all, Stored: []Message{one, at(2, "x"), three}, Delivered: got(one, at(2, "x"), three)},
-		want:    []ledger.Finding{found(ledger.Lost, two), found(ledger.Foreign, at(2, "x"))},
+		history: History{
+			Acknowledged: all, Stored: []Message{one, at(2, "x"), three}, Delivered: got(one, at(2, "x"), three),
+		},
+		want: []ledger.Finding{found(ledger.Lost, two), found(ledger.Foreign, at(2, "x"))},
 	},
 	"redelivered after an unconfirmed acknowledgement": {
-		history:     History{Acknowledged: all, Stored: all, Delivered: []Delivery{{Message: one}, unconfirmed, unconfirmed, {Message: three}, unconfirmed}},
+		history: History{
+			Acknowledged: all, Stored: all,
+			Delivered: []Delivery{{Message: one}, unconfirmed, unconfirmed, {Message: three}, unconfirmed},
+		},
 		redelivered: 2,
 	},
 	"redelivered across a confirmed acknowledgement, before any later one": {
@@ -111,19 +126,30 @@ var compareCases = map[string]struct {
 		want:    []ledger.Finding{found(ledger.Doubled, two)},
 	},
 	"the consumer went back once it was confirmed at the second time": {
-		history:     History{Acknowledged: all, Stored: all, Delivered: append([]Delivery{{Message: one}, unconfirmed, {Message: two, Confirmed: true}}, append(got(three), unconfirmed, unconfirmed)...)},
+		history: History{
+			Acknowledged: all, Stored: all,
+			Delivered: append([]Delivery{{Message: one}, unconfirmed, {Message: two, Confirmed: true}},
+				append(got(three), unconfirmed, unconfirmed)...),
+		},
 		want:        []ledger.Finding{found(ledger.Doubled, two)},
 		redelivered: 1,
 	},
 	"unresolved and absent": {
-		history: History{Acknowledged: []Message{one}, Unresolved: []string{"b"}, Stored: []Message{one}, Delivered: got(one)},
+		history: History{
+			Acknowledged: []Message{one}, Unresolved: []string{"b"}, Stored: []Message{one}, Delivered: got(one),
+		},
 	},
 	"unresolved and there once": {
-		history: History{Acknowledged: []Message{one}, Unresolved: []string{"b"}, Stored: []Message{one, two}, Delivered: got(one, two)},
+		history: History{
+			Acknowledged: []Message{one}, Unresolved: []string{"b"}, Stored: []Message{one, two}, Delivered: got(one, two),
+		},
 	},
 	"unresolved and there twice": {
-		history: History{Acknowledged: []Message{one}, Unresolved: []string{"b"}, Stored: []Message{one, two, at(3, "b")}, Delivered: got(one)},
-		want:    []ledger.Finding{found(ledger.Doubled, at(3, "b"))},
+		history: History{
+			Acknowledged: []Message{one}, Unresolved: []string{"b"}, Stored: []Message{one, two, at(3, "b")},
+			Delivered: got(one),
+		},
+		want: []ledger.Finding{found(ledger.Doubled, at(3, "b"))},
 	},
 	"never sent": {
 		history: History{Acknowledged: []Message{one}, Stored: []Message{one, at(2, "x")}, Delivered: got(one, at(2, "x"))},
@@ -244,13 +270,15 @@ func TestCompareTally(t *testing.T) {
 		kind  ledger.Kind
 		count uint64
 	}{
-		"equal":                         {tally: Tally{Increments: 5, Stored: 5}},
-		"two below":                     {tally: Tally{Increments: 5, Stored: 3}, kind: ledger.Lost, count: 2},
-		"one above":                     {tally: Tally{Increments: 5, Stored: 6}, kind: ledger.Doubled, count: 1},
-		"unresolved, applied":           {tally: Tally{Increments: 5, Stored: 6, Unresolved: true}},
-		"unresolved, not applied":       {tally: Tally{Increments: 5, Stored: 5, Unresolved: true}},
-		"unresolved, applied too often": {tally: Tally{Increments: 5, Stored: 8, Unresolved: true}, kind: ledger.Doubled, count: 2},
-		"unresolved, one below":         {tally: Tally{Increments: 5, Stored: 4, Unresolved: true}, kind: ledger.Lost, count: 1},
+		"equal":                   {tally: Tally{Increments: 5, Stored: 5}},
+		"two below":               {tally: Tally{Increments: 5, Stored: 3}, kind: ledger.Lost, count: 2},
+		"one above":               {tally: Tally{Increments: 5, Stored: 6}, kind: ledger.Doubled, count: 1},
+		"unresolved, applied":     {tally: Tally{Increments: 5, Stored: 6, Unresolved: true}},
+		"unresolved, not applied": {tally: Tally{Increments: 5, Stored: 5, Unresolved: true}},
+		"unresolved, applied too often": {
+			tally: Tally{Increments: 5, Stored: 8, Unresolved: true}, kind: ledger.Doubled, count: 2,
+		},
+		"unresolved, one below": {tally: Tally{Increments: 5, Stored: 4, Unresolved: true}, kind: ledger.Lost, count: 1},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -31,7 +31,9 @@ type writer struct {
 }
 
 func (l *load) setUpBucket(ctx context.Context, js jetstream.JetStream) error {
-	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: l.bucket(), Storage: jetstream.FileStorage, Replicas: l.config.Replicas})
+	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{
+		Bucket: l.bucket(), Storage: jetstream.FileStorage, Replicas: l.config.Replicas,
+	})
 	if errors.Is(err, jetstream.ErrBucketExists) {
 		return &run.TakenError{What: "bucket " + l.bucket(), Holds: "counters"}
 	}

@@ -66,7 +66,9 @@ func applyLoseReplyThenLag(b *fakeBucket, value []byte, revision uint64) (uint64
 func loseRequest(*fakeBucket, []byte, uint64) (uint64, error) { return 0, nats.ErrTimeout }
 
 // otherFirst lets the other writer raise its number before the write arrives.
-func otherFirst(then func(*fakeBucket, []byte, uint64) (uint64, error)) func(*fakeBucket, []byte, uint64) (uint64, error) {
+func otherFirst(
+	then func(*fakeBucket, []byte, uint64) (uint64, error),
+) func(*fakeBucket, []byte, uint64) (uint64, error) {
 	return func(b *fakeBucket, value []byte, revision uint64) (uint64, error) {
 		raiseOther(b)
 		return then(b, value, revision)
@@ -74,7 +76,9 @@ func otherFirst(then func(*fakeBucket, []byte, uint64) (uint64, error)) func(*fa
 }
 
 // otherAfter lets the other writer raise its number after the write was handled.
-func otherAfter(first func(*fakeBucket, []byte, uint64) (uint64, error)) func(*fakeBucket, []byte, uint64) (uint64, error) {
+func otherAfter(
+	first func(*fakeBucket, []byte, uint64) (uint64, error),
+) func(*fakeBucket, []byte, uint64) (uint64, error) {
 	return func(b *fakeBucket, value []byte, revision uint64) (uint64, error) {
 		defer raiseOther(b)
 		return first(b, value, revision)
@@ -94,7 +98,9 @@ func raiseOther(b *fakeBucket) {
 // oneWriter is the first writer of a load that is not connected.
 func oneWriter(t *testing.T) *writer {
 	t.Helper()
-	config := Config{URL: "nats://none", Streams: 1, Replicas: 1, Counters: 1, Config: run.Config{Name: "t", Interval: 1, Bound: 1}}
+	config := Config{
+		URL: "nats://none", Streams: 1, Replicas: 1, Counters: 1, Config: run.Config{Name: "t", Interval: 1, Bound: 1},
+	}
 	l, err := newLoad(config, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +136,8 @@ func TestRaiseResolvesLostReplies(t *testing.T) {
 				t.Fatal(err)
 			}
 			if w.increments != c.raised || stored != c.raised || w.unresolved || len(bucket.steps) > 0 {
-				t.Errorf("counted %d (unresolved %t, %d steps not taken), stored %d, want %d", w.increments, w.unresolved, len(bucket.steps), stored, c.raised)
+				t.Errorf("counted %d (unresolved %t, %d steps not taken), stored %d, want %d", w.increments,
+					w.unresolved, len(bucket.steps), stored, c.raised)
 			}
 		})
 	}

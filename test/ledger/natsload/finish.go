@@ -58,7 +58,8 @@ func (l *streamLoad) drain(ctx context.Context) {
 func (l *streamLoad) sawAll() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.acked) == 0 || (l.highest >= l.acked[len(l.acked)-1].Sequence && l.delivered[len(l.delivered)-1].Confirmed)
+	return len(l.acked) == 0 ||
+		(l.highest >= l.acked[len(l.acked)-1].Sequence && l.delivered[len(l.delivered)-1].Confirmed)
 }
 
 func (l *load) compare(ctx context.Context) {
@@ -80,7 +81,10 @@ func (l *load) compare(ctx context.Context) {
 			continue
 		}
 		w.mu.Lock()
-		tally := Tally{Bucket: l.bucket(), Counter: w.counter, Writer: w.name, Increments: w.increments, Unresolved: w.unresolved, Stored: stored}
+		tally := Tally{
+			Bucket: l.bucket(), Counter: w.counter, Writer: w.name, Increments: w.increments,
+			Unresolved: w.unresolved, Stored: stored,
+		}
 		w.mu.Unlock()
 		l.runner.Found.Add(CompareTally(tally)...)
 	}

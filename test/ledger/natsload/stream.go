@@ -93,7 +93,8 @@ func (l *streamLoad) send(ctx context.Context, id string) bool {
 	begin := time.Now()
 	for time.Since(begin) < giveUp && ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, ackTimeout)
-		ack, err := l.js.PublishMsg(attempt, &nats.Msg{Subject: l.subject, Data: []byte(id)}, jetstream.WithMsgID(id), jetstream.WithRetryAttempts(0))
+		ack, err := l.js.PublishMsg(attempt, &nats.Msg{Subject: l.subject, Data: []byte(id)},
+			jetstream.WithMsgID(id), jetstream.WithRetryAttempts(0))
 		cancel()
 		if err == nil {
 			l.acknowledged(Message{Sequence: ack.Sequence, ID: id}, time.Since(begin))

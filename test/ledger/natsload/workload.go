@@ -71,12 +71,17 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	l.runner.SetWorkload(l)
 	for i := range config.Streams {
 		name := fmt.Sprintf("%s-%d", config.Name, i)
-		l.streams = append(l.streams, &streamLoad{Tracker: l.runner.Tracker(name, "stream "+name), load: l, name: name, subject: fmt.Sprintf("ledger.%s.%d", config.Name, i)})
+		l.streams = append(l.streams, &streamLoad{
+			Tracker: l.runner.Tracker(name, "stream "+name), load: l, name: name,
+			subject: fmt.Sprintf("ledger.%s.%d", config.Name, i),
+		})
 	}
 	for i := range config.Counters {
 		for _, who := range []string{"a", "b"} {
 			counter := fmt.Sprintf("counter-%d", i)
-			l.writers = append(l.writers, &writer{Tracker: l.runner.UnlistedTracker(counter + " by writer " + who), load: l, counter: counter, name: who})
+			l.writers = append(l.writers, &writer{
+				Tracker: l.runner.UnlistedTracker(counter + " by writer " + who), load: l, counter: counter, name: who,
+			})
 		}
 	}
 	return l, nil

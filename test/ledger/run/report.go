@@ -84,7 +84,10 @@ func (b *Runner) counts() ledger.Report {
 	if stopped != 0 {
 		now = stopped
 	}
-	report := ledger.Report{Name: b.config.Name, Started: b.start, Unit: b.terms.Unit, Minimum: b.config.Minimum, Faults: map[ledger.Kind]uint64{}}
+	report := ledger.Report{
+		Name: b.config.Name, Started: b.start, Unit: b.terms.Unit, Minimum: b.config.Minimum,
+		Faults: map[ledger.Kind]uint64{},
+	}
 	for _, kind := range b.terms.Kinds {
 		report.Faults[kind] = 0
 	}

@@ -98,8 +98,9 @@ type Runner struct {
 // New returns a Runner. config must have passed Check.
 func New(config Config, terms Terms, log *slog.Logger) *Runner {
 	return &Runner{
-		Log: log, Found: &Found{harmless: map[string]uint64{}}, config: config, terms: terms, start: time.Now(), waiting: "the set-up",
-		stop: make(chan struct{}), ended: make(chan struct{}), journal: journal{to: config.Journal},
+		Log: log, Found: &Found{harmless: map[string]uint64{}}, config: config, terms: terms, start: time.Now(),
+		waiting: "the set-up",
+		stop:    make(chan struct{}), ended: make(chan struct{}), journal: journal{to: config.Journal},
 	}
 }
 
@@ -138,7 +139,8 @@ type TakenError struct {
 }
 
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("%s already holds %s that this ledger did not see acknowledged: choose another --name, or delete it", e.What, e.Holds)
+	return fmt.Sprintf("%s already holds %s that this ledger did not see acknowledged: choose another --name, "+
+		"or delete it", e.What, e.Holds)
 }
 
 const (

@@ -48,8 +48,12 @@ func (w *work) Close()                            { close(w.ended) }
 
 func newWork(t *testing.T, journal io.Writer) (*work, ledger.Client) {
 	t.Helper()
-	terms := Terms{Unit: "writes", Kinds: []ledger.Kind{ledger.Lost, ledger.Stale}, Counts: []string{"big", "small"}, Harmless: []string{"late"}}
-	runner := New(Config{Name: "n", Interval: time.Millisecond, Minimum: 2, Bound: time.Minute, Journal: journal}, terms, slog.New(slog.DiscardHandler))
+	terms := Terms{
+		Unit: "writes", Kinds: []ledger.Kind{ledger.Lost, ledger.Stale}, Counts: []string{"big", "small"},
+		Harmless: []string{"late"},
+	}
+	runner := New(Config{Name: "n", Interval: time.Millisecond, Minimum: 2, Bound: time.Minute, Journal: journal},
+		terms, slog.New(slog.DiscardHandler))
 	w := &work{
 		runner: runner, tracker: runner.Tracker("n-0", "stream n-0"), side: runner.UnlistedTracker("a side"),
 		setUp: make(chan error), ended: make(chan struct{}), compare: func(*Found) {},
@@ -129,24 +133,32 @@ func TestARunFromSetUpToFinish(t *testing.T) {
 	}
 
 	w.compare = func(f *Found) {
-		f.Add(ledger.Finding{Kind: ledger.Lost, Stream: "s", ID: "a", Count: 1}, ledger.Finding{Kind: ledger.Stale, Stream: "s", ID: "b", Count: 1})
+		f.Add(ledger.Finding{Kind: ledger.Lost, Stream: "s", ID: "a", Count: 1},
+			ledger.Finding{Kind: ledger.Stale, Stream: "s", ID: "b", Count: 1})
 		f.Harmless("late", 2)
 		f.Problem("%s was not read", "c")
 	}
 	report, err := client.Finish(t.Context())
 	must(t, err)
 	want := ledger.Report{
-		Name: "n", Finished: true, Unit: "writes", Minimum: 2, Acknowledged: 3, Reasons: []string{"1 lost", "1 stale", "c was not read"},
-		Faults:   map[ledger.Kind]uint64{ledger.Lost: 1, ledger.Stale: 1},
-		Findings: []ledger.Finding{{Kind: ledger.Lost, Stream: "s", ID: "a", Count: 1}, {Kind: ledger.Stale, Stream: "s", ID: "b", Count: 1}},
+		Name: "n", Finished: true, Unit: "writes", Minimum: 2, Acknowledged: 3,
+		Reasons: []string{"1 lost", "1 stale", "c was not read"},
+		Faults:  map[ledger.Kind]uint64{ledger.Lost: 1, ledger.Stale: 1},
+		Findings: []ledger.Finding{
+			{Kind: ledger.Lost, Stream: "s", ID: "a", Count: 1}, {Kind: ledger.Stale, Stream: "s", ID: "b", Count: 1},
+		},
 		Harmless: []ledger.Count{{Name: "late", Number: 2}}, Problems: []string{"c was not read"},
 		Whole: ledger.Change{
-			Name: "(whole run)", Acknowledged: 3, Counts: []ledger.Count{{Name: "big", Number: 2}, {Name: "small", Number: 1}}, Retries: 1, Errors: 1,
-			Latency: ledger.LatencySummary{P50Millis: 5, P99Millis: 7}, Streams: []ledger.ChangeStream{{Stream: "n-0", Acknowledged: 3, Delivered: 1}},
+			Name: "(whole run)", Acknowledged: 3,
+			Counts: []ledger.Count{{Name: "big", Number: 2}, {Name: "small", Number: 1}}, Retries: 1, Errors: 1,
+			Latency: ledger.LatencySummary{P50Millis: 5, P99Millis: 7},
+			Streams: []ledger.ChangeStream{{Stream: "n-0", Acknowledged: 3, Delivered: 1}},
 		},
 		Changes: []ledger.Change{{
-			Name: "change", Acknowledged: 2, Counts: []ledger.Count{{Name: "big", Number: 1}, {Name: "small"}}, Retries: 1, Errors: 1,
-			Latency: ledger.LatencySummary{P50Millis: 5, P99Millis: 7}, Streams: []ledger.ChangeStream{{Stream: "n-0", Acknowledged: 2, Delivered: 1}},
+			Name: "change", Acknowledged: 2, Counts: []ledger.Count{{Name: "big", Number: 1}, {Name: "small"}},
+			Retries: 1, Errors: 1,
+			Latency: ledger.LatencySummary{P50Millis: 5, P99Millis: 7},
+			Streams: []ledger.ChangeStream{{Stream: "n-0", Acknowledged: 2, Delivered: 1}},
 		}},
 	}
 	times := cmp.Options{

@@ -102,7 +102,10 @@ func (l *Tracker) measure(c change, m *ledger.Change, counts map[string]uint64) 
 		return nil, nil
 	}
 	gaps = ledger.Gaps(l.acked, c.from, c.to)
-	s := ledger.ChangeStream{Stream: l.name, Acknowledged: within(l.acked, c), Delivered: within(l.seen, c), Gaps: ledger.Summarise(slices.Clone(gaps))}
+	s := ledger.ChangeStream{
+		Stream: l.name, Acknowledged: within(l.acked, c), Delivered: within(l.seen, c),
+		Gaps: ledger.Summarise(slices.Clone(gaps)),
+	}
 	m.Acknowledged += s.Acknowledged
 	m.Streams = append(m.Streams, s)
 	from, to := span(l.acked, c)

@@ -77,7 +77,8 @@ func examine(from io.Reader, key string) (sequence uint64, err error) {
 		return 0, err
 	}
 	var size int
-	if _, scan := fmt.Sscanf(string(line), key+" %d %d\n", &sequence, &size); scan != nil || string(line) != firstLine(key, sequence, size) {
+	if _, scan := fmt.Sscanf(string(line), key+" %d %d\n", &sequence, &size); scan != nil ||
+		string(line) != firstLine(key, sequence, size) {
 		return 0, &corruption{what: fmt.Sprintf("the content begins with %.60q", line)}
 	}
 	if want := shapeOf(key, sequence).size; size != want {

@@ -26,7 +26,8 @@ func garagePrograms(t *testing.T) iter.Seq2[string, string] {
 	t.Helper()
 	list := os.Getenv(garagesVariable)
 	if list == "" {
-		t.Fatalf("%s is not set: it gives Garage programs as 2.3.0=/path,2.4.1=/path; make test builds them and sets it", garagesVariable)
+		t.Fatalf("%s is not set: it gives Garage programs as 2.3.0=/path,2.4.1=/path; make test builds them and sets it",
+			garagesVariable)
 	}
 	return func(yield func(string, string) bool) {
 		for pair := range strings.SplitSeq(list, ",") {
@@ -55,7 +56,10 @@ func startGarage(t *testing.T, binary string) *garage {
 	// A loopback address per process avoids port conflicts, even during restarts.
 	ip := fmt.Sprintf("127.%d.%d.%d", 100+garages.Add(1), os.Getpid()/250%250, 1+os.Getpid()%250)
 	dir := t.TempDir()
-	g := &garage{binary: binary, config: filepath.Join(dir, "garage.toml"), s3: "http://" + ip + ":3900", admin: "http://" + ip + ":3903"}
+	g := &garage{
+		binary: binary, config: filepath.Join(dir, "garage.toml"), s3: "http://" + ip + ":3900",
+		admin: "http://" + ip + ":3903",
+	}
 	config := fmt.Sprintf(`
 metadata_dir = "%[1]s/meta"
 data_dir = "%[1]s/data"
@@ -137,7 +141,8 @@ func (g *garage) prepare(t *testing.T) {
 	var key struct{ AccessKeyID, SecretAccessKey string }
 	must("CreateKey", map[string]any{"name": "ledger"}, &key)
 	must("AllowBucketKey", map[string]any{
-		"bucketId": made.ID, "accessKeyId": key.AccessKeyID, "permissions": map[string]bool{"read": true, "write": true, "owner": false},
+		"bucketId": made.ID, "accessKeyId": key.AccessKeyID,
+		"permissions": map[string]bool{"read": true, "write": true, "owner": false},
 	}, nil)
 	t.Setenv("AWS_ACCESS_KEY_ID", key.AccessKeyID)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", key.SecretAccessKey)
@@ -209,7 +214,8 @@ func restarts(t *testing.T, s *service, g *garage) {
 	}
 	report := finish(t, client)
 	expect(t, report, nil)
-	if !report.OK || len(report.Changes) != 2 || report.Changes[0].Retries == 0 || report.Changes[0].Gaps.LongestMillis < 20 {
+	if !report.OK || len(report.Changes) != 2 || report.Changes[0].Retries == 0 ||
+		report.Changes[0].Gaps.LongestMillis < 20 {
 		t.Errorf("ok %t, reasons %q, changes %+v", report.OK, report.Reasons, report.Changes)
 	}
 	logTable(t, report)

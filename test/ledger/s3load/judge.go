@@ -51,11 +51,14 @@ func judge(floor, ceiling keyState, a answer) (kind ledger.Kind, detail string) 
 	case a.absent:
 		return ledger.Lost, fmt.Sprintf("no such key, though write %d was acknowledged", floor.acked)
 	case a.sequence > ceiling.last:
-		return ledger.Foreign, fmt.Sprintf("has the content of write %d, and %d was the last that was sent", a.sequence, ceiling.last)
+		return ledger.Foreign, fmt.Sprintf("has the content of write %d, and %d was the last that was sent",
+			a.sequence, ceiling.last)
 	case a.sequence < floor.acked && floor.absent():
-		return ledger.Returned, fmt.Sprintf("has the content of write %d, though the deletion %d was acknowledged", a.sequence, floor.acked)
+		return ledger.Returned, fmt.Sprintf("has the content of write %d, though the deletion %d was acknowledged",
+			a.sequence, floor.acked)
 	case a.sequence < floor.acked:
-		return ledger.Stale, fmt.Sprintf("has the content of write %d, though write %d was acknowledged", a.sequence, floor.acked)
+		return ledger.Stale, fmt.Sprintf("has the content of write %d, though write %d was acknowledged",
+			a.sequence, floor.acked)
 	}
 	return "", ""
 }

@@ -57,11 +57,13 @@ func TestJudgeAnswers(t *testing.T) {
 		"gone, and deleted and written again before":                 {recreated, recreated, none, ledger.Lost},
 		"deleted":                 {gone, gone, none, ""},
 		"deleted and there again": {gone, gone, write(3), ledger.Returned},
-		"deleted and there again while it is written":                 {gone, recreates, write(3), ledger.Returned},
-		"written again after a deletion":                              {recreates, recreates, write(5), ""},
-		"nothing yet after a deletion":                                {recreates, recreates, none, ""},
-		"damaged":                                                     {put, put, answer{damage: "ends"}, ledger.Corrupted},
-		"damaged while it is overwritten":                             {put, overwrite, answer{damage: "ends"}, ledger.Corrupted},
+		"deleted and there again while it is written": {gone, recreates, write(3), ledger.Returned},
+		"written again after a deletion":              {recreates, recreates, write(5), ""},
+		"nothing yet after a deletion":                {recreates, recreates, none, ""},
+		"damaged":                                     {put, put, answer{damage: "ends"}, ledger.Corrupted},
+		"damaged while it is overwritten": {
+			put, overwrite, answer{damage: "ends"}, ledger.Corrupted,
+		},
 		"damaged where nothing should be":                             {gone, gone, answer{damage: "ends"}, ledger.Corrupted},
 		"older than the write before the deletion under way":          {deletion, deletion, write(2), ledger.Stale},
 		"an older one where an acknowledged deletion was overwritten": {recreated, recreated, write(3), ledger.Stale},
@@ -173,11 +175,17 @@ func TestContentIsExamined(t *testing.T) {
 		"cut off in the first line": {from: strings.NewReader(string(body(7)[:10])), err: "the content begins with"},
 		"empty":                     {from: strings.NewReader(""), err: "the content begins with"},
 		"too long":                  {from: strings.NewReader(string(body(7)) + "x"), err: "the content is longer"},
-		"of another key":            {from: strings.NewReader(string(content("ledger/0/000002", 7))), err: "the content begins with"},
-		"no line at all":            {from: strings.NewReader(strings.Repeat("x", 10000)), err: "the content begins with"},
-		"broken off":                {from: io.MultiReader(strings.NewReader(string(body(7)[:100])), iotest.ErrReader(broken)), err: broken.Error()},
-		"broken off at the start":   {from: iotest.ErrReader(io.ErrUnexpectedEOF), err: io.ErrUnexpectedEOF.Error()},
-		"broken off at the end":     {from: io.MultiReader(strings.NewReader(string(body(7))), iotest.ErrReader(broken)), err: broken.Error()},
+		"of another key": {
+			from: strings.NewReader(string(content("ledger/0/000002", 7))), err: "the content begins with",
+		},
+		"no line at all": {from: strings.NewReader(strings.Repeat("x", 10000)), err: "the content begins with"},
+		"broken off": {
+			from: io.MultiReader(strings.NewReader(string(body(7)[:100])), iotest.ErrReader(broken)), err: broken.Error(),
+		},
+		"broken off at the start": {from: iotest.ErrReader(io.ErrUnexpectedEOF), err: io.ErrUnexpectedEOF.Error()},
+		"broken off at the end": {
+			from: io.MultiReader(strings.NewReader(string(body(7))), iotest.ErrReader(broken)), err: broken.Error(),
+		},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -227,7 +235,9 @@ func TestShapes(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	status := func(code int) error {
-		return fmt.Errorf("operation: %w", &smithyhttp.ResponseError{Response: &smithyhttp.Response{Response: &http.Response{StatusCode: code}}, Err: errors.New("no")})
+		return fmt.Errorf("operation: %w", &smithyhttp.ResponseError{
+			Response: &smithyhttp.Response{Response: &http.Response{StatusCode: code}}, Err: errors.New("no"),
+		})
 	}
 	cases := map[string]struct {
 		err  error

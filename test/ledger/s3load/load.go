@@ -46,13 +46,17 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 		return nil, err
 	}
 	terms := run.Terms{
-		Unit: "writes", Counts: []string{created, overwritten, deleted, inParts, readBack}, Harmless: []string{happened, didNot, readThrough},
+		Unit: "writes", Counts: []string{created, overwritten, deleted, inParts, readBack},
+		Harmless: []string{happened, didNot, readThrough},
 		Kinds: []ledger.Kind{
 			ledger.Lost, ledger.Stale, ledger.Corrupted, ledger.Returned, ledger.StillListed, ledger.Unreadable, ledger.Unlisted,
 			ledger.Doubled, ledger.Foreign,
 		},
 	}
-	l := &load{runner: run.New(config.Config, terms, log), config: config, access: access, client: config.client(access, config.urls()...), confirm: confirmAfter, page: page}
+	l := &load{
+		runner: run.New(config.Config, terms, log), config: config, access: access,
+		client: config.client(access, config.urls()...), confirm: confirmAfter, page: page,
+	}
 	retryer, ok := l.client.Options().Retryer.(aws.RetryerV2)
 	if !ok {
 		return nil, fmt.Errorf("the S3 client's retryer is a %T", l.client.Options().Retryer)
@@ -61,7 +65,10 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	l.runner.SetWorkload(l)
 	for i := range config.Writers {
 		prefix := fmt.Sprintf("%s/%d", config.Name, i)
-		l.writers = append(l.writers, &writer{Tracker: l.runner.Tracker(prefix, "writer "+prefix), load: l, prefix: prefix, random: rand.NewChaCha8(seed("writer", uint64(i)))})
+		l.writers = append(l.writers, &writer{
+			Tracker: l.runner.Tracker(prefix, "writer "+prefix), load: l, prefix: prefix,
+			random: rand.NewChaCha8(seed("writer", uint64(i))),
+		})
 	}
 	for i, url := range config.readURLs() {
 		behind, err := newMembers(l, url)
@@ -69,7 +76,10 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 			return nil, err
 		}
 		l.members = append(l.members, behind)
-		l.readers = append(l.readers, &reader{Tracker: l.runner.UnlistedTracker("reading through " + url), load: l, members: behind, random: rand.NewChaCha8(seed("reader", uint64(i)))})
+		l.readers = append(l.readers, &reader{
+			Tracker: l.runner.UnlistedTracker("reading through " + url), load: l, members: behind,
+			random: rand.NewChaCha8(seed("reader", uint64(i))),
+		})
 	}
 	return l, nil
 }
@@ -79,7 +89,9 @@ func (l *load) SetUp(ctx context.Context) error {
 	what := fmt.Sprintf("bucket %s at %s", l.config.Bucket, l.config.URL)
 	return l.runner.Until(ctx, what, func(ctx context.Context) error {
 		prefix := l.config.Name + "/"
-		listed, err := l.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{Bucket: &l.config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(1)}, func(o *s3.Options) {
+		listed, err := l.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{
+			Bucket: &l.config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(1),
+		}, func(o *s3.Options) {
 			o.Retryer = aws.NopRetryer{} // Until retries and reports the error
 		})
 		if err != nil {

@@ -130,7 +130,8 @@ var tamperings = map[string]tampering{
 		here, o := x.key(1), x.key(1)
 		x.delete(o)
 		x.members[0].set(rewriteLists(func(list string) string {
-			return strings.Replace(list, entry(list, here.key), entry(list, here.key)+strings.ReplaceAll(entry(list, here.key), here.key, o.key), 1)
+			return strings.Replace(list, entry(list, here.key),
+				entry(list, here.key)+strings.ReplaceAll(entry(list, here.key), here.key, o.key), 1)
 		}))
 		return one(found(ledger.StillListed, o, x.members[0]))
 	},
@@ -200,7 +201,8 @@ func expect(t *testing.T, report ledger.Report, want []ledger.Finding) {
 			report.Findings[i].Endpoint = ""
 		}
 	}
-	if diff := cmp.Diff(want, report.Findings, cmpopts.IgnoreFields(ledger.Finding{}, "Detail", "At"), cmpopts.EquateEmpty(),
+	if diff := cmp.Diff(want, report.Findings, cmpopts.IgnoreFields(ledger.Finding{}, "Detail", "At"),
+		cmpopts.EquateEmpty(),
 		cmpopts.SortSlices(func(a, b ledger.Finding) bool { return a.ID+string(a.Kind) < b.ID+string(b.Kind) })); diff != "" {
 		t.Errorf("findings (-want +got):\n%s", diff)
 	}
@@ -233,9 +235,19 @@ var failureModes = map[string]struct {
 	tamper func(http.ResponseWriter, *http.Request, http.Handler) bool
 	counts []ledger.Count
 }{
-	"happened":       {tamper: loseReply, counts: []ledger.Count{{Name: happened, Number: 1}, {Name: didNot}, {Name: readThrough, Number: 2}}},
-	"did not happen": {tamper: loseRequest, counts: []ledger.Count{{Name: happened}, {Name: didNot, Number: 1}, {Name: readThrough, Number: 2}}},
-	"failed":         {tamper: fail, counts: []ledger.Count{{Name: happened}, {Name: didNot, Number: 1}, {Name: readThrough, Number: 2}}},
+	"happened": {
+		tamper: loseReply, counts: []ledger.Count{
+			{Name: happened, Number: 1}, {Name: didNot}, {Name: readThrough, Number: 2},
+		},
+	},
+	"did not happen": {
+		tamper: loseRequest, counts: []ledger.Count{
+			{Name: happened}, {Name: didNot, Number: 1}, {Name: readThrough, Number: 2},
+		},
+	},
+	"failed": {
+		tamper: fail, counts: []ledger.Count{{Name: happened}, {Name: didNot, Number: 1}, {Name: readThrough, Number: 2}},
+	},
 }
 
 // unanswered drops requests or replies. The ledger must accept the old and the new state, reject any other, and count
@@ -265,7 +277,9 @@ func unanswered(t *testing.T, s *service) {
 }
 
 // writeUnanswered does one write none of whose attempts is answered.
-func (l *load) writeUnanswered(t *testing.T, s *service, write writeKind, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool) *object {
+func (l *load) writeUnanswered(
+	t *testing.T, s *service, write writeKind, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool,
+) *object {
 	t.Helper()
 	o := l.keyBefore(t, write.shape)
 	before := o.keyState()
@@ -404,7 +418,8 @@ func TestWritesFailOverToNextEndpoint(t *testing.T) {
 	}
 	report := l.compare(t)
 	expect(t, report, nil)
-	if want := "5 of 5 keys could not be read through " + s.members[0].url; len(report.Problems) != 2 || !strings.HasPrefix(report.Problems[0], want) {
+	if want := "5 of 5 keys could not be read through " + s.members[0].url; len(report.Problems) != 2 ||
+		!strings.HasPrefix(report.Problems[0], want) {
 		t.Errorf("problems: %q", report.Problems)
 	}
 }

@@ -99,7 +99,10 @@ func (m *members) refresh(ctx context.Context) error {
 	for _, address := range slices.Compact(found) {
 		one := m.known[address]
 		if one == nil {
-			one = &member{load: m.load, name: m.url, client: m.load.config.reader(m.load.access, m.url, net.JoinHostPort(address.String(), m.port))}
+			one = &member{
+				load: m.load, name: m.url,
+				client: m.load.config.reader(m.load.access, m.url, net.JoinHostPort(address.String(), m.port)),
+			}
 		}
 		if one.name = m.url; len(found) > 1 {
 			one.name += " at " + address.String()

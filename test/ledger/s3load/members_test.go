@@ -101,7 +101,8 @@ func TestReadersTakeTurnsBehindAName(t *testing.T) {
 		}
 		taken[one.name]++
 	}
-	if diff := cmp.Diff(map[string]int{n.behind.url + " at 127.0.0.1": 3, n.behind.url + " at 127.0.0.2": 3}, taken); diff != "" {
+	if diff := cmp.Diff(map[string]int{n.behind.url + " at 127.0.0.1": 3, n.behind.url + " at 127.0.0.2": 3},
+		taken); diff != "" {
 		t.Errorf("taken (-want +got):\n%s", diff)
 	}
 }
@@ -142,7 +143,8 @@ func TestRemovedMemberIsSkipped(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	n.Compare(ended)
-	if problems := n.runner.Report().Problems; len(problems) != 1 || !strings.HasPrefix(problems[0], "nothing was read through "+n.behind.url) {
+	if problems := n.runner.Report().Problems; len(problems) != 1 ||
+		!strings.HasPrefix(problems[0], "nothing was read through "+n.behind.url) {
 		t.Errorf("problems: %q", problems)
 	}
 }

@@ -57,7 +57,8 @@ func (c Config) check() error {
 		return fmt.Errorf("--first must be between 0 and --keys (%d), got %d", c.Keys, c.First)
 	}
 	for _, each := range append(c.urls(), c.readURLs()...) {
-		if u, err := url.Parse(each); err != nil || u.Host == "" || u.Path != "" || (u.Scheme != "http" && u.Scheme != "https") {
+		if u, err := url.Parse(each); err != nil || u.Host == "" || u.Path != "" ||
+			(u.Scheme != "http" && u.Scheme != "https") {
 			return fmt.Errorf("endpoint %q: it must be like http://host:3900", each)
 		}
 	}
@@ -181,9 +182,10 @@ func (c Config) client(a access, urls ...string) *s3.Client {
 
 // reader returns a client for one member's address. It does not retry, so the caller sees every failure.
 func (c Config) reader(a access, url, address string) *s3.Client {
-	return s3.New(s3.Options{Credentials: a.credentials}, ClientOptions(c.Region, a.authorities, url), func(o *s3.Options) {
-		o.Retryer, o.HTTPClient = aws.NopRetryer{}, httpClient(a.authorities, address)
-		// examine verifies every byte and describes a mismatch better than a checksum error.
-		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
-	})
+	return s3.New(s3.Options{Credentials: a.credentials}, ClientOptions(c.Region, a.authorities, url),
+		func(o *s3.Options) {
+			o.Retryer, o.HTTPClient = aws.NopRetryer{}, httpClient(a.authorities, address)
+			// examine verifies every byte and describes a mismatch better than a checksum error.
+			o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		})
 }

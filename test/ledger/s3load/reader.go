@@ -103,6 +103,7 @@ func (e *bodyReadError) Unwrap() error { return e.err }
 
 func (m *member) found(kind ledger.Kind, key string, sequence uint64, detail string, at time.Time) {
 	m.load.runner.Found.Add(ledger.Finding{
-		Kind: kind, Stream: m.load.config.Bucket, Sequence: sequence, ID: key, Count: 1, Detail: m.name + ": " + detail, At: at, Endpoint: m.name,
+		Kind: kind, Stream: m.load.config.Bucket, Sequence: sequence, ID: key, Count: 1,
+		Detail: m.name + ": " + detail, At: at, Endpoint: m.name,
 	})
 }

@@ -140,7 +140,8 @@ func cleanRun(t *testing.T, s *service) {
 	if !report.OK || report.Changes[0].Acknowledged < 200 || whole.Errors+whole.Retries > 0 {
 		t.Errorf("ok %t, reasons %q, whole %+v", report.OK, report.Reasons, whole)
 	}
-	if writes := whole.Count(created) + whole.Count(overwritten) + whole.Count(deleted); writes != report.Acknowledged || journal.n.Load() != int64(writes) {
+	if writes := whole.Count(created) + whole.Count(overwritten) +
+		whole.Count(deleted); writes != report.Acknowledged || journal.n.Load() != int64(writes) {
 		t.Errorf("%d writes counted, %d acknowledged, %d in the journal", writes, report.Acknowledged, journal.n.Load())
 	}
 	checkMeasures(t, whole)
@@ -236,7 +237,8 @@ func TestTransientStaleReadIsReported(t *testing.T) {
 	if report.OK || len(report.Findings) != 1 || report.Faults[ledger.Stale]+report.Faults[ledger.Returned] != 1 {
 		t.Fatalf("ok %t, findings %v", report.OK, report.Findings)
 	}
-	if f := report.Findings[0]; f.Endpoint != s.members[1].url || f.At.Before(begun) || f.At.After(time.Now()) || !strings.Contains(f.Detail, "has the content of write") {
+	if f := report.Findings[0]; f.Endpoint != s.members[1].url || f.At.Before(begun) || f.At.After(time.Now()) ||
+		!strings.Contains(f.Detail, "has the content of write") {
 		t.Errorf("%+v", f)
 	}
 }
@@ -246,7 +248,9 @@ func TestTransientErrorsAreNotFaults(t *testing.T) {
 	s := inMemory(t)
 	client := s.startRun(t, nil)
 	awaitWrites(t, client, 10)
-	for _, tamper := range []func(http.ResponseWriter, *http.Request, http.Handler) bool{loseRequest, fail, breakOff, loseReply} {
+	for _, tamper := range []func(http.ResponseWriter, *http.Request, http.Handler) bool{
+		loseRequest, fail, breakOff, loseReply,
+	} {
 		s.members[1].set(tamper)
 		before := awaitWrites(t, client, 0).Whole
 		eventually(t, time.Minute, "failures", func(ctx context.Context) error {

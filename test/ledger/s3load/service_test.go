@@ -55,8 +55,9 @@ func newProxy(t *testing.T, target string) *proxy {
 			r.SetURL(to)
 			r.Out.Host = r.In.Host // the signature covers the host
 		},
-		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
-		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }, // as if there were no proxy
+		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
+		// as if there were no proxy
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}
 	w := &proxy{}
 	server := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -183,7 +184,9 @@ func (l *load) delete(t *testing.T, o *object) {
 func (s *service) put(t *testing.T, key string, body []byte) {
 	t.Helper()
 	name := bucket
-	if _, err := s.client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &name, Key: &key, Body: bytes.NewReader(body)}); err != nil {
+	if _, err := s.client.PutObject(t.Context(), &s3.PutObjectInput{
+		Bucket: &name, Key: &key, Body: bytes.NewReader(body),
+	}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -229,7 +232,9 @@ func entry(list, key string) string {
 }
 
 // only tampers with requests of that method for that key.
-func only(method, key string, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool) func(http.ResponseWriter, *http.Request, http.Handler) bool {
+func only(
+	method, key string, tamper func(http.ResponseWriter, *http.Request, http.Handler) bool,
+) func(http.ResponseWriter, *http.Request, http.Handler) bool {
 	return func(w http.ResponseWriter, r *http.Request, pass http.Handler) bool {
 		return r.Method == method && r.URL.Path == "/"+bucket+"/"+key && tamper(w, r, pass)
 	}

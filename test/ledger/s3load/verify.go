@@ -58,7 +58,9 @@ func (l *load) Compare(running context.Context) {
 	ctx, cancel := context.WithTimeout(running, l.runner.Bound())
 	var verifiers []*verifier
 	for _, m := range l.everyMember(ctx) {
-		verifiers = append(verifiers, &verifier{member: m, objects: objects, seen: map[*object]uint64{}, wrong: map[*object]bool{}})
+		verifiers = append(verifiers, &verifier{
+			member: m, objects: objects, seen: map[*object]uint64{}, wrong: map[*object]bool{},
+		})
 	}
 	l.runner.Found.Harmless(readThrough, len(verifiers))
 	each(verifiers, func(v *verifier) { v.contents(ctx) })
@@ -104,7 +106,8 @@ func (l *load) resolve(objects []*object, verifiers []*verifier) {
 // otherwise when ctx is done.
 func (v *verifier) contents(ctx context.Context) {
 	failed := v.pass(ctx, v.objects)
-	for until := time.Now().Add(v.load.confirm); len(failed) > 0 && ctx.Err() == nil && (!v.answered() || time.Now().Before(until)); {
+	for until := time.Now().Add(v.load.confirm); len(failed) > 0 && ctx.Err() == nil &&
+		(!v.answered() || time.Now().Before(until)); {
 		run.Pause(ctx, betweenTries)
 		again, why := make([]*object, 0, len(failed)), map[*object]error{}
 		for _, f := range failed {
@@ -141,7 +144,8 @@ func (v *verifier) conclude(failed []failure) {
 		}
 	}
 	if len(unknown) > 0 {
-		v.load.runner.Found.Problem("%d of %d keys could not be read through %s and are unverified: %v", len(unknown), len(v.objects), v.name, unknown[0].err)
+		v.load.runner.Found.Problem("%d of %d keys could not be read through %s and are unverified: %v",
+			len(unknown), len(v.objects), v.name, unknown[0].err)
 	}
 }
 
@@ -229,9 +233,11 @@ func (v *verifier) compare(listed map[string][]int, begun time.Time) {
 			v.found(ledger.Unlisted, o.key, history.acked, "not in the list", begun)
 		case len(sizes) == 0:
 		case len(may) == 0:
-			v.found(ledger.StillListed, o.key, history.acked, fmt.Sprintf("listed but not readable after deletion %d was acknowledged", history.acked), begun)
+			v.found(ledger.StillListed, o.key, history.acked,
+				fmt.Sprintf("listed but not readable after deletion %d was acknowledged", history.acked), begun)
 		case !slices.Contains(may, sizes[0]):
-			v.found(ledger.Stale, o.key, history.acked, fmt.Sprintf("listed with %d bytes, want one of %d", sizes[0], may), begun)
+			v.found(ledger.Stale, o.key, history.acked,
+				fmt.Sprintf("listed with %d bytes, want one of %d", sizes[0], may), begun)
 		}
 		if len(sizes) > 1 {
 			v.found(ledger.Doubled, o.key, history.acked, fmt.Sprintf("%d times in the list", len(sizes)), begun)

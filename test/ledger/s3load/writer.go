@@ -139,7 +139,9 @@ func (w *writer) send(ctx context.Context, i intent, sequence uint64, shape shap
 	}
 	body := content(i.key, sequence)
 	if len(shape.parts) == 0 {
-		_, err := w.load.client.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: key, Body: bytes.NewReader(body)}, tries.with)
+		_, err := w.load.client.PutObject(ctx, &s3.PutObjectInput{
+			Bucket: bucket, Key: key, Body: bytes.NewReader(body),
+		}, tries.with)
 		return err
 	}
 	return w.multipart(ctx, bucket, key, body, shape.parts, tries)
@@ -148,7 +150,8 @@ func (w *writer) send(ctx context.Context, i intent, sequence uint64, shape shap
 // multipart performs a multipart upload. Retrying a successful completion returns "no such upload". That is not
 // mistaken for a refusal, because the earlier attempt was marked doubtful.
 func (w *writer) multipart(ctx context.Context, bucket, key *string, body []byte, sizes []int, tries *attempts) error {
-	upload, err := w.load.client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: bucket, Key: key}, tries.with)
+	upload, err := w.load.client.CreateMultipartUpload(ctx,
+		&s3.CreateMultipartUploadInput{Bucket: bucket, Key: key}, tries.with)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,9 @@ func server(t *testing.T) *Server {
 }
 
 func config() *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}, Data: map[string]string{"a": "1"}}
+	return &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}, Data: map[string]string{"a": "1"},
+	}
 }
 
 func created(t *testing.T, s *Server, object client.Object) (client.Object, Key) {
@@ -44,7 +46,8 @@ func created(t *testing.T, s *Server, object client.Object) (client.Object, Key)
 func TestPreconditions(t *testing.T) {
 	for name, write := range map[string]func(*Server, Key, client.Object, types.UID, string) error{
 		"an apply": func(s *Server, key Key, _ client.Object, uid types.UID, version string) error {
-			body := fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"one","namespace":"default","uid":%q,"resourceVersion":%q},"data":{"a":"2"}}`, uid, version)
+			body := fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"one",`+
+				`"namespace":"default","uid":%q,"resourceVersion":%q},"data":{"a":"2"}}`, uid, version)
 			_, err := s.Patch("me", key, Patch{Type: types.ApplyPatchType, Body: []byte(body), Manager: "owner", Force: true})
 			return err
 		},
@@ -90,7 +93,8 @@ func TestNoOpApply(t *testing.T) {
 	_, key := created(t, s, config())
 	apply := func(manager, data string) client.Object {
 		t.Helper()
-		body := fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"one","namespace":"default"},"data":%s}`, data)
+		body := fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"one",`+
+			`"namespace":"default"},"data":%s}`, data)
 		out, err := s.Patch("me", key, Patch{Type: types.ApplyPatchType, Body: []byte(body), Manager: manager, Force: true})
 		if err != nil {
 			t.Fatal(err)
@@ -111,7 +115,10 @@ func TestNoOpApply(t *testing.T) {
 // Old revisions stay readable, and only spec changes increase the generation.
 func TestVersions(t *testing.T) {
 	s := server(t)
-	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(1))}}
+	set := &appsv1.StatefulSet{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"},
+		Spec:       appsv1.StatefulSetSpec{Replicas: new(int32(1))},
+	}
 	made, key := created(t, s, set)
 	set, _ = made.(*appsv1.StatefulSet)
 	set.Status.Replicas = 1

@@ -36,7 +36,8 @@ func newFieldManagers(scheme *runtime.Scheme, managed []client.Object) (*fieldMa
 		if !builtin.Scheme.Recognizes(gvk) {
 			rules = managedfields.NewDeducedTypeConverter() // as for a CRD without merge rules of its own
 		}
-		f.byKind[gvk], err = managedfields.NewDefaultFieldManager(rules, scheme, noDefaults{}, scheme, gvk, gvk.GroupVersion(), "", nil)
+		f.byKind[gvk], err = managedfields.NewDefaultFieldManager(rules, scheme, noDefaults{}, scheme, gvk,
+			gvk.GroupVersion(), "", nil)
 		if err != nil {
 			return nil, fmt.Errorf("field manager of %s: %w", gvk.Kind, err)
 		}
@@ -69,7 +70,9 @@ func (f *fieldManagers) update(key Key, live, next client.Object, manager string
 }
 
 // apply merges a configuration into live.
-func (f *fieldManagers) apply(key Key, live client.Object, body *unstructured.Unstructured, manager string, force bool) (client.Object, error) {
+func (f *fieldManagers) apply(
+	key Key, live client.Object, body *unstructured.Unstructured, manager string, force bool,
+) (client.Object, error) {
 	fields := f.byKind[key.Kind]
 	if fields == nil {
 		return nil, fmt.Errorf("%s: its kind is not managed, and cannot be applied", key)

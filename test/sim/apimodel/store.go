@@ -101,7 +101,9 @@ func (s *Server) Peek(key Key) client.Object {
 }
 
 // List returns copies of the matching objects at the given revision, sorted by name.
-func (s *Server) List(kind schema.GroupVersionKind, namespace string, selector labels.Selector, at int64) []client.Object {
+func (s *Server) List(
+	kind schema.GroupVersionKind, namespace string, selector labels.Selector, at int64,
+) []client.Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var found []client.Object

@@ -155,13 +155,16 @@ func (c *Client) list(class Class, into client.ObjectList, options []client.List
 func (c *Client) Create(_ context.Context, object client.Object, options ...client.CreateOption) error {
 	var how client.CreateOptions
 	how.ApplyOptions(options)
-	return c.write("create", object, false, how.DisableReadYourWritesConsistency, func(sent client.Object) (client.Object, error) {
-		return c.api.Create(c.instance.Name, how.FieldManager, sent)
-	})
+	return c.write("create", object, false, how.DisableReadYourWritesConsistency,
+		func(sent client.Object) (client.Object, error) {
+			return c.api.Create(c.instance.Name, how.FieldManager, sent)
+		})
 }
 
 // Patch implements client.Writer.
-func (c *Client) Patch(_ context.Context, object client.Object, patch client.Patch, options ...client.PatchOption) error {
+func (c *Client) Patch(
+	_ context.Context, object client.Object, patch client.Patch, options ...client.PatchOption,
+) error {
 	var how client.PatchOptions
 	how.ApplyOptions(options)
 	body, err := patch.Data(object)
@@ -172,10 +175,14 @@ func (c *Client) Patch(_ context.Context, object client.Object, patch client.Pat
 	if err != nil {
 		return err
 	}
-	what := apimodel.Patch{Type: patch.Type(), Body: body, Manager: how.FieldManager, Force: how.Force != nil && *how.Force, DryRun: len(how.DryRun) > 0}
-	return c.write(verb(what), object, what.DryRun, how.DisableReadYourWritesConsistency, func(client.Object) (client.Object, error) {
-		return c.api.Patch(c.instance.Name, key, what)
-	})
+	what := apimodel.Patch{
+		Type: patch.Type(), Body: body, Manager: how.FieldManager, Force: how.Force != nil && *how.Force,
+		DryRun: len(how.DryRun) > 0,
+	}
+	return c.write(verb(what), object, what.DryRun, how.DisableReadYourWritesConsistency,
+		func(client.Object) (client.Object, error) {
+			return c.api.Patch(c.instance.Name, key, what)
+		})
 }
 
 func verb(patch apimodel.Patch) string {
@@ -193,9 +200,10 @@ func (c *Client) Delete(_ context.Context, object client.Object, options ...clie
 	if err != nil {
 		return err
 	}
-	return c.write("delete", object, false, how.DisableReadYourWritesConsistency, func(client.Object) (client.Object, error) {
-		return nil, c.api.Delete(c.instance.Name, key, how.Preconditions, c.options.Now())
-	})
+	return c.write("delete", object, false, how.DisableReadYourWritesConsistency,
+		func(client.Object) (client.Object, error) {
+			return nil, c.api.Delete(c.instance.Name, key, how.Preconditions, c.options.Now())
+		})
 }
 
 // Status implements client.Client.
@@ -210,13 +218,16 @@ type statusWriter struct {
 func (w statusWriter) Update(_ context.Context, object client.Object, options ...client.SubResourceUpdateOption) error {
 	var how client.SubResourceUpdateOptions
 	how.ApplyOptions(options)
-	return w.c.write("update status", object, false, how.DisableReadYourWritesConsistency, func(sent client.Object) (client.Object, error) {
-		return w.c.api.UpdateStatus(w.c.instance.Name, sent)
-	})
+	return w.c.write("update status", object, false, how.DisableReadYourWritesConsistency,
+		func(sent client.Object) (client.Object, error) {
+			return w.c.api.UpdateStatus(w.c.instance.Name, sent)
+		})
 }
 
 // write sends a copy of the object, so that the caller's object is unchanged if the reply is lost.
-func (c *Client) write(verb string, object client.Object, dryRun, unseen bool, send func(client.Object) (client.Object, error)) error {
+func (c *Client) write(
+	verb string, object client.Object, dryRun, unseen bool, send func(client.Object) (client.Object, error),
+) error {
 	gvk, err := apiutil.GVKForObject(object, c.scheme)
 	if err != nil {
 		return err

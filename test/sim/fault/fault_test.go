@@ -36,7 +36,10 @@ func TestFates(t *testing.T) {
 				var happened, delivered bool
 				var callErr error
 				i := s.Start(t.Context(), "i", func(_ context.Context, i *Instance) {
-					callErr = i.Do(Call{Verb: "do"}, func() (func(), error) { happened = true; return func() { delivered = true }, nil })
+					callErr = i.Do(Call{Verb: "do"}, func() (func(), error) {
+						happened = true
+						return func() { delivered = true }, nil
+					})
 					_ = i.Do(Call{Verb: "rest"}, nil)
 				})
 				s.Settle()
@@ -45,7 +48,8 @@ func TestFates(t *testing.T) {
 					fate.Err = refused
 				}
 				s.Resume(i, fate)
-				if happened != want.effect || i.Alive() != want.alive || s.Late() == 1 != want.late || !errors.Is(callErr, want.err) || delivered != (kind == GoOn) {
+				if happened != want.effect || i.Alive() != want.alive || s.Late() == 1 != want.late ||
+					!errors.Is(callErr, want.err) || delivered != (kind == GoOn) {
 					t.Errorf("effect %t, alive %t, late %d, delivered %t, error %v", happened, i.Alive(), s.Late(), delivered, callErr)
 				}
 				if want.late {
@@ -102,7 +106,9 @@ func TestCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}, Data: map[string]string{"v": "1"}}
+		config := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "one"}, Data: map[string]string{"v": "1"},
+		}
 		write := func(value string) {
 			config.Data["v"], config.ResourceVersion = value, ""
 			if _, err := api.Update("user", config); err != nil {

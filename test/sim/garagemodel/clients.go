@@ -23,7 +23,9 @@ func (w *Cluster) Put(put Put) bool {
 		return false
 	}
 	o := len(w.objects)
-	w.objects = append(w.objects, object{rowPartition: put.RowPartition % partitions, blockPartition: put.BlockPartition % partitions, inline: put.Inline})
+	w.objects = append(w.objects, object{
+		rowPartition: put.RowPartition % partitions, blockPartition: put.BlockPartition % partitions, inline: put.Inline,
+	})
 	if put.Slow == 0 {
 		w.store(by, o, w.active(by), put)
 		return true
@@ -128,7 +130,8 @@ func (w *Cluster) hasReadQuorum(partition int) bool {
 		if _, member := w.versions[len(w.versions)-1].roles[n.number]; !member || !n.up || n.number == w.Source {
 			continue
 		}
-		left := slices.DeleteFunc(slices.Clone(w.version(w.active(n)[0]).sets[partition]), func(number int) bool { return number == w.Source })
+		left := slices.DeleteFunc(slices.Clone(w.version(w.active(n)[0]).sets[partition]),
+			func(number int) bool { return number == w.Source })
 		if len(left) < quorum {
 			return false
 		}

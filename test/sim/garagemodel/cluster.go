@@ -116,8 +116,9 @@ func NewCluster(factor, storage int, gateway bool, source int) *Cluster {
 			roles[i] = adminapi.Role{Zone: "a", Capacity: adminapi.Gateway()}
 		}
 		w.nodes = append(w.nodes, &node{
-			number: i, id: adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)), up: true, tranquility: defaultTranquility,
-			layoutView: layoutView{known: 1}, process: process{workers: []worker{{id: 1, name: resyncName}}, next: 2},
+			number: i, id: adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)), up: true,
+			tranquility: defaultTranquility,
+			layoutView:  layoutView{known: 1}, process: process{workers: []worker{{id: 1, name: resyncName}}, next: 2},
 		})
 	}
 	w.versions = []version{w.compute(roles)}
@@ -237,7 +238,8 @@ func (w *Cluster) save() {
 func (w *Cluster) losePower(n *node, seconds int) {
 	before := n.saved[0]
 	for o := range w.objects {
-		rows := w.Factor >= 3 && (n.rows[objectTable][o] != before.rows[objectTable][o] || n.rows[blockRefTable][o] != before.rows[blockRefTable][o])
+		rows := w.Factor >= 3 && (n.rows[objectTable][o] != before.rows[objectTable][o] ||
+			n.rows[blockRefTable][o] != before.rows[blockRefTable][o])
 		w.objects[o].damaged = w.objects[o].damaged || rows || n.files[o] != before.files[o]
 	}
 	if w.Factor >= 3 {

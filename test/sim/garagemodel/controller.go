@@ -147,7 +147,9 @@ func (c *controller) observe(record Record) drain.Input {
 		}
 		w.Unhealthy = fact.Known(why)
 	}
-	listing, err := do(c, fault.Service, "get", "Listing", record.ListToken, func() (diskScan, error) { return c.Cluster.list, nil })
+	listing, err := do(c, fault.Service, "get", "Listing", record.ListToken, func() (diskScan, error) {
+		return c.Cluster.list, nil
+	})
 	w.Scan = fact.Unknown[drain.ScanResult]("the scan has not finished")
 	if err == nil && listing.done {
 		w.Scan = fact.Known(listing.found)
@@ -170,7 +172,9 @@ func (c *controller) members(w *drain.Input, record Record) []health.Member {
 		one := health.Member{Name: n.name(), ID: n.id}
 		if err == nil {
 			member.State = fact.Known(reply.state)
-			one.Report = fact.Known(health.Report{Health: reply.health, Status: reply.state.Status, Layout: reply.state.Layout, History: reply.state.History})
+			one.Report = fact.Known(health.Report{
+				Health: reply.health, Status: reply.state.Status, Layout: reply.state.Layout, History: reply.state.History,
+			})
 		} else {
 			member.State, one.Report = fact.Unknown[drain.MemberState](err.Error()), fact.Unknown[health.Report](err.Error())
 		}
@@ -223,7 +227,8 @@ func (c *controller) act(a drain.Action, journal *drain.Journal, live Record, ba
 // from the journal, because the drain cannot undo such a request.
 func (c *controller) setTranquility(n *node, tranquility uint64) {
 	journal := c.Cluster.Record.newest().Journal
-	known := journal != nil && slices.Contains(journal.Unthrottled, drain.UnthrottledNode{Node: n.id, Previous: defaultTranquility})
+	known := journal != nil &&
+		slices.Contains(journal.Unthrottled, drain.UnthrottledNode{Node: n.id, Previous: defaultTranquility})
 	n.tranquility, n.late = tranquility, tranquility == 0 && (n.restored || !known)
 	n.restored = n.restored || tranquility > 0
 	c.TranquilityChanges++

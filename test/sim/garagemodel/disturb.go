@@ -97,7 +97,10 @@ var Clients = []Disturbance{
 		return w.Put(Put{Through: n.number, RowPartition: number, Inline: true})
 	}},
 	{"put, and one node is late", func(w *Cluster, n *node, number int) bool {
-		return w.Put(Put{Through: n.number + number, RowPartition: number, BlockPartition: number / 4, Late: n.number, After: []int{-1, 40, 250}[number%3]})
+		return w.Put(Put{
+			Through: n.number + number, RowPartition: number, BlockPartition: number / 4, Late: n.number,
+			After: []int{-1, 40, 250}[number%3],
+		})
 	}},
 	{"put slowly", func(w *Cluster, n *node, number int) bool {
 		return w.Put(Put{Through: n.number, RowPartition: number, BlockPartition: number / 4, Slow: duration(number)})

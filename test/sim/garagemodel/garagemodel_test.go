@@ -73,7 +73,8 @@ func (c counts) report(t *testing.T) {
 		return
 	}
 	least := map[string]int{destroyed: c[histories] * 30 / 100}
-	for _, d := range slices.Concat(Clients, Failures, except(ForeignWrites, removeRole.Name)) { // covered by TestLostRoles
+	// covered by TestLostRoles
+	for _, d := range slices.Concat(Clients, Failures, except(ForeignWrites, removeRole.Name)) {
 		least[d.Name] = 100
 	}
 	for _, kind := range fates {

@@ -76,7 +76,8 @@ func (h *History) checkProof(before []int) {
 		}
 	}
 	if len(bad) > 0 {
-		h.fail(fmt.Errorf("node %d was declared drained, but objects %v have too few replicas without it", h.Cluster.Source, bad))
+		h.fail(fmt.Errorf("node %d was declared drained, but objects %v have too few replicas without it",
+			h.Cluster.Source, bad))
 	}
 }
 

@@ -50,7 +50,8 @@ func TestModelMatchesRealDrainTimeline(t *testing.T) {
 	}{{5, false, true, false}, {60, true, false, false}, {500, true, false, false}, {120, true, false, true}} {
 		w.Advance(c.after)
 		settled, rows, queue, files := w.sourceStats()
-		if settled != c.settled || rows > 0 != c.rows || files != map[bool]int{false: had, true: 0}[c.emptied] || queue == 0 != c.emptied {
+		if settled != c.settled || rows > 0 != c.rows || files != map[bool]int{false: had, true: 0}[c.emptied] ||
+			queue == 0 != c.emptied {
 			t.Errorf("%d s: settled %t, %d rows, queue %d, %d of %d files", w.Clock, settled, rows, queue, files, had)
 		}
 	}

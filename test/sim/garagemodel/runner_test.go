@@ -83,9 +83,13 @@ const (
 func (p scenario) execute(ctx context.Context, sc script, seen counts) {
 	cluster := NewCluster(sc.Factor, sc.Factor+sc.More, sc.Gateway, sc.Source)
 	cluster.Pace, cluster.Inexact = sc.Pace, p.inexact
-	h := &runner{History: NewHistory(cluster, p.decide), scenario: p, counts: seen, stalled: map[*fault.Instance]int{}, fates: map[int]fault.Fate{}}
+	h := &runner{
+		History: NewHistory(cluster, p.decide), scenario: p, counts: seen, stalled: map[*fault.Instance]int{},
+		fates: map[int]fault.Fate{},
+	}
 	defer h.Stop()
-	h.tracef("factor %d, %d storage nodes, gateway: %t; draining node %d, which offloads one row every %d s", sc.Factor, sc.Factor+sc.More, sc.Gateway, sc.Source, sc.Pace)
+	h.tracef("factor %d, %d storage nodes, gateway: %t; draining node %d, which offloads one row every %d s",
+		sc.Factor, sc.Factor+sc.More, sc.Gateway, sc.Source, sc.Pace)
 	h.count(histories)
 	if p.watched {
 		h.watch()
@@ -160,7 +164,9 @@ func (h *runner) disturb(of []Disturbance, r round) {
 }
 
 // fates are the ways in which a mutating call can fail.
-var fates = []fault.Kind{fault.CrashBefore, fault.CrashAfter, fault.CrashSending, fault.LoseReply, fault.Delay, fault.Refuse}
+var fates = []fault.Kind{
+	fault.CrashBefore, fault.CrashAfter, fault.CrashSending, fault.LoseReply, fault.Delay, fault.Refuse,
+}
 
 // fault injects a controller fault.
 func (h *runner) fault(ctx context.Context, kind int, r round) {
@@ -303,7 +309,8 @@ func (h *runner) mayBlock() bool {
 // needsUser reports whether a node needs manual intervention. Resync errors can be permanent, because the block of an
 // unacknowledged write may not exist anywhere.
 func (h *runner) needsUser(n *node) bool {
-	return n.noDisk || len(n.staged.changes) > 0 || slices.ContainsFunc(n.failures[:], func(f failure) bool { return f.times > 0 })
+	return n.noDisk || len(n.staged.changes) > 0 ||
+		slices.ContainsFunc(n.failures[:], func(f failure) bool { return f.times > 0 })
 }
 
 func (h *runner) hasDamageOrOrphans() bool {
@@ -322,8 +329,10 @@ func (h *runner) describe() string {
 	now := h.Cluster.Record.newest()
 	fmt.Fprintf(&out, "gates %v\njournal %+v\n", h.last.Gates, now.Journal)
 	for _, n := range h.Cluster.nodes {
-		fmt.Fprintf(&out, "node %d: up %t life %d knows %d, trackers %v, queue %v, workers %v\n", n.number, n.up, n.incarnation, n.known, n.trackers, n.queue, n.workers)
+		fmt.Fprintf(&out, "node %d: up %t life %d knows %d, trackers %v, queue %v, workers %v\n", n.number, n.up,
+			n.incarnation, n.known, n.trackers, n.queue, n.workers)
 	}
-	fmt.Fprintf(&out, "objects %+v\nfiles of the source %v, counts %v\n", h.Cluster.objects, h.Cluster.source().files[:len(h.Cluster.objects)], h.Cluster.source().rc[:len(h.Cluster.objects)])
+	fmt.Fprintf(&out, "objects %+v\nfiles of the source %v, counts %v\n", h.Cluster.objects,
+		h.Cluster.source().files[:len(h.Cluster.objects)], h.Cluster.source().rc[:len(h.Cluster.objects)])
 	return out.String()
 }

@@ -41,8 +41,9 @@ func (p scenario) script(number uint64) script {
 	}
 	factor := p.factors[r.IntN(len(p.factors))]
 	return script{
-		Factor: factor, More: 1 + r.IntN(2), Source: r.IntN(factor + 1), Pace: []int{0, 0, 60, 200}[r.IntN(4)], Gateway: r.IntN(4) == 0,
-		Before: some(0, 8, 10), Rounds: some(1, p.rounds, p.kinds()),
+		Factor: factor, More: 1 + r.IntN(2), Source: r.IntN(factor + 1), Pace: []int{0, 0, 60, 200}[r.IntN(4)],
+		Gateway: r.IntN(4) == 0,
+		Before:  some(0, 8, 10), Rounds: some(1, p.rounds, p.kinds()),
 	}
 }
 
@@ -105,7 +106,9 @@ func (sc script) simpler(number int) (script, bool) {
 			found = append(found, one)
 		}
 	}
-	for _, of := range []func(*script) *[]round{func(t *script) *[]round { return &t.Rounds }, func(t *script) *[]round { return &t.Before }} {
+	for _, of := range []func(*script) *[]round{
+		func(t *script) *[]round { return &t.Rounds }, func(t *script) *[]round { return &t.Before },
+	} {
 		for i := range *of(&sc) {
 			add(func(t *script) { *of(t) = slices.Delete(*of(t), i, i+1) })
 		}

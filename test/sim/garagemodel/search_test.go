@@ -43,11 +43,14 @@ func without(step drain.Phase) Decide {
 
 // necessaryPhases maps a phase to a scenario that loses data without it.
 var necessaryPhases = map[drain.Phase]scenario{
-	drain.PhasePreflight:             inexact(),
-	drain.PhaseMovingMetadata:        newScenario(without(drain.PhaseMovingMetadata), small, "stall the offload", "starve the tables"),
-	drain.PhaseCopyingBlocks:         newScenario(without(drain.PhaseCopyingBlocks), blocks, "power failure", "miss a resync wake-up"),
-	drain.PhaseVerifyingDestinations: newScenario(without(drain.PhaseVerifyingDestinations), blocks, "power failure", "miss a resync wake-up"),
-	drain.PhaseFinalCheck:            newScenario(without(drain.PhaseFinalCheck), blocks, "lose the data directory"),
+	drain.PhasePreflight: inexact(),
+	drain.PhaseMovingMetadata: newScenario(without(drain.PhaseMovingMetadata), small, "stall the offload",
+		"starve the tables"),
+	drain.PhaseCopyingBlocks: newScenario(without(drain.PhaseCopyingBlocks), blocks, "power failure",
+		"miss a resync wake-up"),
+	drain.PhaseVerifyingDestinations: newScenario(without(drain.PhaseVerifyingDestinations), blocks, "power failure",
+		"miss a resync wake-up"),
+	drain.PhaseFinalCheck: newScenario(without(drain.PhaseFinalCheck), blocks, "lose the data directory"),
 }
 
 var (
@@ -95,7 +98,8 @@ func TestOmittingAPhaseLosesData(t *testing.T) {
 			if found == nil {
 				t.Fatalf("nothing found in %d histories", after)
 			}
-			t.Logf("proof: without %s, found after %d histories: %v\n%s", step, after, found.Err, strings.Join(found.Trace, "\n"))
+			t.Logf("proof: without %s, found after %d histories: %v\n%s", step, after, found.Err,
+				strings.Join(found.Trace, "\n"))
 		})
 	}
 }
@@ -113,7 +117,8 @@ func TestRedundantPhases(t *testing.T) {
 			p := everything
 			p.decide = without(step.Name)
 			if found, after := p.search(t, 100); found != nil {
-				t.Fatalf("data loss found after %d histories, update ADR 15: %v\n%s", after, found.Err, strings.Join(found.Trace, "\n"))
+				t.Fatalf("data loss found after %d histories, update ADR 15: %v\n%s", after, found.Err,
+					strings.Join(found.Trace, "\n"))
 			}
 			t.Logf("proof: without %s nothing is found in 100 histories", step.Name)
 		})

@@ -17,8 +17,9 @@ func TestSearchFindsInjectedBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	for name, p := range map[string]scenario{
-		"one member's state is used for all":     newScenario(oneForAll, blocks, "power failure", "miss a resync wake-up"),
-		"unreachable member counts as healthy":   newScenario(assumeHealthy, blocks, "power failure", "silence the Admin API"),
+		"one member's state is used for all": newScenario(oneForAll, blocks, "power failure", "miss a resync wake-up"),
+		"unreachable member counts as healthy": newScenario(assumeHealthy, blocks, "power failure",
+			"silence the Admin API"),
 		"lost role is restored immediately":      earlyRestore(),
 		"unthrottled nodes are forgotten":        newScenario(forgetUnthrottled, blocks, "stall the resync"),
 		"unknown tranquility counts as restored": newScenario(assumeRestored, blocks, "stall the resync"),
@@ -36,7 +37,8 @@ func TestSearchFindsInjectedBugs(t *testing.T) {
 
 // earlyRestore lets another writer remove the role, and restores it before the destinations have copied their blocks.
 func earlyRestore() scenario {
-	p := newScenario(restoreImmediately, blocks, "stall the resync", "stall the offload", "stall the sync", "starve the tables")
+	p := newScenario(restoreImmediately, blocks, "stall the resync", "stall the offload", "stall the sync",
+		"starve the tables")
 	p.groups, p.stays = append(p.groups, group{3, []Disturbance{removeRole}}), true
 	return p
 }
@@ -48,7 +50,8 @@ func restoreImmediately(w drain.Input, now time.Time) drain.Plan {
 	}
 	back := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(plan.Journal.ID, plan.Journal.Role)}}
 	plan.Gates, plan.Action = nil, &drain.Action{
-		Kind: drain.RestoreRole, Node: plan.Action.Node, Change: back, Version: plan.Journal.Seen + 1, Hash: layout.Hash(back),
+		Kind: drain.RestoreRole, Node: plan.Action.Node, Change: back, Version: plan.Journal.Seen + 1,
+		Hash: layout.Hash(back),
 	}
 	return plan
 }
@@ -95,18 +98,25 @@ func oneForAll(w drain.Input, now time.Time) drain.Plan {
 func assumeHealthy(w drain.Input, now time.Time) drain.Plan {
 	source := sourceOf(w)
 	w.Members = slices.Clone(w.Members)
-	speaks := slices.IndexFunc(w.Members, func(m drain.Member) bool { _, known := m.State.Get(); return known && m.ID != source })
+	speaks := slices.IndexFunc(w.Members, func(m drain.Member) bool {
+		_, known := m.State.Get()
+		return known && m.ID != source
+	})
 	for i := range w.Members {
 		if _, known := w.Members[i].State.Get(); known || speaks < 0 {
 			continue
 		}
 		reported, _ := w.Members[speaks].State.Get()
-		reported.Workers = []adminapi.Worker{{ID: 1, Name: resyncName, State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(0))}}
+		reported.Workers = []adminapi.Worker{
+			{ID: 1, Name: resyncName, State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(0))},
+		}
 		if w.Journal != nil {
 			for _, r := range slices.Concat(w.Journal.Copies, w.Journal.Checks) {
 				name, _ := adminapi.RepairBlocks.Worker()
 				if r.Node == w.Members[i].ID {
-					reported.Workers = append(reported.Workers, adminapi.Worker{ID: max(r.Worker, r.Baseline+1), Name: name, State: adminapi.WorkerDone})
+					reported.Workers = append(reported.Workers, adminapi.Worker{
+						ID: max(r.Worker, r.Baseline+1), Name: name, State: adminapi.WorkerDone,
+					})
 				}
 			}
 		}

@@ -106,7 +106,9 @@ func (w *Cluster) antiEntropy(n *node) {
 
 // stores reports whether the node owns the partition in any of its active layout versions.
 func (w *Cluster) stores(n *node, partition int) bool {
-	return slices.ContainsFunc(w.active(n), func(v int) bool { return slices.Contains(w.version(v).sets[partition], n.number) })
+	return slices.ContainsFunc(w.active(n), func(v int) bool {
+		return slices.Contains(w.version(v).sets[partition], n.number)
+	})
 }
 
 // offload moves rows that the node no longer owns. Every owner must accept a row before it is deleted.
@@ -138,7 +140,9 @@ func (w *Cluster) offload(n *node) {
 
 // insertQueued processes the node's insert queue.
 func (w *Cluster) insertQueued(n *node) {
-	n.inserts = slices.DeleteFunc(n.inserts, func(o int) bool { return w.insert(n, w.active(n), blockRefTable, o, tombstone, nil) })
+	n.inserts = slices.DeleteFunc(n.inserts, func(o int) bool {
+		return w.insert(n, w.active(n), blockRefTable, o, tombstone, nil)
+	})
 }
 
 // insert writes a row with quorum.

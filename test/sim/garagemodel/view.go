@@ -91,7 +91,9 @@ func (w *Cluster) statusOf(n *node) adminapi.ClusterStatus {
 }
 
 func (w *Cluster) healthOf(n *node) adminapi.ClusterHealth {
-	health := adminapi.ClusterHealth{Status: adminapi.Healthy, Partitions: partitions, PartitionsQuorum: partitions, PartitionsAllOK: partitions}
+	health := adminapi.ClusterHealth{
+		Status: adminapi.Healthy, Partitions: partitions, PartitionsQuorum: partitions, PartitionsAllOK: partitions,
+	}
 	for _, other := range w.nodes {
 		if role, has := w.version(n.known).roles[other.number]; has {
 			if _, storage := role.Capacity.Storage(); storage {

@@ -86,7 +86,8 @@ func (k *Kubelet) isGone(ctx context.Context, owner *metav1.OwnerReference) (boo
 func foregroundRefused(owner *metav1.PartialObjectMetadata) error {
 	for _, finalizer := range owner.Finalizers {
 		if finalizer == metav1.FinalizerDeleteDependents || finalizer == metav1.FinalizerOrphanDependents {
-			return errors.New(owner.Kind + " " + owner.Name + " was deleted with " + finalizer + ": only background deletion is simulated")
+			return errors.New(owner.Kind + " " + owner.Name + " was deleted with " + finalizer +
+				": only background deletion is simulated")
 		}
 	}
 	return nil

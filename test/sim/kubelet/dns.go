@@ -31,7 +31,8 @@ func published(pod corev1.Pod, services []corev1.Service) bool {
 		if service.Name != pod.Spec.Subdomain || service.Spec.ClusterIP != corev1.ClusterIPNone {
 			continue
 		}
-		selects := len(service.Spec.Selector) > 0 && labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(pod.Labels))
+		selects := len(service.Spec.Selector) > 0 &&
+			labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(pod.Labels))
 		return selects && (service.Spec.PublishNotReadyAddresses || isReady(&pod))
 	}
 	return false

@@ -37,7 +37,8 @@ func (garageServer) config(words, env []string) string {
 
 var (
 	// bindAddress matches a TCP bind address. Unix socket paths are already private to the sandbox.
-	bindAddress = regexp.MustCompile(`(?m)^([ \t]*(?:[\w-]+\.)*(?:rpc_|api_)?bind_addr[ \t]*=[ \t]*["'])([^/"'\n][^"'\n]*|)(:\d+["'])`)
+	bindAddress = regexp.MustCompile(`(?m)^([ \t]*(?:[\w-]+\.)*(?:rpc_|api_)?bind_addr[ \t]*=[ \t]*["'])([^/"'\n` +
+		`][^"'\n]*|)(:\d+["'])`)
 	bindPath    = regexp.MustCompile(`(?m)^[ \t]*(?:[\w-]+\.)*(?:api_)?bind_addr[ \t]*=[ \t]*["']/`)
 	bindMention = regexp.MustCompile(`(?m)^[^#\n]*bind_addr\b`)
 	firstTable  = regexp.MustCompile(`(?m)^[ \t]*\[`)

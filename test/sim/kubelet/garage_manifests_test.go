@@ -114,9 +114,14 @@ func garageSet(ns string, i int) *appsv1.StatefulSet {
 					SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 				},
 				Volumes: []corev1.Volume{
-					{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: store(i)}}}},
+					{
+						Name: "config", VolumeSource: corev1.VolumeSource{
+							ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: store(i)}},
+						},
+					},
 					{Name: "rpc-secret", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
-						SecretName: "store", DefaultMode: new(int32(0o400)), Items: []corev1.KeyToPath{{Key: "rpc-secret", Path: "rpc-secret"}},
+						SecretName: "store", DefaultMode: new(int32(0o400)),
+						Items: []corev1.KeyToPath{{Key: "rpc-secret", Path: "rpc-secret"}},
 					}}},
 				},
 			},
@@ -127,7 +132,9 @@ func garageSet(ns string, i int) *appsv1.StatefulSet {
 func garageClaim(class, name string) corev1.PersistentVolumeClaim {
 	return corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
 		StorageClassName: &class, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+		Resources: corev1.VolumeResourceRequirements{
+			Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+		},
 	}}
 }
 

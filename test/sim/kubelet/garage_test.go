@@ -152,7 +152,8 @@ func (b *garageFixture) connect(pod string) {
 		peers = append(peers, id+"@"+b.k.Addr(store(i)+"-0")+":3901")
 	}
 	var answer []struct{ Success bool }
-	b.Eventually(func() error { return b.request(pod, "/v2/ConnectClusterNodes", peers, &answer) }).Should(gomega.Succeed())
+	b.Eventually(func() error { return b.request(pod, "/v2/ConnectClusterNodes", peers, &answer) }).
+		Should(gomega.Succeed())
 	if want := []struct{ Success bool }{{true}, {true}, {true}}; !cmp.Equal(want, answer) {
 		b.Errorf("connecting %v answered %v", peers, answer)
 	}
@@ -236,7 +237,8 @@ func TestGarage(t *testing.T) {
 func (b *garageFixture) onDelete(t *testing.T) {
 	before := b.pod("store-1-0")
 	b.retemplate("store-1", func(template *corev1.PodTemplateSpec) {
-		template.Spec.Containers[0].Env = append(template.Spec.Containers[0].Env, corev1.EnvVar{Name: "RUST_LOG", Value: "garage=warn"})
+		template.Spec.Containers[0].Env = append(template.Spec.Containers[0].Env,
+			corev1.EnvVar{Name: "RUST_LOG", Value: "garage=warn"})
 	})
 	b.Eventually(func() appsv1.StatefulSetStatus { return b.set("store-1").Status }).Should(gomega.And(
 		gomega.HaveField("ObservedGeneration", int64(2)), gomega.HaveField("ReadyReplicas", int32(1)),
@@ -248,7 +250,10 @@ func (b *garageFixture) onDelete(t *testing.T) {
 	b.connect("store-1-0")
 	b.waitHealthy("store-1-0")
 	version := imageVersion(garageImage)
-	want := []string{"Started " + version, "Ready " + version, "Stopping " + version, "Exited " + version, "Started " + version, "Ready " + version}
+	want := []string{
+		"Started " + version, "Ready " + version, "Stopping " + version, "Exited " + version, "Started " + version,
+		"Ready " + version,
+	}
 	got := b.events("store-1")
 	revision := got[0][strings.LastIndex(got[0], " "):]
 	for i := range want {
@@ -265,12 +270,15 @@ func (b *garageFixture) probeless(t *testing.T) {
 	thaw()
 	b.Eventually(func() bool { return isReady(b.pod("store-1-0")) }).Should(gomega.BeTrue())
 	b.k.Kill("store-1-0")
-	b.Eventually(func() corev1.ContainerStatus { return b.pod("store-1-0").Status.ContainerStatuses[0] }).Should(gomega.And(
-		gomega.HaveField("RestartCount", int32(1)), gomega.HaveField("Ready", true),
-	))
+	b.Eventually(func() corev1.ContainerStatus { return b.pod("store-1-0").Status.ContainerStatuses[0] }).
+		Should(gomega.And(
+			gomega.HaveField("RestartCount", int32(1)), gomega.HaveField("Ready", true),
+		))
 	b.connect("store-1-0")
 	b.waitHealthy("store-1-0")
-	if events := b.k.History(); !slices.ContainsFunc(events, func(e Event) bool { return e.Kind == NotReady && e.Pod == "store-1-0" }) {
+	if events := b.k.History(); !slices.ContainsFunc(events, func(e Event) bool {
+		return e.Kind == NotReady && e.Pod == "store-1-0"
+	}) {
 		t.Error("no NotReady event was recorded")
 	}
 }
@@ -359,7 +367,8 @@ func TestGarageTrouble(t *testing.T) {
 
 // TestRetention checks the StatefulSet PVC retention policies.
 func TestRetention(t *testing.T) {
-	const keep, drop = appsv1.RetainPersistentVolumeClaimRetentionPolicyType, appsv1.DeletePersistentVolumeClaimRetentionPolicyType
+	const keep = appsv1.RetainPersistentVolumeClaimRetentionPolicyType
+	const drop = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
 	policies := []appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{
 		{WhenScaled: drop, WhenDeleted: keep}, {WhenScaled: keep, WhenDeleted: drop}, {WhenScaled: drop, WhenDeleted: drop},
 	}
@@ -376,7 +385,9 @@ func TestRetention(t *testing.T) {
 		}
 		return names
 	}
-	all := []string{"data-store-0", "data-store-1", "data-store-2", "metadata-store-0", "metadata-store-1", "metadata-store-2"}
+	all := []string{
+		"data-store-0", "data-store-1", "data-store-2", "metadata-store-0", "metadata-store-1", "metadata-store-2",
+	}
 	b.Eventually(claims).Should(gomega.Equal(all))
 	b.scaled(0, "store-0", "store-1", "store-2")
 	b.Eventually(claims).Should(gomega.Equal([]string{"data-store-1", "metadata-store-1"}))

@@ -32,16 +32,20 @@ func (k *Kubelet) syncJob(ctx context.Context, pod *corev1.Pod, all []corev1.Pod
 	if code != 0 {
 		phase = corev1.PodFailed
 	}
-	ended := corev1.ContainerStateTerminated{ExitCode: code, Message: message, FinishedAt: metav1.Now(), StartedAt: metav1.Now()}
+	ended := corev1.ContainerStateTerminated{
+		ExitCode: code, Message: message, FinishedAt: metav1.Now(), StartedAt: metav1.Now(),
+	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": pod.UID}, "status": corev1.PodStatus{
 		Phase: phase, ContainerStatuses: []corev1.ContainerStatus{{
-			Name: container.Name, Image: container.Image, ImageID: container.Image, State: corev1.ContainerState{Terminated: &ended},
+			Name: container.Name, Image: container.Image, ImageID: container.Image,
+			State: corev1.ContainerState{Terminated: &ended},
 		}},
 	}})
 	if err != nil {
 		return err
 	}
-	return client.IgnoreNotFound(k.client.Status().Patch(ctx, pod.DeepCopy(), client.RawPatch(types.MergePatchType, patch)))
+	return client.IgnoreNotFound(k.client.Status().Patch(ctx, pod.DeepCopy(),
+		client.RawPatch(types.MergePatchType, patch)))
 }
 
 // folder returns the host directory of the PVC that pod mounts at path, which may be in another Pod's sandbox.

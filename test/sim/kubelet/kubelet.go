@@ -67,7 +67,8 @@ type Kubelet struct {
 func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 	tb.Helper()
 	k := &Kubelet{
-		t: tb, namespace: options.Namespace, servers: options.Servers, job: options.Job, dir: tb.TempDir(), kick: make(chan struct{}, 1),
+		t: tb, namespace: options.Namespace, servers: options.Servers, job: options.Job, dir: tb.TempDir(),
+		kick:    make(chan struct{}, 1),
 		workers: map[types.UID]*worker{}, troubles: map[string]string{},
 		growing: map[types.UID]expansion{}, disks: map[types.UID]string{}, unschedulable: map[string]bool{},
 	}

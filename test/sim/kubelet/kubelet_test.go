@@ -66,7 +66,8 @@ func start(t *testing.T) *fixture {
 func (b *fixture) pod(name string) *corev1.Pod {
 	b.Helper()
 	pod := &corev1.Pod{}
-	if err := b.env.Client.Get(b.Context(), types.NamespacedName{Namespace: b.ns, Name: name}, pod); err != nil && !apierrors.IsNotFound(err) {
+	if err := b.env.Client.Get(b.Context(), types.NamespacedName{Namespace: b.ns, Name: name}, pod); err != nil &&
+		!apierrors.IsNotFound(err) {
 		b.Fatal(err)
 	}
 	return pod
@@ -177,7 +178,10 @@ func (b *fixture) retemplated(t *testing.T) {
 	})
 	b.rolledOut("demo-2", 2)
 	b.formed()
-	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Stopping 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.2 r1", "Ready 2.15.2 r1"}
+	want := []string{
+		"Started 2.15.3 r1", "Ready 2.15.3 r1", "Stopping 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.2 r1",
+		"Ready 2.15.2 r1",
+	}
 	if diff := cmp.Diff(want, b.events("demo-2")); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
@@ -199,7 +203,8 @@ func (b *fixture) retemplated(t *testing.T) {
 func (b *fixture) killed(t *testing.T) {
 	before := b.pod("demo-1-0")
 	b.k.Kill("demo-1-0")
-	b.Eventually(func() int32 { return b.pod("demo-1-0").Status.ContainerStatuses[0].RestartCount }).Should(gomega.Equal(int32(1)))
+	b.Eventually(func() int32 { return b.pod("demo-1-0").Status.ContainerStatuses[0].RestartCount }).
+		Should(gomega.Equal(int32(1)))
 	b.Eventually(func() bool { return isReady(b.pod("demo-1-0")) }).Should(gomega.BeTrue())
 	want := []string{"Started 2.15.3 r1", "Ready 2.15.3 r1", "Exited 2.15.3 r1", "Started 2.15.3 r1", "Ready 2.15.3 r1"}
 	if diff := cmp.Diff(want, b.events("demo-1")); diff != "" {
@@ -220,7 +225,9 @@ func (b *fixture) frozen(t *testing.T) {
 	b.Eventually(func() []string { return b.events("demo-0") }).Should(gomega.ContainElement("Stopping 2.15.3 r1"))
 	b.Consistently(func() types.UID { return b.pod("demo-0-0").UID }, "2s").Should(gomega.Equal(before.UID))
 	thaw()
-	b.Eventually(func() types.UID { return b.pod("demo-0-0").UID }).ShouldNot(gomega.BeElementOf(before.UID, types.UID("")))
+	b.Eventually(func() types.UID {
+		return b.pod("demo-0-0").UID
+	}).ShouldNot(gomega.BeElementOf(before.UID, types.UID("")))
 	b.Eventually(func() bool { return isReady(b.pod("demo-0-0")) }).Should(gomega.BeTrue())
 	b.formed()
 }
@@ -233,11 +240,15 @@ func TestHanging(t *testing.T) {
 	before := b.pod("demo-0-0")
 	_, p := b.k.running("demo-0-0")
 	p.signal(syscall.SIGSTOP)
-	b.Eventually(func() []string { return b.events("demo-0") }).Should(gomega.ContainElements("NotReady 2.15.3 r1", "Trouble", "Stopping 2.15.3 r1"))
+	b.Eventually(func() []string {
+		return b.events("demo-0")
+	}).Should(gomega.ContainElements("NotReady 2.15.3 r1", "Trouble", "Stopping 2.15.3 r1"))
 	if err := b.env.Client.Delete(t.Context(), before, client.GracePeriodSeconds(2)); err != nil {
 		t.Fatal(err)
 	}
-	b.Eventually(func() types.UID { return b.pod("demo-0-0").UID }).ShouldNot(gomega.BeElementOf(before.UID, types.UID("")))
+	b.Eventually(func() types.UID {
+		return b.pod("demo-0-0").UID
+	}).ShouldNot(gomega.BeElementOf(before.UID, types.UID("")))
 	for _, e := range b.k.History() {
 		if e.PID == p.pid() && e.Kind == Exited && e.Detail != "signal: killed" {
 			t.Errorf("the server ended with %q, want the kill at the end of the grace period", e.Detail)
@@ -270,7 +281,9 @@ func TestOwnerGone(t *testing.T) {
 			return len(items.Items)
 		}
 	}
-	for _, list := range []client.ObjectList{&appsv1.StatefulSetList{}, &corev1.PodList{}, &corev1.ConfigMapList{}, &corev1.SecretList{}, &corev1.ServiceList{}} {
+	for _, list := range []client.ObjectList{
+		&appsv1.StatefulSetList{}, &corev1.PodList{}, &corev1.ConfigMapList{}, &corev1.SecretList{}, &corev1.ServiceList{},
+	} {
 		b.Eventually(count(list)).Should(gomega.Equal(0), "%T", list)
 	}
 	if claims := count(&corev1.PersistentVolumeClaimList{})(); claims != 3 {
@@ -310,7 +323,8 @@ func TestTrouble(t *testing.T) {
 			return ""
 		}
 	}
-	b.Eventually(waiting("demo-0-0")).Should(gomega.Equal("ImagePullBackOff no nats-server program was given for nats:9.9.9"))
+	b.Eventually(waiting("demo-0-0")).
+		Should(gomega.Equal("ImagePullBackOff no nats-server program was given for nats:9.9.9"))
 	b.Eventually(waiting("demo-1-0")).Should(gomega.ContainSubstring(`configmaps "missing" not found`))
 	b.Eventually(func() string {
 		for _, e := range b.k.History() {

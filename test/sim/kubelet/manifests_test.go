@@ -58,7 +58,9 @@ func natsConf(t *testing.T, ns, name string) string {
 		"jetstream":       map[string]any{"store_dir": "/data/jetstream", "max_memory_store": 67108864},
 		"cluster": map[string]any{
 			"name": "demo", "listen": "0.0.0.0:6222", "routes": routes,
-			"tls": map[string]any{"cert_file": tls + "tls.crt", "key_file": tls + "tls.key", "ca_file": tls + "ca.crt", "verify": true},
+			"tls": map[string]any{
+				"cert_file": tls + "tls.crt", "key_file": tls + "tls.key", "ca_file": tls + "ca.crt", "verify": true,
+			},
 		},
 	})
 	if err != nil {
@@ -83,7 +85,9 @@ func setSpec(name string) appsv1.StatefulSetSpec {
 			ObjectMeta: metav1.ObjectMeta{Name: "data"},
 			Spec: corev1.PersistentVolumeClaimSpec{
 				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-				Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+				Resources: corev1.VolumeResourceRequirements{
+					Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+				},
 			},
 		}},
 		Template: corev1.PodTemplateSpec{
@@ -95,14 +99,24 @@ func setSpec(name string) appsv1.StatefulSetSpec {
 					SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 				},
 				Volumes: []corev1.Volume{
-					{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: name + "-config"}}}},
+					{
+						Name: "config", VolumeSource: corev1.VolumeSource{
+							ConfigMap: &corev1.ConfigMapVolumeSource{
+								LocalObjectReference: corev1.LocalObjectReference{Name: name + "-config"},
+							},
+						},
+					},
 					{Name: "tls", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "demo-tls"}}},
 					{Name: "run", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 				},
 				Containers: []corev1.Container{{
-					Name: "nats", Image: "nats:2.15.3", Command: []string{"nats-server"}, Args: []string{"--config", "/etc/nats-config/nats.conf"},
-					Ports:        []corev1.ContainerPort{{Name: "client", ContainerPort: 4222}, {Name: "monitor", ContainerPort: 8222}},
-					StartupProbe: startup, ReadinessProbe: probe("/healthz?js-server-only=true"), LivenessProbe: probe("/healthz?js-enabled-only=true"),
+					Name: "nats", Image: "nats:2.15.3", Command: []string{"nats-server"},
+					Args: []string{"--config", "/etc/nats-config/nats.conf"},
+					Ports: []corev1.ContainerPort{
+						{Name: "client", ContainerPort: 4222}, {Name: "monitor", ContainerPort: 8222},
+					},
+					StartupProbe: startup, ReadinessProbe: probe("/healthz?js-server-only=true"),
+					LivenessProbe: probe("/healthz?js-enabled-only=true"),
 					Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{
 						Command: []string{"nats-server", "--signal", "ldm=/var/run/nats/nats.pid"},
 					}}},
@@ -141,5 +155,7 @@ func certificate(t *testing.T, name string) map[string][]byte {
 		t.Fatal(err)
 	}
 	crt := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	return map[string][]byte{"tls.crt": crt, "ca.crt": crt, "tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})}
+	return map[string][]byte{
+		"tls.crt": crt, "ca.crt": crt, "tls.key": pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+	}
 }

@@ -37,8 +37,10 @@ func (natsServer) start(content []byte, ip string) (flags []string, revision str
 		return nil, "", fmt.Errorf("the configuration is not JSON: %w", err)
 	}
 	// No flag overrides a host in the monitoring address. Without one, the client host is used.
-	if http := fmt.Sprint(conf["http"]); conf["http"] == nil || strings.Contains(http, ":") && !strings.HasPrefix(http, ":") {
-		return nil, "", fmt.Errorf("the configuration has %q for http and not a port alone: the server would listen on every Pod's address", http)
+	if http := fmt.Sprint(conf["http"]); conf["http"] == nil || strings.Contains(http, ":") &&
+		!strings.HasPrefix(http, ":") {
+		return nil, "", fmt.Errorf("the configuration has %q for http and not a port alone: the server would "+
+			"listen on every Pod's address", http)
 	}
 	flags = []string{"--addr", ip}
 	if cluster, ok := conf["cluster"].(map[string]any); ok {

@@ -124,7 +124,8 @@ func probeTCP(ctx context.Context, address string) bool {
 }
 
 func probeHTTP(ctx context.Context, box *sandbox, get *corev1.HTTPGetAction) bool {
-	url := fmt.Sprintf("%s://%s/%s", strings.ToLower(string(get.Scheme)), address(box, get.Port), strings.TrimPrefix(get.Path, "/"))
+	url := fmt.Sprintf("%s://%s/%s", strings.ToLower(string(get.Scheme)), address(box, get.Port),
+		strings.TrimPrefix(get.Path, "/"))
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return false

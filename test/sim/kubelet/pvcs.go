@@ -72,7 +72,8 @@ func (k *Kubelet) ownClaims(ctx context.Context, set *appsv1.StatefulSet, pod *c
 }
 
 func claimOwner(set *appsv1.StatefulSet, pod *corev1.Pod) *metav1.OwnerReference {
-	policy := ptr.Deref(set.Spec.PersistentVolumeClaimRetentionPolicy, appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{})
+	policy := ptr.Deref(set.Spec.PersistentVolumeClaimRetentionPolicy,
+		appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{})
 	down := ptr.Deref(set.Spec.Replicas, 1) == 0
 	switch {
 	case down && policy.WhenScaled == appsv1.DeletePersistentVolumeClaimRetentionPolicyType:
@@ -163,7 +164,9 @@ func (k *Kubelet) growClaim(ctx context.Context, claim *corev1.PersistentVolumeC
 	}
 	grown := claim.DeepCopy()
 	if !coming.larger {
-		grown.Status.Conditions = []corev1.PersistentVolumeClaimCondition{{Type: corev1.PersistentVolumeClaimFileSystemResizePending, Status: corev1.ConditionTrue}}
+		grown.Status.Conditions = []corev1.PersistentVolumeClaimCondition{
+			{Type: corev1.PersistentVolumeClaimFileSystemResizePending, Status: corev1.ConditionTrue},
+		}
 		if err := k.client.Status().Update(ctx, grown); err != nil {
 			return err
 		}

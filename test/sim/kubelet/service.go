@@ -105,7 +105,8 @@ func ShortDelayGarageFromEnv(tb testing.TB) map[string]string {
 	servers, newest := garageFromEnv(tb)
 	path := os.Getenv(shortDelayVariable)
 	if path == "" {
-		tb.Fatal(shortDelayVariable + " is not set: it is the path of a Garage whose delay before blocks are deleted is short; " +
+		tb.Fatal(shortDelayVariable +
+			" is not set: it is the path of a Garage whose delay before blocks are deleted is short; " +
 			"run the tests through make, which builds it")
 	}
 	servers[newest] = path
@@ -116,7 +117,8 @@ func garageFromEnv(tb testing.TB) (servers map[string]string, newest string) {
 	tb.Helper()
 	servers, newest = fromEnv(garageVariable, "garage:v")
 	if len(servers) == 0 {
-		tb.Fatal(garageVariable + " is not set: it gives Garage programs as 2.3.0=/path,2.4.1=/path; run the tests through make, " +
+		tb.Fatal(garageVariable +
+			" is not set: it gives Garage programs as 2.3.0=/path,2.4.1=/path; run the tests through make, " +
 			"which builds them")
 	}
 	return servers, newest

@@ -32,11 +32,13 @@ api_bind_addr = "/run/admin.sock"
 rpc_public_addr = "of no meaning here"`
 	for name, test := range map[string]struct{ give, want string }{
 		"all keys set": {give: full, want: strings.NewReplacer(
-			"'[::]:3901'", "'127.1.2.3:3901'", "0.0.0.0:3900", "127.1.2.3:3900", `":3902"`, `"127.1.2.3:3902"`, "[::1]:3904", "127.1.2.3:3904",
+			"'[::]:3901'", "'127.1.2.3:3901'", "0.0.0.0:3900", "127.1.2.3:3900", `":3902"`, `"127.1.2.3:3902"`,
+			"[::1]:3904", "127.1.2.3:3904",
 		).Replace(full)},
 		"no address for peers": {
 			give: "rpc_bind_addr = \"[::]:4901\"\r\n[admin]\r\nrpc_public_addr = \"x\"\r\n",
-			want: "rpc_public_addr = \"127.1.2.3:4901\"\nrpc_bind_outgoing = true\nrpc_bind_addr = \"127.1.2.3:4901\"\r\n[admin]\r\nrpc_public_addr = \"x\"\r\n",
+			want: "rpc_public_addr = \"127.1.2.3:4901\"\nrpc_bind_outgoing = true\n" +
+				"rpc_bind_addr = \"127.1.2.3:4901\"\r\n[admin]\r\nrpc_public_addr = \"x\"\r\n",
 		},
 		"keys with dots": {
 			give: "rpc_bind_outgoing = true\nrpc_public_addr = \"x:1\"\nadmin.api_bind_addr = \"[::]:3903\"\n",
@@ -86,10 +88,12 @@ func TestServerContainer(t *testing.T) {
 		service    service
 	}{
 		"by its name": {
-			containers: []corev1.Container{container("other", "nats:1"), container("garage", "x")}, want: "garage", service: garageServer{},
+			containers: []corev1.Container{container("other", "nats:1"), container("garage", "x")}, want: "garage",
+			service: garageServer{},
 		},
 		"by its image": {
-			containers: []corev1.Container{container("a", "example.com:5000/b/garage:v2@sha256:00")}, want: "a", service: garageServer{},
+			containers: []corev1.Container{container("a", "example.com:5000/b/garage:v2@sha256:00")}, want: "a",
+			service: garageServer{},
 		},
 		"default": {containers: []corev1.Container{container("a", "b")}, want: "a", service: natsServer{}},
 	} {

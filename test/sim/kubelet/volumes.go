@@ -101,7 +101,9 @@ type file struct {
 }
 
 // files returns the files of a ConfigMap or Secret volume by path.
-func (s *sandbox) files(ctx context.Context, reader client.Reader, source corev1.VolumeSource) (map[string]file, error) {
+func (s *sandbox) files(
+	ctx context.Context, reader client.Reader, source corev1.VolumeSource,
+) (map[string]file, error) {
 	var data map[string][]byte
 	var items []corev1.KeyToPath
 	var mode *int32
@@ -190,7 +192,8 @@ func writeFiles(dir string, files map[string]file) error {
 			return err
 		}
 		top, _, _ := strings.Cut(path, "/")
-		if err := os.Symlink(filepath.Join(current, top), filepath.Join(dir, top)); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := os.Symlink(filepath.Join(current, top), filepath.Join(dir, top)); err != nil &&
+			!errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}

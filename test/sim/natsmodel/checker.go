@@ -79,7 +79,8 @@ type issued struct {
 func NewChecker(w *Model, s *fault.Scheduler) *Checker {
 	c := &Checker{
 		model: w, scheduler: s, broken: map[string]int64{}, stopped: map[string]int64{}, down: map[string]bool{},
-		observations: map[string]*observation{}, forceSteps: map[string]*forceStep{}, configs: map[string]*configTrack{}, observedIDs: map[string]map[string]string{}, ran: map[string]string{},
+		observations: map[string]*observation{}, forceSteps: map[string]*forceStep{},
+		configs: map[string]*configTrack{}, observedIDs: map[string]map[string]string{}, ran: map[string]string{},
 	}
 	s.Issued, s.Done = c.issued, c.done
 	w.API.OnWrite(c.wrote)
@@ -108,7 +109,9 @@ func (c *Checker) issued(call *fault.Call) any {
 	}
 	out := issued{forceStep: c.forceSteps[call.Instance]}
 	if seen := c.observations[call.Instance]; seen != nil {
-		out.observation = observation{start: seen.start, answered: maps.Clone(seen.answered), present: seen.present, stopped: seen.stopped}
+		out.observation = observation{
+			start: seen.start, answered: maps.Clone(seen.answered), present: seen.present, stopped: seen.stopped,
+		}
 	}
 	return out
 }
@@ -127,7 +130,9 @@ func (c *Checker) done(call *fault.Call, _ fault.Fate, err error) {
 		if call.Verb == "get" {
 			return // reading a single object does not start an observation
 		}
-		seen = &observation{start: c.model.Tick, open: true, answered: map[string]bool{}, present: map[string]bool{}, stopped: map[string]bool{}}
+		seen = &observation{
+			start: c.model.Tick, open: true, answered: map[string]bool{}, present: map[string]bool{}, stopped: map[string]bool{},
+		}
 		for _, server := range c.model.Planned() {
 			seen.present[server] = c.model.present(server)
 			seen.stopped[server] = c.model.reportedStopped(server)
@@ -273,7 +278,8 @@ func (c *Checker) wroteCluster(write apimodel.Write, call *fault.Call, known iss
 	if _, has := after.Annotations[v1beta1.AnnotationForceStep]; had && !has {
 		c.forceSteps[write.By] = &forceStep{server: ordered}
 	}
-	if r := after.Status.Rollout; r != nil && r.Current != "" && len(r.Pending) == 0 && len(r.Updated) == int(after.Spec.Replicas)-1 {
+	if r := after.Status.Rollout; r != nil && r.Current != "" && len(r.Pending) == 0 &&
+		len(r.Updated) == int(after.Spec.Replicas)-1 {
 		c.Last = true
 	}
 }
@@ -316,11 +322,13 @@ func (c *Checker) wroteRunning(server string, call *fault.Call, known issued) {
 		}
 	}
 	for _, other := range c.model.Planned() {
-		if _, exists := peek(c.model, other, &appsv1.StatefulSet{}); other == server || !exists && c.model.running(other) == nil {
+		if _, exists := peek(c.model, other, &appsv1.StatefulSet{}); other == server ||
+			!exists && c.model.running(other) == nil {
 			continue
 		}
 		if since, broken := c.broken[other]; broken && since <= known.observation.start {
-			c.report("%s takes %s down, but %s has been unhealthy since tick %d, before the observation at %d", call, server, other, since, known.observation.start)
+			c.report("%s takes %s down, but %s has been unhealthy since tick %d, before the observation at %d", call,
+				server, other, since, known.observation.start)
 		}
 		if known.observation.present[other] && !known.observation.answered[other] {
 			c.report("%s takes %s down without a response from %s", call, server, other)
@@ -343,14 +351,17 @@ func (c *Checker) changes(write apimodel.Write) bool {
 		return c.model.hashOf(before) != c.model.hashOf(after)
 	}
 	object, exists := peek(c.model, write.Key.Name+"-0", &corev1.Pod{})
-	return exists && object.DeletionTimestamp == nil && object.Annotations[v1beta1.AnnotationConfigRevision] != revisionOf(after)
+	return exists && object.DeletionTimestamp == nil &&
+		object.Annotations[v1beta1.AnnotationConfigRevision] != revisionOf(after)
 }
 
 // wroteStopped checks a template change for a stopped server that has run before. It must not get a revision on which
 // another server is already down.
 func (c *Checker) wroteStopped(server string, call *fault.Call, known issued, write apimodel.Write) {
 	after, _ := write.After.(*appsv1.StatefulSet)
-	up := slices.ContainsFunc(c.model.Cluster().Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server && s.Version != "" })
+	up := slices.ContainsFunc(c.model.Cluster().Status.Servers, func(s v1beta1.ServerStatus) bool {
+		return s.Name == server && s.Version != ""
+	})
 	if after == nil || !up || c.down[server] {
 		return
 	}

@@ -20,7 +20,8 @@ func TestDeletions(t *testing.T) {
 var deletions = scenario{
 	deletion: true,
 	failures: slices.Concat(pick(Deletions, "delete a stream"), Failures),
-	edits: slices.Concat(pick(Edits, "edit: memory", "edit: server tags", "edit: a missing version"), pick(Deletions, "delete all streams"),
+	edits: slices.Concat(pick(Edits, "edit: memory", "edit: server tags", "edit: a missing version"),
+		pick(Deletions, "delete all streams"),
 		pick(Edits, "edit: more replicas", "edit: a version that crashes"), pick(Deletions, "force the deletion")),
 	tampering: Tampering,
 	end:       settleDeleted,
@@ -53,7 +54,8 @@ func (h *driver) expectBlockedByStreams() {
 	if len(h.Model.streams()) == 0 || h.Checker.Released || !h.allHealthy() {
 		return
 	}
-	if deleting := meta.FindStatusCondition(h.Model.Cluster().Status.Conditions, v1beta1.ConditionDeleting); deleting == nil || deleting.Reason != v1beta1.ReasonJetStreamDataRemains {
+	if deleting := meta.FindStatusCondition(h.Model.Cluster().Status.Conditions,
+		v1beta1.ConditionDeleting); deleting == nil || deleting.Reason != v1beta1.ReasonJetStreamDataRemains {
 		h.abort(notConverged, errors.New("deletion is not blocked by the remaining streams: "+h.Model.describe()))
 	}
 }

@@ -13,7 +13,8 @@ func (w *Model) describe() string {
 	}
 	fmt.Fprintf(&out, "\nrollout %+v", w.Cluster().Status.Rollout)
 	for _, p := range w.sorted() {
-		fmt.Fprintf(&out, "\n%s: Pod %s waiting=%q started=%t node %+v healthy=%t", p.server, p.uid, p.waiting, p.started, *w.node(p.server), w.Healthy(p.server))
+		fmt.Fprintf(&out, "\n%s: Pod %s waiting=%q started=%t node %+v healthy=%t", p.server, p.uid, p.waiting,
+			p.started, *w.node(p.server), w.Healthy(p.server))
 		if p.process != nil {
 			process := *p.process
 			process.config = "" // too long to print

@@ -124,9 +124,13 @@ var Failures = []Disturbance{
 // Edits are changes of the NatsCluster.
 var Edits = []Disturbance{
 	editSpec("memory", func(spec *v1beta1.NatsClusterSpec, number int) {
-		spec.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(fmt.Sprintf("%dGi", 4+number%5))}
+		spec.Resources.Limits = corev1.ResourceList{
+			corev1.ResourceMemory: resource.MustParse(fmt.Sprintf("%dGi", 4+number%5)),
+		}
 	}),
-	editSpec("another version", func(spec *v1beta1.NatsClusterSpec, number int) { spec.Version = []string{Good, Other}[number%2] }),
+	editSpec("another version", func(spec *v1beta1.NatsClusterSpec, number int) {
+		spec.Version = []string{Good, Other}[number%2]
+	}),
 	editSpec("server tags", func(spec *v1beta1.NatsClusterSpec, number int) {
 		spec.ServerTags = map[string]string{"tag": fmt.Sprint(number % 5)}
 	}),
@@ -218,12 +222,16 @@ func editSpec(name string, change func(spec *v1beta1.NatsClusterSpec, number int
 // Tampering lists user changes to objects that the controller manages.
 var Tampering = []Disturbance{
 	tamper("the ConfigMap's data", configMap, func(config *corev1.ConfigMap, number int) {
-		config.Data[render.ConfigKey] = []string{"{", `{"server_name":"demo-0"}`, config.Data[render.ConfigKey] + " "}[number%3]
+		config.Data[render.ConfigKey] = []string{
+			"{", `{"server_name":"demo-0"}`, config.Data[render.ConfigKey] + " ",
+		}[number%3]
 	}),
 	tamper("the StatefulSet's template", statefulSet, func(set *appsv1.StatefulSet, number int) {
 		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(number % 5))
 	}),
-	tamper("the StatefulSet's replicas, to zero", statefulSet, func(set *appsv1.StatefulSet, _ int) { set.Spec.Replicas = new(int32(0)) }),
+	tamper("the StatefulSet's replicas, to zero", statefulSet, func(set *appsv1.StatefulSet, _ int) {
+		set.Spec.Replicas = new(int32(0))
+	}),
 	tamper("the StatefulSet's labels", statefulSet, func(set *appsv1.StatefulSet, _ int) { set.Labels = nil }),
 	tamper("the ConfigMap's labels", configMap, func(config *corev1.ConfigMap, _ int) { config.Labels = nil }),
 	{"delete the StatefulSet", func(w *Model, server string, _ int) bool {

@@ -240,8 +240,10 @@ var fates = map[fault.Class][]fault.Kind{
 	fault.Cached:  {fault.GoOn, fault.CrashBefore, fault.CrashAfter},
 	fault.Live:    {fault.GoOn, fault.CrashBefore, fault.CrashAfter, fault.LoseReply, fault.Refuse},
 	fault.Service: {fault.GoOn, fault.CrashBefore, fault.CrashAfter, fault.LoseReply, fault.Refuse},
-	fault.Write:   {fault.GoOn, fault.CrashBefore, fault.CrashAfter, fault.CrashSending, fault.LoseReply, fault.Delay, fault.Refuse},
-	fault.Idle:    {fault.GoOn},
+	fault.Write: {
+		fault.GoOn, fault.CrashBefore, fault.CrashAfter, fault.CrashSending, fault.LoseReply, fault.Delay, fault.Refuse,
+	},
+	fault.Idle: {fault.GoOn},
 }
 
 // fate draws the outcome of a call.
@@ -349,7 +351,8 @@ func (h *driver) arrive() {
 func (h *driver) lag() {
 	lag := rapid.SampledFrom([]fault.Lag{{}, {Writes: 2}, {Writes: 10}, {Writes: 40}, {Frozen: true}}).Draw(h.T, "lag")
 	if lag != (fault.Lag{}) {
-		lag.Except = rapid.SampledFrom([]string{"", v1beta1.KindNatsCluster, "StatefulSet", "Pod"}).Draw(h.T, "kind without lag")
+		lag.Except = rapid.SampledFrom([]string{"", v1beta1.KindNatsCluster, "StatefulSet", "Pod"}).Draw(h.T,
+			"kind without lag")
 	}
 	h.instance().SetLag(lag)
 	if lag != (fault.Lag{}) {
@@ -381,12 +384,14 @@ func (h *driver) converge(reconciles int) bool {
 func (h *driver) converged() bool {
 	cluster := h.Model.Cluster()
 	progressing := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing)
-	if progressing == nil || progressing.Reason != v1beta1.ReasonUpToDate || cluster.Status.ObservedGeneration != cluster.Generation {
+	if progressing == nil || progressing.Reason != v1beta1.ReasonUpToDate ||
+		cluster.Status.ObservedGeneration != cluster.Generation {
 		return false
 	}
 	for _, server := range h.Model.Planned() {
 		p := h.Model.running(server)
-		if p == nil || p.process.revision != cluster.Status.Config.Revision || !h.Model.runsItsConfig(server) || !h.Model.Healthy(server) || !h.Model.back(server) {
+		if p == nil || p.process.revision != cluster.Status.Config.Revision || !h.Model.runsItsConfig(server) ||
+			!h.Model.Healthy(server) || !h.Model.back(server) {
 			return false
 		}
 	}

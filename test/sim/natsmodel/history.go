@@ -61,7 +61,9 @@ func NewHistory(cluster *v1beta1.NatsCluster, readYourWrites bool, wrap func(Cli
 		}
 	}
 	scheduler := &fault.Scheduler{}
-	h := &History{Model: model, Checker: NewChecker(model, scheduler), scheme: scheme, readYourWrites: readYourWrites, wrap: wrap}
+	h := &History{
+		Model: model, Checker: NewChecker(model, scheduler), scheme: scheme, readYourWrites: readYourWrites, wrap: wrap,
+	}
 	h.Controllers = fault.Controllers{Scheduler: scheduler, After: func(*fault.Call) { h.Checker.Observe() }}
 	return h, nil
 }
@@ -79,8 +81,13 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 		_, labelled := object.GetLabels()[v1beta1.LabelCluster]
 		return cluster || trust || labelled
 	}
-	api := fault.NewClient(h.Model.API, h.scheme, instance, fault.Options{Cached: cached, ReadYourWrites: h.readYourWrites, Now: time.Now})
-	with := Clients{Client: api, Live: api.Live(), Monitor: Monitor{Model: h.Model, Instance: instance}, System: System{Model: h.Model, Instance: instance}}
+	api := fault.NewClient(h.Model.API, h.scheme, instance, fault.Options{
+		Cached: cached, ReadYourWrites: h.readYourWrites, Now: time.Now,
+	})
+	with := Clients{
+		Client: api, Live: api.Live(), Monitor: Monitor{Model: h.Model, Instance: instance},
+		System: System{Model: h.Model, Instance: instance},
+	}
 	if h.wrap != nil {
 		with = h.wrap(with)
 	}
@@ -89,7 +96,8 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 		System: func(context.Context, string, sysapi.Options, []byte) (controller.System, error) {
 			return with.System, nil
 		},
-		Events: events.Recorder{Events: &k8sevents.FakeRecorder{}}, Metrics: metrics.New(prometheus.NewRegistry(), "nats_operator"),
+		Events:  events.Recorder{Events: &k8sevents.FakeRecorder{}},
+		Metrics: metrics.New(prometheus.NewRegistry(), "nats_operator"),
 	}).ByName()
 	for {
 		request := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name}}

@@ -118,7 +118,8 @@ func (w *Model) state(p *pod, object *corev1.Pod) string {
 		return "ContainerCreating"
 	case version == Absent:
 		return "ImagePullBackOff"
-	case version == Crashing || json.Unmarshal([]byte(config.Data[render.ConfigKey]), &conf) != nil || conf.ServerName != p.server:
+	case version == Crashing || json.Unmarshal([]byte(config.Data[render.ConfigKey]), &conf) != nil ||
+		conf.ServerName != p.server:
 		return crashLoop
 	}
 	return ""
@@ -155,7 +156,9 @@ func (p *process) load(config string, now time.Time) {
 
 // versionOf returns the nats-server image tag.
 func versionOf(spec corev1.PodSpec) string {
-	return observe.ImageTag(&appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}}})
+	return observe.ImageTag(&appsv1.StatefulSet{
+		Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec}},
+	})
 }
 
 // podStatus returns the status that the kubelet would report, or the node controller for a lost node.
@@ -170,7 +173,9 @@ func (w *Model) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 		return status
 	}
 	if !p.scheduled {
-		unscheduled := corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable}
+		unscheduled := corev1.PodCondition{
+			Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable,
+		}
 		if !w.node(p.server).closed {
 			return object.Status
 		}
@@ -180,7 +185,9 @@ func (w *Model) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 	switch {
 	case p.process != nil:
 		// Match the decoded form, because DeepEqual compares time zones.
-		container.State.Running = &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(p.process.start.Truncate(time.Second).Local())}
+		container.State.Running = &corev1.ContainerStateRunning{
+			StartedAt: metav1.NewTime(p.process.start.Truncate(time.Second).Local()),
+		}
 	case p.trying:
 		container.State.Running = &corev1.ContainerStateRunning{}
 	case p.waiting != "":
@@ -195,7 +202,9 @@ func (w *Model) podStatus(p *pod, object *corev1.Pod) corev1.PodStatus {
 	}
 	return corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: p.ip, ContainerStatuses: []corev1.ContainerStatus{container},
-		Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: ready}},
+		Conditions: []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: ready},
+		},
 	}
 }
 

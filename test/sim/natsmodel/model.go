@@ -112,7 +112,9 @@ const (
 // Scheme returns a scheme with all kinds that the model uses.
 func Scheme() (*runtime.Scheme, error) {
 	s := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme} {
+	for _, add := range []func(*runtime.Scheme) error{
+		clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme,
+	} {
 		if err := add(s); err != nil {
 			return nil, err
 		}
@@ -128,7 +130,8 @@ func NewModel(scheme *runtime.Scheme, now func() time.Time) (*Model, error) {
 		return nil, err
 	}
 	return &Model{
-		API: api, scheme: scheme, now: now, pods: map[types.UID]*pod{}, nodes: map[string]*node{}, hashes: map[string]string{}, names: map[string]string{}, everUp: map[string]bool{},
+		API: api, scheme: scheme, now: now, pods: map[types.UID]*pod{}, nodes: map[string]*node{},
+		hashes: map[string]string{}, names: map[string]string{}, everUp: map[string]bool{},
 	}, nil
 }
 

@@ -27,7 +27,9 @@ func (m Monitor) Jsz(_ context.Context, at string, _, _ int) (monitorapi.Jsz, er
 }
 
 // query schedules a request, which times out unless the server is responsive when it arrives.
-func query[T any](instance *fault.Instance, what, server string, answering func() *pod, read func(*pod) T) (answer T, err error) {
+func query[T any](
+	instance *fault.Instance, what, server string, answering func() *pod, read func(*pod) T,
+) (answer T, err error) {
 	call := fault.Call{Verb: what, Kind: "Server", Name: server, Class: fault.Service}
 	err = instance.Do(call, func() (func(), error) {
 		p := answering()
@@ -68,7 +70,8 @@ func (w *Model) answering(at string) *pod {
 func (w *Model) varz(p *pod) monitorapi.Varz {
 	answer := monitorapi.Varz{
 		ID: p.process.id, Name: p.server, Version: p.process.version, Start: p.process.start, Now: w.now(),
-		Metadata: map[string]string{"config_revision": p.process.revision}, ConfigDigest: p.process.digest(), Loaded: p.process.loaded,
+		Metadata: map[string]string{"config_revision": p.process.revision}, ConfigDigest: p.process.digest(),
+		Loaded: p.process.loaded,
 	}
 	if p.process.phase > begun {
 		for _, other := range w.pods {
@@ -94,7 +97,8 @@ func (w *Model) jsz(p *pod) monitorapi.Jsz {
 			answer.Meta = &monitorapi.Meta{Leader: seen.Leader, Replicas: seen.Replicas}
 		case g.name != "":
 			streams.Streams = append(streams.Streams, monitorapi.Stream{
-				Name: g.name, Config: &monitorapi.StreamConfig{Replicas: len(g.members), Retention: "limits"}, Cluster: w.seen(g, p),
+				Name: g.name, Config: &monitorapi.StreamConfig{Replicas: len(g.members), Retention: "limits"},
+				Cluster: w.seen(g, p),
 			})
 		}
 	}
@@ -122,7 +126,9 @@ func (w *Model) seen(g *group, p *pod) *monitorapi.Group {
 		}
 		// Only a leader knows who is current.
 		current := view.Leader == p.server && g.current[member]
-		view.Replicas = append(view.Replicas, monitorapi.Peer{Name: member, Current: current && w.alive(member), Offline: w.running(member) == nil})
+		view.Replicas = append(view.Replicas, monitorapi.Peer{
+			Name: member, Current: current && w.alive(member), Offline: w.running(member) == nil,
+		})
 	}
 	return view
 }

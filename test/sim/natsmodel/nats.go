@@ -116,10 +116,15 @@ func (w *Model) place() {
 	w.placed = true
 	members := slices.Clone(w.meta().members)
 	for _, member := range members {
-		w.groups = append(w.groups, &group{name: "ONE-" + member, members: []string{member}, since: w.Tick, leader: member, current: map[string]bool{member: true}})
+		w.groups = append(w.groups, &group{
+			name: "ONE-" + member, members: []string{member}, since: w.Tick, leader: member,
+			current: map[string]bool{member: true},
+		})
 	}
 	for i := 0; i+3 <= len(members); i += 2 {
-		w.groups = append(w.groups, &group{name: fmt.Sprintf("THREE-%d", i), members: members[i : i+3], since: w.Tick, current: map[string]bool{}})
+		w.groups = append(w.groups, &group{
+			name: fmt.Sprintf("THREE-%d", i), members: members[i : i+3], since: w.Tick, current: map[string]bool{},
+		})
 	}
 }
 
@@ -135,7 +140,9 @@ func (w *Model) groupTransitions(g *group) []Transition {
 	}
 	for _, member := range g.members {
 		if w.alive(member) && !g.current[member] && w.node(member) != nil {
-			found = append(found, Transition{fmt.Sprintf("%s is current in %q", member, g.name), func() { g.current[member] = true }})
+			found = append(found, Transition{
+				fmt.Sprintf("%s is current in %q", member, g.name), func() { g.current[member] = true },
+			})
 		}
 	}
 	return found
@@ -152,7 +159,9 @@ func (w *Model) elections(g *group) []Transition {
 		if !w.alive(member) || p.process.lameDuck {
 			continue
 		}
-		elect := Transition{fmt.Sprintf("%s is elected in %q", member, g.name), func() { g.leader = member; g.current[member] = true }}
+		elect := Transition{
+			fmt.Sprintf("%s is elected in %q", member, g.name), func() { g.leader = member; g.current[member] = true },
+		}
 		all = append(all, elect)
 		if g.current[member] {
 			fit = append(fit, elect)

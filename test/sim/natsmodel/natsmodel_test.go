@@ -24,15 +24,21 @@ func natsCluster(replicas int32, jetstream bool) *v1beta1.NatsCluster {
 		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: Name},
 		Spec: v1beta1.NatsClusterSpec{
 			Version: Good, Replicas: replicas,
-			Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("4Gi")}},
+			Resources: corev1.ResourceRequirements{
+				Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("4Gi")},
+			},
 		},
 	}
 	cluster.Spec.Exporter.Enabled = new(false)
 	cluster.Spec.Routes.TLS.Enabled = new(false)
 	if jetstream {
-		cluster.Spec.JetStream = &v1beta1.JetStream{VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{
-			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("20Gi")}},
-		}}}
+		cluster.Spec.JetStream = &v1beta1.JetStream{
+			VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{
+				Resources: corev1.VolumeResourceRequirements{
+					Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("20Gi")},
+				},
+			}},
+		}
 	}
 	return cluster
 }
@@ -67,22 +73,29 @@ func TestRollouts(t *testing.T) {
 }
 
 // Disturbances that rarely apply are listed twice.
-var rollouts = scenario{failures: slices.Concat(Failures, pick(Failures, "thaw a process", "lose the leader of a group")), edits: Edits, tampering: Tampering, end: settle}
+var rollouts = scenario{
+	failures: slices.Concat(Failures, pick(Failures, "thaw a process", "lose the leader of a group")), edits: Edits,
+	tampering: Tampering, end: settle,
+}
 
 // A reloadable change restarts no server unless the reload fails. In the end, every server runs the configuration in
 // its ConfigMap.
 func TestReloads(t *testing.T) {
 	t.Parallel()
-	reloads.check(t, map[string]int{given: 150, reloaded: 100, fallbacks: 5, shared: 5}, reloads.failures, reloads.edits, reloads.tampering)
+	reloads.check(t, map[string]int{given: 150, reloaded: 100, fallbacks: 5, shared: 5}, reloads.failures,
+		reloads.edits, reloads.tampering)
 }
 
 var reloads = scenario{
 	system: true,
-	failures: pick(slices.Concat(Failures, Edits), "edit: server tags", "stall ConfigMap updates", "refuse to reload", "edit: a limit, up", "bring a node back", "kill the process",
+	failures: pick(slices.Concat(Failures, Edits), "edit: server tags", "stall ConfigMap updates",
+		"refuse to reload", "edit: a limit, up", "bring a node back", "kill the process",
 		"freeze the process"),
-	edits:     slices.Concat(pick(Edits, "edit: server tags", "edit: a limit, up", "edit: memory", "edit: a limit, down", "edit: more replicas", "force a step"), SystemEdits),
-	tampering: pick(Tampering, "tamper with the ConfigMap's data", "tamper with the ConfigMap's labels", "delete the ConfigMap"),
-	end:       settle,
+	edits: slices.Concat(pick(Edits, "edit: server tags", "edit: a limit, up", "edit: memory",
+		"edit: a limit, down", "edit: more replicas", "force a step"), SystemEdits),
+	tampering: pick(Tampering, "tamper with the ConfigMap's data", "tamper with the ConfigMap's labels",
+		"delete the ConfigMap"),
+	end: settle,
 }
 
 // No sequence of version edits may make a server skip a minor version.
@@ -92,7 +105,8 @@ func TestVersions(t *testing.T) {
 }
 
 var versions = scenario{
-	failures:  pick(Failures, "delete the Pod", "freeze the process", "kill the process", "thaw a process", "lose the node", "bring a node back"),
+	failures: pick(Failures, "delete the Pod", "freeze the process", "kill the process", "thaw a process",
+		"lose the node", "bring a node back"),
 	edits:     slices.Concat(Minors, pick(Edits, "edit: memory", "force a step")),
 	tampering: pick(Tampering, "delete the StatefulSet", "tamper with the StatefulSet's labels"),
 	end:       settle,
@@ -147,7 +161,9 @@ func (c counts) add(checker *Checker) {
 	c[reloaded] += checker.Reloaded
 	c[fallbacks] += checker.Fallbacks
 	c[shared] += checker.Shared
-	for what, happened := range map[string]bool{last: checker.Last, released: checker.Released, ordered: checker.ForceDeleted} {
+	for what, happened := range map[string]bool{
+		last: checker.Last, released: checker.Released, ordered: checker.ForceDeleted,
+	} {
 		if happened {
 			c[what]++
 		}

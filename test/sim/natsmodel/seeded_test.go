@@ -49,7 +49,8 @@ func TestSearchFindsInjectedBugs(t *testing.T) {
 			})
 			const budget = 200
 			for seed := range budget {
-				if found := histories.Example(seed); found != nil && found.Kind == bug.kind && strings.Contains(found.Err.Error(), bug.wantText) {
+				if found := histories.Example(seed); found != nil && found.Kind == bug.kind &&
+					strings.Contains(found.Err.Error(), bug.wantText) {
 					first, _, _ := strings.Cut(found.Err.Error(), "\n")
 					t.Logf("%s: found after %d histories: %s %s", name, seed+1, found.Kind, first)
 					return
@@ -71,7 +72,8 @@ var duelling = scenario{
 // silences makes the servers of a terminating cluster unresponsive while streams are deleted.
 var silences = scenario{
 	system: true, deletion: true,
-	failures:  pick(slices.Concat(Failures, Deletions), "freeze the process", "delete all streams", "lose the node", "kill the process"),
+	failures: pick(slices.Concat(Failures, Deletions), "freeze the process", "delete all streams", "lose the node",
+		"kill the process"),
 	edits:     pick(Deletions, "delete all streams", "delete a stream"),
 	tampering: pick(Tampering, "tamper with the ConfigMap's labels"),
 }
@@ -192,7 +194,9 @@ func (b assumingSystem) Varz(ctx context.Context, server string) (monitorapi.Var
 // withAssumedEmpty replaces a failed response with the last successful one, minus its streams.
 func withAssumedEmpty(c Clients) Clients {
 	with := remembered(seeded.UnknownIsOpen)(c)
-	with.Monitor, with.System = streamless{with.Monitor, c.Monitor}, overMemory{streamless{with.System, c.System}, c.System}
+	with.Monitor, with.System = streamless{with.Monitor, c.Monitor}, overMemory{
+		streamless{with.System, c.System}, c.System,
+	}
 	return with
 }
 

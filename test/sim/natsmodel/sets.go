@@ -65,7 +65,9 @@ func (w *Model) collectorTransitions() []Transition {
 	}
 	if w.Gone() {
 		for _, object := range w.owned() {
-			add("the owner of "+keyOf(object).String()+" is gone", func() { _ = w.API.Delete(collector, keyOf(object), nil, w.now()) })
+			add("the owner of "+keyOf(object).String()+" is gone", func() {
+				_ = w.API.Delete(collector, keyOf(object), nil, w.now())
+			})
 		}
 	}
 	return found
@@ -75,7 +77,8 @@ func (w *Model) collectorTransitions() []Transition {
 func (w *Model) owned() []client.Object {
 	var found []client.Object
 	for _, like := range []client.Object{
-		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}, &networkingv1.NetworkPolicy{},
+		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{},
+		&networkingv1.NetworkPolicy{},
 	} {
 		objects := w.API.List(kindOf(like), Namespace, nil, apimodel.Newest)
 		found = append(found, slices.DeleteFunc(objects, func(object client.Object) bool { return !controlled(object) })...)
@@ -95,7 +98,9 @@ func (w *Model) setStep(set *appsv1.StatefulSet) func() {
 	case metav1.GetControllerOf(p) == nil && selects(set, p):
 		return func() {
 			adopted := p.DeepCopy()
-			adopted.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+			adopted.OwnerReferences = []metav1.OwnerReference{
+				*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+			}
 			must(w.API.Update(setController, adopted))
 		}
 	case metav1.IsControlledBy(p, set) && (!wanted || p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.hashOf(set)):
@@ -123,12 +128,16 @@ func (w *Model) createPod(set *appsv1.StatefulSet) {
 	created := must(w.API.Create(setController, setController, &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: Namespace, Name: name, Labels: labels, Annotations: maps.Clone(set.Spec.Template.Annotations),
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))},
+			OwnerReferences: []metav1.OwnerReference{
+				*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+			},
 		},
 		Spec: *set.Spec.Template.Spec.DeepCopy(),
 	}))
 	w.made++
-	w.pods[created.GetUID()] = &pod{server: set.Name, uid: created.GetUID(), ip: fmt.Sprintf("10.0.%d.%d", w.made/250, w.made%250+1)}
+	w.pods[created.GetUID()] = &pod{
+		server: set.Name, uid: created.GetUID(), ip: fmt.Sprintf("10.0.%d.%d", w.made/250, w.made%250+1),
+	}
 }
 
 func (w *Model) ensureClaim(set *appsv1.StatefulSet, template corev1.PersistentVolumeClaim) {
@@ -176,7 +185,9 @@ func sumOf(template corev1.PodTemplateSpec) string {
 
 // setStatus returns the status that the StatefulSet controller would report.
 func (w *Model) setStatus(set *appsv1.StatefulSet) appsv1.StatefulSetStatus {
-	status := appsv1.StatefulSetStatus{ObservedGeneration: set.Generation, UpdateRevision: w.hashOf(set), CurrentRevision: w.hashOf(set)}
+	status := appsv1.StatefulSetStatus{
+		ObservedGeneration: set.Generation, UpdateRevision: w.hashOf(set), CurrentRevision: w.hashOf(set),
+	}
 	if p, exists := peek(w, set.Name+"-0", &corev1.Pod{}); exists && metav1.IsControlledBy(p, set) {
 		status.Replicas = 1
 		if slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {

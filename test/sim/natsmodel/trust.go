@@ -29,7 +29,9 @@ var resigned = sync.OnceValue(func() []string {
 
 // Trusting adds operator trust and system credentials to cluster.
 func Trusting(cluster *v1beta1.NatsCluster) *v1beta1.NatsCluster {
-	cluster.Spec.Auth = &v1beta1.Auth{TrustRef: natsv1beta1.ObjectReference{Name: trustName}, SystemCredentials: systemCredentials()}
+	cluster.Spec.Auth = &v1beta1.Auth{
+		TrustRef: natsv1beta1.ObjectReference{Name: trustName}, SystemCredentials: systemCredentials(),
+	}
 	return cluster
 }
 
@@ -46,7 +48,10 @@ func operatorTrust() *natsv1beta1.NatsOperatorTrust {
 
 // systemUser returns the credentials Secret. The model ignores its contents.
 func systemUser() *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: systemName}, Data: map[string][]byte{systemKey: []byte("credentials")}}
+	return &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: systemName},
+		Data:       map[string][]byte{systemKey: []byte("credentials")},
+	}
 }
 
 // hasSystemUser reports whether the spec has system credentials.

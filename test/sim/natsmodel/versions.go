@@ -55,7 +55,8 @@ func (c *Checker) observeVersions() {
 		if p == nil {
 			continue
 		}
-		if before := c.ran[server]; before != "" && before != p.process.version && max(minorOf(before)-minorOf(p.process.version), minorOf(p.process.version)-minorOf(before)) > 1 {
+		if before := c.ran[server]; before != "" && before != p.process.version &&
+			max(minorOf(before)-minorOf(p.process.version), minorOf(p.process.version)-minorOf(before)) > 1 {
 			c.report("%s starts with %s on a store that %s has written", server, p.process.version, before)
 		}
 		c.ran[server] = p.process.version

@@ -52,7 +52,10 @@ func (r replies) RoundTrip(request *http.Request) (*http.Response, error) {
 	default:
 		body = before
 	}
-	return &http.Response{StatusCode: http.StatusOK, Request: request, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body))}, nil
+	return &http.Response{
+		StatusCode: http.StatusOK, Request: request, Body: io.NopCloser(bytes.NewReader(body)),
+		ContentLength: int64(len(body)),
+	}, nil
 }
 
 // fetch sends the request and returns its body, or an error unless the status is 200.

@@ -48,7 +48,10 @@ func (s singleSourceTransport) RoundTrip(request *http.Request) (*http.Response,
 		cancel()
 		if err == nil {
 			s.prefer(host)
-			return &http.Response{StatusCode: http.StatusOK, Request: request, Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body))}, nil
+			return &http.Response{
+				StatusCode: http.StatusOK, Request: request, Body: io.NopCloser(bytes.NewReader(body)),
+				ContentLength: int64(len(body)),
+			}, nil
 		}
 	}
 	return nil, err

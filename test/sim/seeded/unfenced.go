@@ -41,14 +41,18 @@ func (u *unfenced[T]) known() string {
 }
 
 // Get implements client.Reader.
-func (u *unfenced[T]) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+func (u *unfenced[T]) Get(
+	ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption,
+) error {
 	err := u.Client.Get(ctx, key, into, options...)
 	u.keep(into)
 	return err
 }
 
 // Patch implements client.Writer.
-func (u *unfenced[T]) Patch(ctx context.Context, object client.Object, patch client.Patch, options ...client.PatchOption) error {
+func (u *unfenced[T]) Patch(
+	ctx context.Context, object client.Object, patch client.Patch, options ...client.PatchOption,
+) error {
 	data, err := patch.Data(object)
 	if err != nil {
 		return err
@@ -103,7 +107,9 @@ type unfencedStatus[T client.Object] struct {
 }
 
 // Update overwrites the status using the live resourceVersion, because the API server may require one.
-func (s unfencedStatus[T]) Update(ctx context.Context, object client.Object, options ...client.SubResourceUpdateOption) error {
+func (s unfencedStatus[T]) Update(
+	ctx context.Context, object client.Object, options ...client.SubResourceUpdateOption,
+) error {
 	version := object.GetResourceVersion()
 	present, is := object.DeepCopyObject().(client.Object)
 	if !is {
@@ -127,7 +133,9 @@ type unfencedReader[T client.Object] struct {
 }
 
 // Get implements client.Reader.
-func (r unfencedReader[T]) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+func (r unfencedReader[T]) Get(
+	ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption,
+) error {
 	err := r.Reader.Get(ctx, key, into, options...)
 	if journalled, is := into.(T); is && err == nil {
 		journalled.SetResourceVersion(r.u.known())

@@ -15,7 +15,9 @@ import (
 
 // GarageReached reports whether a GarageCluster is ready and has no pending topology change or rollout.
 func GarageReached(cluster *v1beta2.GarageCluster) bool {
-	for _, kind := range []string{v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady} {
+	for _, kind := range []string{
+		v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
+	} {
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		if found == nil || found.Status != metav1.ConditionTrue || found.ObservedGeneration != cluster.Generation {
 			return false
@@ -50,13 +52,18 @@ func FakeGaragePods(ctx context.Context, c client.Client, cluster *v1beta2.Garag
 func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volumes []corev1.Volume, err error) {
 	for _, template := range set.Spec.VolumeClaimTemplates {
 		claim := &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: set.Namespace, Name: template.Name + "-" + set.Name + "-0", Labels: template.Labels, Annotations: template.Annotations},
-			Spec:       *template.Spec.DeepCopy(),
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: set.Namespace, Name: template.Name + "-" + set.Name + "-0", Labels: template.Labels,
+				Annotations: template.Annotations,
+			},
+			Spec: *template.Spec.DeepCopy(),
 		}
 		if err := c.Create(ctx, claim); err != nil {
 			return nil, err
 		}
-		claim.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, AccessModes: claim.Spec.AccessModes, Capacity: claim.Spec.Resources.Requests}
+		claim.Status = corev1.PersistentVolumeClaimStatus{
+			Phase: corev1.ClaimBound, AccessModes: claim.Spec.AccessModes, Capacity: claim.Spec.Resources.Requests,
+		}
 		if err := write(ctx, c, claim); err != nil {
 			return nil, err
 		}

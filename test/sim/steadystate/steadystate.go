@@ -23,19 +23,24 @@ func NATSReached(cluster *v1beta1.NatsCluster) bool {
 		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
 		return found != nil && found.Reason == reason
 	}
-	return has(v1beta1.ConditionProgressing, v1beta1.ReasonUpToDate) && has(v1beta1.ConditionSettled, v1beta1.ReasonAllGroupsCurrent) &&
+	return has(v1beta1.ConditionProgressing, v1beta1.ReasonUpToDate) &&
+		has(v1beta1.ConditionSettled, v1beta1.ReasonAllGroupsCurrent) &&
 		has(v1beta1.ConditionReady, v1beta1.ReasonAllServersReady)
 }
 
 // FakeNATSPods creates a ready Pod for each address and serves their monitoring endpoints on the transport. They report
 // five accounts, each with a three-replica stream and two consumers. It returns NotFound, and creates nothing, if a
 // StatefulSet does not exist yet.
-func FakeNATSPods(ctx context.Context, c client.Client, on *monitorfake.Transport, cluster *v1beta1.NatsCluster, addresses ...string) error {
+func FakeNATSPods(
+	ctx context.Context, c client.Client, on *monitorfake.Transport, cluster *v1beta1.NatsCluster, addresses ...string,
+) error {
 	replies := monitorfake.Cluster{}
 	sets := make([]appsv1.StatefulSet, len(addresses))
 	for i, address := range addresses {
 		set := &sets[i]
-		if err := c.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: fmt.Sprintf("%s-%d", cluster.Name, i)}, set); err != nil {
+		if err := c.Get(ctx, client.ObjectKey{
+			Namespace: cluster.Namespace, Name: fmt.Sprintf("%s-%d", cluster.Name, i),
+		}, set); err != nil {
 			return err
 		}
 		replies.Servers = append(replies.Servers, monitorfake.Server{
@@ -44,7 +49,9 @@ func FakeNATSPods(ctx context.Context, c client.Client, on *monitorfake.Transpor
 		})
 	}
 	for i := range 5 {
-		replies.Streams = append(replies.Streams, monitorfake.Stream{Account: fmt.Sprintf("A%d", i), Name: "S", Replicas: 3, Consumers: 2})
+		replies.Streams = append(replies.Streams, monitorfake.Stream{
+			Account: fmt.Sprintf("A%d", i), Name: "S", Replicas: 3, Consumers: 2,
+		})
 	}
 	if err := on.Serve(replies); err != nil {
 		return err
@@ -59,7 +66,9 @@ func FakeNATSPods(ctx context.Context, c client.Client, on *monitorfake.Transpor
 }
 
 // run creates a StatefulSet's Pod with the extra volumes, and marks it ready at address.
-func run(ctx context.Context, c client.Client, set *appsv1.StatefulSet, container, address string, volumes ...corev1.Volume) error {
+func run(
+	ctx context.Context, c client.Client, set *appsv1.StatefulSet, container, address string, volumes ...corev1.Volume,
+) error {
 	const revision = "one"
 	pod := &corev1.Pod{ObjectMeta: *set.Spec.Template.ObjectMeta.DeepCopy(), Spec: *set.Spec.Template.Spec.DeepCopy()}
 	pod.Name, pod.Namespace = set.Name+"-0", set.Namespace
@@ -73,7 +82,9 @@ func run(ctx context.Context, c client.Client, set *appsv1.StatefulSet, containe
 	}
 	pod.Status = corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}},
-		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}},
+		Conditions: []corev1.PodCondition{
+			{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()},
+		},
 		ContainerStatuses: []corev1.ContainerStatus{{Name: container, Ready: true, Started: new(true),
 			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}}},
 	}
@@ -85,7 +96,8 @@ func run(ctx context.Context, c client.Client, set *appsv1.StatefulSet, containe
 		return err
 	}
 	live.Status = appsv1.StatefulSetStatus{
-		ObservedGeneration: live.Generation, Replicas: 1, ReadyReplicas: 1, AvailableReplicas: 1, UpdatedReplicas: 1, CurrentReplicas: 1,
+		ObservedGeneration: live.Generation, Replicas: 1, ReadyReplicas: 1, AvailableReplicas: 1, UpdatedReplicas: 1,
+		CurrentReplicas: 1,
 		CurrentRevision: revision, UpdateRevision: revision,
 	}
 	return write(ctx, c, &live)

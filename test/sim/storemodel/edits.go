@@ -14,7 +14,9 @@ func newCluster() *v1beta2.GarageCluster {
 	cluster := &v1beta2.GarageCluster{ObjectMeta: objectMeta(Name)}
 	cluster.Spec.Admin = &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: tokenName}}
 	cluster.Spec.Storage = v1beta2.StorageSpec{
-		Replicas: new(int32(3)), Metadata: &v1beta2.VolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: new(resource.MustParse("1Gi"))}},
+		Replicas: new(int32(3)), Metadata: &v1beta2.VolumeConfig{
+			VolumeShape: v1beta2.VolumeShape{Size: new(resource.MustParse("1Gi"))},
+		},
 		Data: &v1beta2.DataVolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: new(resource.MustParse("10Gi"))}},
 	}
 	return cluster
@@ -42,7 +44,11 @@ var Edits = []Edit{
 		size.Add(resource.MustParse("1Gi"))
 		cluster.Spec.Storage.Data.Size = &size
 	}},
-	{"change the zone", func(cluster *v1beta2.GarageCluster) { cluster.Spec.Zone = fmt.Sprintf("zone-%d", cluster.Generation) }},
+	{
+		"change the zone", func(cluster *v1beta2.GarageCluster) {
+			cluster.Spec.Zone = fmt.Sprintf("zone-%d", cluster.Generation)
+		},
+	},
 	{"request a repair", func(cluster *v1beta2.GarageCluster) {
 		metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, v1beta2.AnnotationTriggerRepair, "Tables")
 	}},

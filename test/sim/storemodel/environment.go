@@ -51,10 +51,12 @@ type Environment struct {
 // NewEnvironment returns an environment with a three-node GarageCluster that has not been reconciled yet.
 func NewEnvironment() (*Environment, error) {
 	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme),
+		v1beta2.AddToScheme(scheme)); err != nil {
 		return nil, err
 	}
-	api, err := apimodel.New(scheme, &appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &v1beta1.GarageNode{})
+	api, err := apimodel.New(scheme, &appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.Secret{},
+		&policyv1.PodDisruptionBudget{}, &v1beta1.GarageNode{})
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +70,9 @@ func NewEnvironment() (*Environment, error) {
 	}
 	for _, object := range []client.Object{
 		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: className}, AllowVolumeExpansion: new(true)},
-		&corev1.Secret{ObjectMeta: objectMeta(tokenName), Data: map[string][]byte{render.KeyAdminToken: []byte(garagefake.Token)}},
+		&corev1.Secret{
+			ObjectMeta: objectMeta(tokenName), Data: map[string][]byte{render.KeyAdminToken: []byte(garagefake.Token)},
+		},
 		newCluster(),
 	} {
 		if _, err := api.Create(user, user, object); err != nil {
@@ -136,7 +140,9 @@ func (w *Environment) nextPVCStep(number int) *Transition {
 		}
 		return &Transition{claim.Name + " reaches its requested size", func() {
 			next := claim.DeepCopy()
-			next.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: maps.Clone(claim.Spec.Resources.Requests)}
+			next.Status = corev1.PersistentVolumeClaimStatus{
+				Phase: corev1.ClaimBound, Capacity: maps.Clone(claim.Spec.Resources.Requests),
+			}
 			must(w.API.UpdateStatus(kubernetes, next))
 		}}
 	}
@@ -192,7 +198,8 @@ func (w *Environment) report(pod *corev1.Pod, ip string, ready corev1.ConditionS
 	next.Status = corev1.PodStatus{
 		Phase: corev1.PodRunning, PodIP: ip, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
 		ContainerStatuses: []corev1.ContainerStatus{{
-			Name: render.ContainerGarage, Ready: ready == corev1.ConditionTrue, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+			Name: render.ContainerGarage, Ready: ready == corev1.ConditionTrue,
+			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
 		}},
 	}
 	must(w.API.UpdateStatus(kubernetes, next))
@@ -213,6 +220,8 @@ func (w *Environment) createPod(set *appsv1.StatefulSet) {
 	}
 	pod := &corev1.Pod{ObjectMeta: objectMeta(render.PodName(set.Name)), Spec: *set.Spec.Template.Spec.DeepCopy()}
 	pod.Labels, pod.Annotations = maps.Clone(set.Spec.Template.Labels), maps.Clone(set.Spec.Template.Annotations)
-	pod.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}
+	pod.OwnerReferences = []metav1.OwnerReference{
+		*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+	}
 	must(w.API.Create(kubernetes, kubernetes, pod))
 }

@@ -73,11 +73,15 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 		writes, live = h.wrap(writes, live)
 	}
 	reconciler := (&controller.Reconciler{
-		Client: writes, Live: live, Transport: transport{h.Garage, instance}, Clock: clock.RealClock{}, DefaultImage: "dxflrs/garage:v2.4.1",
-		Events: events.Recorder{Events: &k8sevents.FakeRecorder{}}, Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"),
+		Client: writes, Live: live, Transport: transport{h.Garage, instance}, Clock: clock.RealClock{},
+		DefaultImage: "dxflrs/garage:v2.4.1",
+		Events:       events.Recorder{Events: &k8sevents.FakeRecorder{}},
+		Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
 	}).ByName()
 	for {
-		result, err := reconciler.Reconcile(ctx, reconcile.Request{NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name}})
+		result, err := reconciler.Reconcile(ctx, reconcile.Request{
+			NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name},
+		})
 		sleep := fault.Call{Verb: "sleep", Class: fault.Idle, After: result.RequeueAfter}
 		if err != nil { // retry, as controller-runtime does
 			sleep.Name, sleep.After = err.Error(), time.Second
@@ -94,7 +98,8 @@ type transport struct {
 
 // mutatingCalls lists the endpoints that change state. The method is no guide, since some queries use POST.
 var mutatingCalls = []string{
-	"UpdateClusterLayout", "ApplyClusterLayout", "RevertClusterLayout", "ConnectClusterNodes", "LaunchRepairOperation", "SetWorkerVariable",
+	"UpdateClusterLayout", "ApplyClusterLayout", "RevertClusterLayout", "ConnectClusterNodes",
+	"LaunchRepairOperation", "SetWorkerVariable",
 }
 
 // RoundTrip implements http.RoundTripper. A request can reach the server after its sender has given up.

@@ -15,7 +15,9 @@ import (
 func TestUnfenced(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	for name, wrap := range map[string]Wrap{"with preconditions": nil, "without preconditions": seeded.Unfenced[*v1beta2.GarageCluster]} {
+	for name, wrap := range map[string]Wrap{
+		"with preconditions": nil, "without preconditions": seeded.Unfenced[*v1beta2.GarageCluster],
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := fault.InBubble(t, func(ctx context.Context) { lateDelete(ctx, wrap) })

@@ -58,7 +58,10 @@ func TestClusterConvergesUnderFaults(t *testing.T) {
 	if seen["histories"] < fullRun {
 		return // too few histories to check coverage
 	}
-	for _, what := range []string{"Pods replaced", "layout versions", "second leaders", "duels", "late calls", "stale caches", "crashes", "lost replies"} {
+	for _, what := range []string{
+		"Pods replaced", "layout versions", "second leaders", "duels", "late calls", "stale caches",
+		"crashes", "lost replies",
+	} {
 		if seen[what] < fullRun/4 {
 			t.Errorf("%s: %d in %d histories", what, seen[what], seen["histories"])
 		}
@@ -146,7 +149,8 @@ func (h *runner) instance() *fault.Instance {
 // resume runs an instance's next call and traces it if it writes or fails.
 func (h *runner) resume(instance *fault.Instance, fate fault.Fate) *fault.Call {
 	call := h.Resume(instance, fate)
-	if call != nil && (call.Class == fault.Write || call.Verb == "mutate" || fate.Kind != fault.GoOn || call.Class == fault.Idle && call.Name != "") {
+	if call != nil && (call.Class == fault.Write || call.Verb == "mutate" || fate.Kind != fault.GoOn ||
+		call.Class == fault.Idle && call.Name != "") {
 		h.tracef("%s: %s", call, fate.Kind)
 	}
 	return call
@@ -230,7 +234,8 @@ func (h *runner) fate(call *fault.Call) fault.Fate {
 		fate.Err = fmt.Errorf("no reply: %w", context.DeadlineExceeded)
 		h.seen["lost replies"]++
 	case fault.Refuse:
-		if fate.Err = apierrors.NewInternalError(errors.New("drawn")); call.Class == fault.Write && rapid.Bool().Draw(h.T, "conflict") {
+		if fate.Err = apierrors.NewInternalError(errors.New("drawn")); call.Class == fault.Write &&
+			rapid.Bool().Draw(h.T, "conflict") {
 			fate.Err = apierrors.NewConflict(schema.GroupResource{Resource: call.Kind}, call.Name, errors.New("drawn"))
 		}
 	case fault.CrashBefore, fault.CrashAfter, fault.CrashSending:
@@ -287,7 +292,8 @@ func (h *runner) arrives(number int) {
 // revertOrphanedStaging plays a user who reverts staged changes as the status advises. It reports whether there were
 // any.
 func (h *runner) revertOrphanedStaging() bool {
-	if !h.shared || !strings.HasPrefix(h.Cluster().Status.LayoutDiagnosis, "The layout has staged changes that the operator did not make") {
+	if !h.shared || !strings.HasPrefix(h.Cluster().Status.LayoutDiagnosis,
+		"The layout has staged changes that the operator did not make") {
 		return false
 	}
 	h.Edit(Edit{"revert staged changes", func(cluster *v1beta2.GarageCluster) {

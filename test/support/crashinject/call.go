@@ -59,7 +59,8 @@ func isSetupRequest(request *http.Request) bool {
 		return true
 	}
 	return request.Method == http.MethodGet &&
-		(query.Get("watch") != "" || query.Get("resourceVersion") != "" || !strings.Contains(request.URL.Path, "/namespaces/"))
+		(query.Get("watch") != "" || query.Get("resourceVersion") != "" ||
+			!strings.Contains(request.URL.Path, "/namespaces/"))
 }
 
 // objectOf returns the resource and name of a request. Event names are omitted because they are generated.

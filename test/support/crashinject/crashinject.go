@@ -51,7 +51,8 @@ func New(o Options) *Injector {
 		o.Named = func(object string) string { return object }
 	}
 	return &Injector{
-		ends: o.Ends, anytime: o.Anytime, partOf: o.Part, named: o.Named, fired: map[Crash]bool{}, calls: map[Call]bool{}, change: o.Change,
+		ends: o.Ends, anytime: o.Anytime, partOf: o.Part, named: o.Named, fired: map[Crash]bool{},
+		calls: map[Call]bool{}, change: o.Change,
 		Release: make(chan struct{}), Arrived: make(chan int, 1),
 	}
 }

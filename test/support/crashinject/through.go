@@ -14,7 +14,9 @@ func (r *Injector) RunAll(start func(*Victim) (stop func()), rest func(dead <-ch
 
 // RunOne runs one controller and returns its crash, if any. start starts the controller, and rest must block until it
 // is idle or dead.
-func (r *Injector) RunOne(start func(*Victim) (stop func()), rest func(dead <-chan struct{})) (end Crash, hasEnded bool) {
+func (r *Injector) RunOne(
+	start func(*Victim) (stop func()), rest func(dead <-chan struct{}),
+) (end Crash, hasEnded bool) {
 	v := r.Victim()
 	stop := start(v)
 	rest(v.Dead)

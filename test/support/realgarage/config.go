@@ -24,7 +24,9 @@ func (s *Server) config(factor int, peers []string) map[string]any {
 		"rpc_bind_outgoing": true,
 		"bootstrap_peers":   peers,
 		"s3_api":            map[string]any{"s3_region": Region, "api_bind_addr": fmt.Sprintf("%s:%d", s.address, s3Port)},
-		"admin":             map[string]any{"api_bind_addr": fmt.Sprintf("%s:%d", s.address, adminPort), "admin_token": Token},
+		"admin": map[string]any{
+			"api_bind_addr": fmt.Sprintf("%s:%d", s.address, adminPort), "admin_token": Token,
+		},
 	}
 }
 

@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// ProgramsVariable is the environment variable with the programs to run, as "2.3.0=/path,2.4.1=/path", the oldest first.
+	// ProgramsVariable is the environment variable with the programs to run, as "2.3.0=/path,2.4.1=/path", the oldest
+	// first.
 	ProgramsVariable = "HOLDFAST_GARAGE_SERVERS"
 	// ShortDelayVariable is the environment variable with the path of the variant for tests, see ShortDelay.
 	ShortDelayVariable = "HOLDFAST_GARAGE_SHORT_DELAY"
@@ -42,7 +43,8 @@ type Program struct {
 func Programs() ([]Program, error) {
 	list := os.Getenv(ProgramsVariable)
 	if list == "" {
-		return nil, fmt.Errorf("%s is not set: it must list Garage servers as version=path, which `make test` builds", ProgramsVariable)
+		return nil, fmt.Errorf("%s is not set: it must list Garage servers as version=path, which `make test` builds",
+			ProgramsVariable)
 	}
 	var programs []Program
 	for entry := range strings.SplitSeq(list, ",") {
@@ -63,7 +65,8 @@ func Programs() ([]Program, error) {
 func ShortDelay() (Program, error) {
 	path := os.Getenv(ShortDelayVariable)
 	if path == "" {
-		return Program{}, fmt.Errorf("%s is not set: it must be the path of a Garage with a short block delay, which `make test` builds", ShortDelayVariable)
+		return Program{}, fmt.Errorf("%s is not set: it must be the path of a Garage with a short block delay, "+
+			"which `make test` builds", ShortDelayVariable)
 	}
 	if _, err := os.Stat(path); err != nil {
 		return Program{}, fmt.Errorf("%s: %w", ShortDelayVariable, err)
@@ -108,7 +111,8 @@ type Server struct {
 
 	// Name is garage-0, garage-1, …
 	Name string
-	// Admin is the base URL of its Admin API, S3 that of its S3 API, and RPC the address and port at which others reach it.
+	// Admin is the base URL of its Admin API, S3 that of its S3 API, and RPC the address and port at which others reach
+	// it.
 	Admin, S3, RPC string
 	// MetadataDir and DataDir are its folders.
 	MetadataDir, DataDir string
@@ -128,7 +132,8 @@ type Cluster []*Server
 // addresses counts the servers of this process.
 var addresses atomic.Int64
 
-// New prepares servers with their files under dir, and starts none. Each has an identity, and the others as bootstrap peers.
+// New prepares servers with their files under dir, and starts none. Each has an identity, and the others as bootstrap
+// peers.
 func New(program Program, dir string, options Options) (Cluster, error) {
 	var servers Cluster
 	var peers []string

@@ -20,7 +20,8 @@ func TestPrograms(t *testing.T) {
 		programs   []Program
 	}{
 		"two": {list: "2.3.0=" + path + ",2.4.1=" + path, programs: []Program{
-			{Version: "2.3.0", Path: path, BlockDelay: 10 * time.Minute}, {Version: "2.4.1", Path: path, BlockDelay: 10 * time.Minute},
+			{Version: "2.3.0", Path: path, BlockDelay: 10 * time.Minute},
+			{Version: "2.4.1", Path: path, BlockDelay: 10 * time.Minute},
 		}},
 		"not set":      {want: "`make test` builds"},
 		"no version":   {list: path, want: "is not version=path"},
@@ -50,8 +51,13 @@ func TestPrograms(t *testing.T) {
 }
 
 func TestConfiguration(t *testing.T) {
-	config := map[string]any{"a": "x\"y", "admin": map[string]any{"api_bind_addr": "1.2.3.4:5", "admin_token": "t"}, "n": 7, "list": []string{"p", "q"}}
-	merge(config, map[string]any{"n": 8, "on": true, "admin": map[string]any{"admin_token": "u"}, "s3_web": map[string]any{"root_domain": ".w"}})
+	config := map[string]any{
+		"a": "x\"y", "admin": map[string]any{"api_bind_addr": "1.2.3.4:5", "admin_token": "t"}, "n": 7,
+		"list": []string{"p", "q"},
+	}
+	merge(config, map[string]any{
+		"n": 8, "on": true, "admin": map[string]any{"admin_token": "u"}, "s3_web": map[string]any{"root_domain": ".w"},
+	})
 	const want = `a = "x\"y"
 list = ["p", "q"]
 n = 8

@@ -25,7 +25,9 @@ type Bucket struct {
 func NewBucket(ctx context.Context, server *Server, name string) (Bucket, error) {
 	var random [44]byte
 	_, _ = rand.Read(random[:]) // never fails
-	bucket := Bucket{Name: name, AccessKey: "GK" + hex.EncodeToString(random[:12]), SecretKey: hex.EncodeToString(random[12:])}
+	bucket := Bucket{
+		Name: name, AccessKey: "GK" + hex.EncodeToString(random[:12]), SecretKey: hex.EncodeToString(random[12:]),
+	}
 	var made struct{ ID string }
 	for _, step := range []struct {
 		endpoint string

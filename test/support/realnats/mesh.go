@@ -62,7 +62,9 @@ const noPeers jetstream.ErrorCode = 10005
 
 // CreateStream creates a stream, retrying placement failures for up to a minute. The meta leader treats a new server as
 // offline until its first statistics message, and no monitoring endpoint shows that state.
-func CreateStream(ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig) (jetstream.Stream, error) {
+func CreateStream(
+	ctx context.Context, js jetstream.JetStream, config jetstream.StreamConfig,
+) (jetstream.Stream, error) {
 	within, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	for {

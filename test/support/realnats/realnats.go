@@ -18,7 +18,8 @@ const ProgramVariable = "HOLDFAST_NATS_SERVER"
 func Program() (string, error) {
 	path := os.Getenv(ProgramVariable)
 	if path == "" {
-		return "", fmt.Errorf("%s is not set: it must hold the path of a nats-server binary, which `make test` builds", ProgramVariable)
+		return "", fmt.Errorf("%s is not set: it must hold the path of a nats-server binary, which `make test` builds",
+			ProgramVariable)
 	}
 	if _, err := os.Stat(path); err != nil {
 		return "", fmt.Errorf("%s: %w", ProgramVariable, err)

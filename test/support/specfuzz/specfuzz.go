@@ -31,7 +31,8 @@ func (d Generator) Maybe(into map[string]any, n int, name string, value func() a
 
 // Quantity returns a valid or invalid resource quantity.
 func (d Generator) Quantity() any {
-	return d.One("4Gi", "256Mi", "1Gi", "100m", "2", int64(3), "0", "4Gi", "1Gi", "-1Gi", "9E", "1e30", "1e1.5", "0.5e-400", "99999999999999Ei", "x", int64(-1))
+	return d.One("4Gi", "256Mi", "1Gi", "100m", "2", int64(3), "0", "4Gi", "1Gi", "-1Gi", "9E", "1e30", "1e1.5",
+		"0.5e-400", "99999999999999Ei", "x", int64(-1))
 }
 
 // Labels returns valid or invalid labels or annotations. own is a key reserved by the controller.
@@ -53,7 +54,9 @@ func (d Generator) Resources() any {
 
 // Create submits 200 objects named f000 to f199 and returns the accepted ones as they were sent. It fails the test if a
 // rejection does not name a spec field.
-func Create(tb testing.TB, api client.Client, kind schema.GroupVersionKind, namespace string, spec func() any) map[string]*unstructured.Unstructured {
+func Create(
+	tb testing.TB, api client.Client, kind schema.GroupVersionKind, namespace string, spec func() any,
+) map[string]*unstructured.Unstructured {
 	tb.Helper()
 	accepted := map[string]*unstructured.Unstructured{}
 	for i := range specs {
@@ -78,7 +81,8 @@ func Create(tb testing.TB, api client.Client, kind schema.GroupVersionKind, name
 func CheckDistribution(tb testing.TB, accepted, held, refused int) {
 	tb.Helper()
 	good := accepted - held - refused
-	tb.Logf("%d specs: %d rejected at admission, %d blocked, %d with a rejected child object, %d reconciled", specs, specs-accepted, held, refused, good)
+	tb.Logf("%d specs: %d rejected at admission, %d blocked, %d with a rejected child object, %d reconciled", specs,
+		specs-accepted, held, refused, good)
 	if specs-accepted < 20 || held < 20 || refused < 5 || good < 20 {
 		tb.Error("the generated specs do not cover every outcome often enough")
 	}

@@ -55,7 +55,8 @@ func (a *Authority) Pool() *x509.CertPool {
 func (a *Authority) Issue(from, to time.Time, names ...string) (map[string][]byte, error) {
 	certificate, key, err := a.sign(&x509.Certificate{
 		Subject: pkix.Name{CommonName: names[0]}, DNSNames: names, NotBefore: from, NotAfter: to,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
 	return map[string][]byte{
 		corev1.TLSCertKey: certificate, corev1.TLSPrivateKeyKey: key, "ca.crt": encode("CERTIFICATE", a.certificate.Raw),

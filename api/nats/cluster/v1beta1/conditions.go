@@ -33,7 +33,8 @@ const (
 	ReasonServersSilent = "ServersSilent"
 	// ReasonGroupsLeaderless (False) means that a Raft group has no leader.
 	ReasonGroupsLeaderless = "GroupsLeaderless"
-	// ReasonMembersOffline (False) means that a member of a Raft group is offline, or without JetStream a server has no route to another.
+	// ReasonMembersOffline (False) means that a member of a Raft group is offline, or without JetStream a server has no
+	// route to another.
 	ReasonMembersOffline = "MembersOffline"
 	// ReasonGroupsCatchingUp (False) means that a member of a Raft group is not current.
 	ReasonGroupsCatchingUp = "GroupsCatchingUp"
@@ -41,8 +42,8 @@ const (
 	ReasonAllGroupsCurrent = "AllGroupsCurrent"
 )
 
-// Reasons for the Progressing condition, in order of precedence. ReconcileFailed precedes all of them, and ObservationFailed precedes
-// the certificate reasons.
+// Reasons for the Progressing condition, in order of precedence. ReconcileFailed precedes all of them, and
+// ObservationFailed precedes the certificate reasons.
 const (
 	// ReasonNoGrant (False) means that no NatsReferenceGrant allows the cross-namespace spec.auth.trustRef.
 	ReasonNoGrant = "NoGrant"
@@ -81,7 +82,8 @@ const (
 	ReasonUpToDate = "UpToDate"
 )
 
-// Reasons for the Deleting condition. ObservationFailed (True) is also used, when the controller cannot check for streams.
+// Reasons for the Deleting condition. ObservationFailed (True) is also used, when the controller cannot check for
+// streams.
 const (
 	// ReasonJetStreamDataRemains (True) means that deletion is blocked because streams still exist.
 	ReasonJetStreamDataRemains = "JetStreamDataRemains"

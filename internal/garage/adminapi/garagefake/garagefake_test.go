@@ -46,7 +46,9 @@ func TestStoppedNodeBreaksConnection(t *testing.T) {
 
 func TestStoppedNodeFailsDial(t *testing.T) {
 	c := cluster(t)
-	for base, class := range map[string]adminapi.Class{c.Admin(0): "", c.Admin(1): adminapi.Unavailable, "http://10.9.9.9:3903": adminapi.Unavailable} {
+	for base, class := range map[string]adminapi.Class{
+		c.Admin(0): "", c.Admin(1): adminapi.Unavailable, "http://10.9.9.9:3903": adminapi.Unavailable,
+	} {
 		c.Stop(1)
 		client, err := adminapi.New(base, garagefake.Token, c)
 		if err != nil {
@@ -61,7 +63,9 @@ func TestStoppedNodeFailsDial(t *testing.T) {
 
 func TestVersionsOfGarage2(t *testing.T) {
 	for _, version := range []string{"", "1.3.0", "3.0.0", "2"} {
-		if _, err := garagefake.New(garagefake.Options{Version: version, Clock: clocktesting.NewFakeClock(time.Now())}); err == nil {
+		if _, err := garagefake.New(garagefake.Options{
+			Version: version, Clock: clocktesting.NewFakeClock(time.Now()),
+		}); err == nil {
 			t.Errorf("version %q was accepted", version)
 		}
 	}

@@ -227,13 +227,16 @@ func (h *history) stage(roles map[string]*role, atLeast *int, now time.Time) {
 // unstage discards all staged changes.
 func (h *history) unstage(atLeast int, now time.Time) {
 	h.staging = staging{
-		stamp: max(now.UnixMilli(), h.staging.stamp+1), roles: map[string]change{}, atLeast: atLeast, params: h.staging.params + 1,
+		stamp: max(now.UnixMilli(), h.staging.stamp+1), roles: map[string]change{}, atLeast: atLeast,
+		params: h.staging.params + 1,
 	}
 }
 
 // next returns the version that Apply would create, or Garage's error message.
 func (h *history) next(factor int) (*version, string) {
-	v := &version{number: h.current().number + 1, roles: maps.Clone(h.current().roles), atLeast: h.staging.atLeast, factor: factor}
+	v := &version{
+		number: h.current().number + 1, roles: maps.Clone(h.current().roles), atLeast: h.staging.atLeast, factor: factor,
+	}
 	if v.roles == nil {
 		v.roles = map[string]role{}
 	}
@@ -253,10 +256,12 @@ func (h *history) next(factor int) (*version, string) {
 	}
 	redundancy := cmp.Or(v.atLeast, min(len(all), factor))
 	if n := len(v.storage()); n < factor {
-		return nil, fmt.Sprintf("The number of nodes with positive capacity (%d) is smaller than the replication factor (%d).", n, factor)
+		return nil, fmt.Sprintf("The number of nodes with positive capacity (%d) is smaller than the replication "+
+			"factor (%d).", n, factor)
 	}
 	if len(storing) < redundancy {
-		return nil, fmt.Sprintf("The number of zones with non-gateway nodes (%d) is smaller than the redundancy parameter (%d)", len(storing), redundancy)
+		return nil, fmt.Sprintf("The number of zones with non-gateway nodes (%d) is smaller than the redundancy "+
+			"parameter (%d)", len(storing), redundancy)
 	}
 	v.size = least / partitions
 	return v, ""

@@ -66,7 +66,9 @@ func (n *node) getHistory([]byte) (any, error) {
 			"version": v.number, "status": status, "storageNodes": storing, "gatewayNodes": len(v.roles) - storing,
 		})
 	}
-	reply := object{"currentVersion": h.current().number, "minAck": h.minAck(), "versions": versions, "updateTrackers": nil}
+	reply := object{
+		"currentVersion": h.current().number, "minAck": h.minAck(), "versions": versions, "updateTrackers": nil,
+	}
 	if len(h.active) > 1 {
 		trackers := object{}
 		for _, id := range h.members(false) {

@@ -44,12 +44,16 @@ var endpoints = map[string]endpoint{
 	"ConnectClusterNodes":         {method: http.MethodPost, serve: (*node).connectTo},
 	"GetNodeInfo":                 {method: http.MethodGet, node: true, serve: (*node).getInfo},
 	"GetNodeStatistics":           {method: http.MethodGet, node: true, serve: (*node).getStatistics},
-	"CreateMetadataSnapshot":      {method: http.MethodPost, node: true, serve: func(*node, []byte) (any, error) { return nil, nil }},
-	"LaunchRepairOperation":       {method: http.MethodPost, node: true, serve: (*node).repair},
-	"ListWorkers":                 {method: http.MethodPost, node: true, serve: func(n *node, _ []byte) (any, error) { return n.listWorkers(), nil }},
-	"GetWorkerVariable":           {method: http.MethodPost, node: true, serve: (*node).getVariable},
-	"SetWorkerVariable":           {method: http.MethodPost, node: true, serve: (*node).putVariable},
-	"ListBlockErrors":             {method: http.MethodGet, node: true, serve: (*node).getBlockErrors},
+	"CreateMetadataSnapshot": {
+		method: http.MethodPost, node: true, serve: func(*node, []byte) (any, error) { return nil, nil },
+	},
+	"LaunchRepairOperation": {method: http.MethodPost, node: true, serve: (*node).repair},
+	"ListWorkers": {
+		method: http.MethodPost, node: true, serve: func(n *node, _ []byte) (any, error) { return n.listWorkers(), nil },
+	},
+	"GetWorkerVariable": {method: http.MethodPost, node: true, serve: (*node).getVariable},
+	"SetWorkerVariable": {method: http.MethodPost, node: true, serve: (*node).putVariable},
+	"ListBlockErrors":   {method: http.MethodGet, node: true, serve: (*node).getBlockErrors},
 }
 
 // serve answers one request.
@@ -58,7 +62,8 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request) {
 	endpoint, known := endpoints[name]
 	switch {
 	case !ours || !known || endpoint.method != r.Method:
-		n.fail(w, http.StatusBadRequest, "InvalidRequest", fmt.Sprintf("Bad request: Unknown API endpoint: %s %s", r.Method, r.URL.Path))
+		n.fail(w, http.StatusBadRequest, "InvalidRequest",
+			fmt.Sprintf("Bad request: Unknown API endpoint: %s %s", r.Method, r.URL.Path))
 	case endpoint.node && r.URL.Query().Get("node") == "":
 		n.fail(w, http.StatusBadRequest, "InvalidRequest", "Bad request: Missing argument `node` for endpoint")
 	case r.Header.Get("Authorization") != "Bearer "+Token:
@@ -136,8 +141,9 @@ func parse[T any](body []byte) (T, error) {
 
 func (n *node) getInfo([]byte) (any, error) {
 	info := object{
-		"nodeId": n.id, "garageVersion": n.cluster.garageVersion(), "garageFeatures": []string{"lmdb"}, "rustVersion": "1.95.0",
-		"dbEngine": "LMDB (using Heed crate)",
+		"nodeId": n.id, "garageVersion": n.cluster.garageVersion(), "garageFeatures": []string{"lmdb"},
+		"rustVersion": "1.95.0",
+		"dbEngine":    "LMDB (using Heed crate)",
 	}
 	if n.cluster.minor >= 3 {
 		info["hostname"] = "host"
@@ -212,7 +218,9 @@ func (n *node) putVariable(body []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return map[string]string{"variable": request.Variable, "value": request.Value}, n.setVariable(request.Variable, request.Value)
+	return map[string]string{
+		"variable": request.Variable, "value": request.Value,
+	}, n.setVariable(request.Variable, request.Value)
 }
 
 func (n *node) getBlockErrors([]byte) (any, error) {

@@ -17,12 +17,16 @@ type worker struct {
 	started     bool // a repair shows after its first step
 }
 
-var scrubVariables = []string{"scrub-tranquility", "scrub-last-completed", "scrub-next-run", "scrub-corruptions_detected"}
+var scrubVariables = []string{
+	"scrub-tranquility", "scrub-last-completed", "scrub-next-run", "scrub-corruptions_detected",
+}
 
 func (n *node) startWorkers() {
 	n.workers = nil
 	for i := range 8 {
-		n.workers = append(n.workers, &worker{name: fmt.Sprintf("Block resync worker #%d", i+1), state: "idle", disabled: i > 0, started: true})
+		n.workers = append(n.workers, &worker{
+			name: fmt.Sprintf("Block resync worker #%d", i+1), state: "idle", disabled: i > 0, started: true,
+		})
 	}
 	if !n.cluster.options.DisableScrub {
 		n.workers = append(n.workers, &worker{name: "Block scrub worker", state: "idle", started: true})
@@ -34,8 +38,10 @@ func (n *node) startWorkers() {
 
 // repairs maps repair types to the names of the workers they start.
 var repairs = map[string]string{
-	"blocks": "Block repair worker", "versions": "version repair worker", "multipartUploads": "multipart_upload repair worker",
-	"blockRefs": "block_ref repair worker", "blockRc": "Block refcount repair worker", "rebalance": "Block rebalance worker",
+	"blocks": "Block repair worker", "versions": "version repair worker",
+	"multipartUploads": "multipart_upload repair worker",
+	"blockRefs":        "block_ref repair worker", "blockRc": "Block refcount repair worker",
+	"rebalance": "Block rebalance worker",
 }
 
 // launch starts a repair.

@@ -21,14 +21,21 @@ import (
 
 func TestDeletedClusterIsForgotten(t *testing.T) {
 	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme),
+		v1beta2.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	kept := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "data-gone-storage-0-0", Labels: map[string]string{v1beta2.LabelCluster: "gone"}}}
+	kept := &corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "data-gone-storage-0-0", Labels: map[string]string{v1beta2.LabelCluster: "gone"},
+		},
+	}
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(kept).Build()
 	r := &Reconciler{Client: api, Live: api, Clock: clock.RealClock{}, Metrics: metrics.New(prometheus.NewRegistry(), "g")}
 	r.memories.get(&v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "gone"}})
-	result, err := r.ByName().Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "ns", Name: "gone"}})
+	result, err := r.ByName().Reconcile(t.Context(), reconcile.Request{
+		NamespacedName: client.ObjectKey{Namespace: "ns", Name: "gone"},
+	})
 	if err != nil || result.RequeueAfter != 0 {
 		t.Errorf("requeued after %s, %v", result.RequeueAfter, err)
 	}

@@ -37,16 +37,21 @@ func TestEveryGateIsAMetric(t *testing.T) {
 	shows := func(names ...string) {
 		t.Helper()
 		var want strings.Builder
-		for _, op := range []struct{ name, what string }{{"drain", "a drain"}, {"layout", "a layout change"}, {"rollout", "a rollout"}} {
-			head := "# HELP g_" + op.name + "_gate 1 for each gate that blocks " + op.what + ".\n# TYPE g_" + op.name + "_gate gauge\n"
+		for _, op := range []struct{ name, what string }{
+			{"drain", "a drain"}, {"layout", "a layout change"}, {"rollout", "a rollout"},
+		} {
+			head := "# HELP g_" + op.name + "_gate 1 for each gate that blocks " + op.what + ".\n# TYPE g_" +
+				op.name + "_gate gauge\n"
 			for _, name := range names {
 				if of, gate, _ := strings.Cut(name, " "); of == op.name {
-					want.WriteString(head + `g_` + of + `_gate{kind="GarageCluster",name="c",namespace="ns",waiting_for="` + gate + "\"} 1\n")
+					want.WriteString(head + `g_` + of +
+						`_gate{kind="GarageCluster",name="c",namespace="ns",waiting_for="` + gate + "\"} 1\n")
 					head = ""
 				}
 			}
 		}
-		if err := testutil.GatherAndCompare(registry, strings.NewReader(want.String()), "g_drain_gate", "g_layout_gate", "g_rollout_gate"); err != nil {
+		if err := testutil.GatherAndCompare(registry, strings.NewReader(want.String()), "g_drain_gate",
+			"g_layout_gate", "g_rollout_gate"); err != nil {
 			t.Error(err)
 		}
 	}
@@ -66,7 +71,10 @@ func TestEveryGateIsAMetric(t *testing.T) {
 		r.Drain = &status.Drain{Plan: drain.Plan{Gates: blocking(drain.GateBusy, drain.GateHealthy)}}
 		r.Rollout = &rollout.Plan{Gates: blocking(rollout.GatePods, rollout.GateHealthy)}
 	})
-	all := []string{"drain " + drain.GateBusy, "drain " + drain.GateHealthy, "layout " + layout.GateVersions, "rollout " + rollout.GatePods, "rollout " + rollout.GateHealthy}
+	all := []string{
+		"drain " + drain.GateBusy, "drain " + drain.GateHealthy, "layout " + layout.GateVersions,
+		"rollout " + rollout.GatePods, "rollout " + rollout.GateHealthy,
+	}
 	shows(all...)
 	record(func(*status.Report) {}) // a reconcile that stopped before these steps
 	shows(all...)
@@ -116,13 +124,19 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 		"no previous failure": {v1beta2.ReasonLayoutNotReady, 2, false},
 	} {
 		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "g", Generation: 2}}
-		cluster.Status.Conditions = []metav1.Condition{{Type: v1beta2.ConditionReady, Status: metav1.ConditionFalse, Reason: c.reason, Message: "broken", ObservedGeneration: c.observed}}
+		cluster.Status.Conditions = []metav1.Condition{
+			{
+				Type: v1beta2.ConditionReady, Status: metav1.ConditionFalse, Reason: c.reason, Message: "broken",
+				ObservedGeneration: c.observed,
+			},
+		}
 		api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(cluster).WithStatusSubresource(cluster).Build()
 		if err := api.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster); err != nil {
 			t.Fatal(err)
 		}
 		p := testReporter(&Reconciler{
-			Client: api, Clock: clocktesting.NewFakePassiveClock(time.Unix(1, 0)), Events: events.Recorder{Events: &recorders.FakeRecorder{}},
+			Client: api, Clock: clocktesting.NewFakePassiveClock(time.Unix(1, 0)),
+			Events:  events.Recorder{Events: &recorders.FakeRecorder{}},
 			Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"),
 		}, cluster)
 		if err := journal(p, p.setOperation).Intend(t.Context(), nil); err != nil {
@@ -140,7 +154,8 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 
 func TestSlowMembersArePolledLessOften(t *testing.T) {
 	for queryTime, want := range map[time.Duration]time.Duration{
-		0: 2 * time.Second, 500 * time.Millisecond: 2 * time.Second, time.Second: 4 * time.Second, time.Minute: 10 * time.Second,
+		0: 2 * time.Second, 500 * time.Millisecond: 2 * time.Second, time.Second: 4 * time.Second,
+		time.Minute: 10 * time.Second,
 	} {
 		p := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
 		p.queryTime = queryTime

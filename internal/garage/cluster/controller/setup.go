@@ -22,7 +22,9 @@ import (
 
 // Cached returns the manager's cache configuration for the kinds that the reconciler reads.
 func Cached() map[client.Object]cache.ByObject {
-	return manager.Cached(v1beta2.LabelCluster, []client.Object{&v1beta2.GarageCluster{}, &v1beta1.GarageNode{}}, labelled())
+	return manager.Cached(v1beta2.LabelCluster, []client.Object{
+		&v1beta2.GarageCluster{}, &v1beta1.GarageNode{},
+	}, labelled())
 }
 
 // labelled returns the kinds that are cached and watched by the cluster label.
@@ -40,7 +42,8 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		WithOptions(options).
 		// Ignore the operator's own status updates. Annotation changes can request operations.
 		For(&v1beta2.GarageCluster{}, builder.WithPredicates(manager.IgnoreStatusUpdates)).
-		Watches(&v1beta1.GarageNode{}, handler.EnqueueRequestsFromMapFunc(byReference), builder.WithPredicates(manager.IgnoreStatusUpdates))
+		Watches(&v1beta1.GarageNode{}, handler.EnqueueRequestsFromMapFunc(byReference),
+			builder.WithPredicates(manager.IgnoreStatusUpdates))
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
 		switch object.(type) {
@@ -61,5 +64,7 @@ func byReference(_ context.Context, object client.Object) []reconcile.Request {
 	if !is {
 		return nil
 	}
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: node.Namespace, Name: node.Spec.ClusterRef.Name}}}
+	return []reconcile.Request{
+		{NamespacedName: types.NamespacedName{Namespace: node.Namespace, Name: node.Spec.ClusterRef.Name}},
+	}
 }

@@ -156,11 +156,13 @@ func planRPC(in Input, plan *Plan) bool {
 // checkStoredRPC validates the stored RPC secret, and warns if the referenced one has changed.
 func checkStoredRPC(plan *Plan, stored, named string, ref *Reference) bool {
 	if !rpcForm.MatchString(stored) {
-		plan.Wait = fmt.Sprintf("key %s of Secret %s is not 64 hexadecimal digits: restore the original value", render.KeyRPCSecret, plan.RPC)
+		plan.Wait = fmt.Sprintf("key %s of Secret %s is not 64 hexadecimal digits: restore the original value",
+			render.KeyRPCSecret, plan.RPC)
 		return false
 	}
 	if ref != nil && named != "" && named != stored {
-		plan.Warning = fmt.Sprintf("key %s of Secret %s changed, but the RPC secret cannot be rotated and nodes keep using the old one: restore the original value", ref.Key, ref.Name)
+		plan.Warning = fmt.Sprintf("key %s of Secret %s changed, but the RPC secret cannot be rotated and nodes "+
+			"keep using the old one: restore the original value", ref.Key, ref.Name)
 	}
 	return true
 }
@@ -280,7 +282,8 @@ func Ensure(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, n
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: plan.Action.Name}}
 		env.Events.Action(cluster, secret, "SecretCreated", "Create", "Created Secret "+secret.Name)
 	}
-	return Plan{}, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; check whether another controller deletes them", cluster.Name, maxSteps)
+	return Plan{}, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; "+
+		"check whether another controller deletes them", cluster.Name, maxSteps)
 }
 
 // observe reads the Secrets from the API server: they are not cached.
@@ -302,7 +305,8 @@ func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageClu
 		in.RPC = named(network.RPCSecretRef, render.KeyRPCSecret)
 	}
 	if admin := cluster.Spec.Admin; admin != nil {
-		in.Admin, in.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken), named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
+		in.Admin, in.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken),
+			named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
 	}
 	in.OwnRPC = read(RPCName(cluster.Name, in.RPC != nil))
 	if in.Admin == nil {

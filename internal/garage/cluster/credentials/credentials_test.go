@@ -55,7 +55,8 @@ func holding(data map[string][]byte) func(string) fact.Fact[*corev1.Secret] {
 func TestDecide(t *testing.T) {
 	none, unknown := fact.Known[*corev1.Secret](nil), fact.Unknown[*corev1.Secret]("forbidden")
 	static := StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("token")})
-	named := secret("mine", "", render.KeyRPCSecret, digits+"\n", render.KeyAdminToken, "mine-1", render.KeyMetricsToken, "seen", "dotted", "a.b", "short", "0a")
+	named := secret("mine", "", render.KeyRPCSecret, digits+"\n", render.KeyAdminToken, "mine-1",
+		render.KeyMetricsToken, "seen", "dotted", "a.b", "short", "0a")
 	both := map[string][]byte{render.KeyAdminToken: []byte("mine-1"), render.KeyMetricsToken: []byte("seen")}
 	for name, c := range map[string]struct {
 		change func(*Input)
@@ -70,7 +71,10 @@ func TestDecide(t *testing.T) {
 		},
 		"RPC secret is not regenerated while nodes may run": {
 			change: func(in *Input) { in.OwnRPC, in.NodesMayRun = none, true },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: restore the Secret"},
+			want: Plan{
+				RPC:  "g-rpc-secret",
+				Wait: "Secret g-rpc-secret is missing, and nodes may still use its RPC secret: restore the Secret",
+			},
 		},
 		"RPC Secret unreadable": {
 			change: func(in *Input) { in.OwnRPC = unknown },
@@ -86,7 +90,10 @@ func TestDecide(t *testing.T) {
 		},
 		"RPC Secret corrupt": {
 			change: func(in *Input) { in.OwnRPC = fact.Known(secret("g-rpc-secret", uid, render.KeyRPCSecret, "x")) },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits: restore the original value"},
+			want: Plan{
+				RPC: "g-rpc-secret", Wait: "key rpc-secret of Secret g-rpc-secret is not 64 hexadecimal digits: " +
+					"restore the original value",
+			},
 		},
 		"referenced RPC secret is copied": {
 			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(named, render.KeyRPCSecret) },
@@ -96,7 +103,10 @@ func TestDecide(t *testing.T) {
 		},
 		"referenced RPC secret is not copied while nodes may run": {
 			change: func(in *Input) { in.OwnRPC, in.RPC, in.NodesMayRun = none, ref(named, render.KeyRPCSecret), true },
-			want:   Plan{RPC: "g-rpc-secret-snapshot", Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: restore the Secret"},
+			want: Plan{
+				RPC:  "g-rpc-secret-snapshot",
+				Wait: "Secret g-rpc-secret-snapshot is missing, and nodes may still use its RPC secret: restore the Secret",
+			},
 		},
 		"referenced Secret missing": {
 			change: func(in *Input) { in.OwnRPC, in.RPC = none, ref(nil, render.KeyRPCSecret) },
@@ -122,7 +132,8 @@ func TestDecide(t *testing.T) {
 			},
 			want: Plan{
 				RPC: "g-rpc-secret-snapshot", Static: static, Token: "token",
-				Warning: "key rpc-secret of Secret mine changed, but the RPC secret cannot be rotated and nodes keep using the old one: restore the original value",
+				Warning: "key rpc-secret of Secret mine changed, but the RPC secret cannot be rotated and nodes " +
+					"keep using the old one: restore the original value",
 			},
 		},
 		"referenced value unchanged": {
@@ -147,19 +158,26 @@ func TestDecide(t *testing.T) {
 		},
 		"referenced token is published": {
 			change: func(in *Input) { in.Admin, in.OwnAdmin = ref(named, render.KeyAdminToken), unknown },
-			want: Plan{RPC: "g-rpc-secret", Token: "mine-1", Static: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Action: &Action{
-				Kind: Publish, Name: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Data: map[string][]byte{render.KeyAdminToken: []byte("mine-1")},
-			}},
+			want: Plan{
+				RPC: "g-rpc-secret", Token: "mine-1",
+				Static: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}), Action: &Action{
+					Kind: Publish, Name: StaticName("g", map[string][]byte{render.KeyAdminToken: []byte("mine-1")}),
+					Data: map[string][]byte{render.KeyAdminToken: []byte("mine-1")},
+				},
+			},
 		},
 		"with a metrics token": {
 			change: func(in *Input) {
-				in.Admin, in.Metrics, in.Static = ref(named, render.KeyAdminToken), ref(named, render.KeyMetricsToken), holding(both)
+				in.Admin, in.Metrics, in.Static = ref(named, render.KeyAdminToken),
+					ref(named, render.KeyMetricsToken), holding(both)
 			},
 			want: Plan{RPC: "g-rpc-secret", Token: "mine-1", Metrics: true, Static: StaticName("g", both)},
 		},
 		"token with a dot": {
 			change: func(in *Input) { in.Admin, in.Metrics = ref(named, "dotted"), ref(named, "nothing") },
-			want:   Plan{RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want up to 512 letters, digits, -, _ or ~"},
+			want: Plan{
+				RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want up to 512 letters, digits, -, _ or ~",
+			},
 		},
 		"metrics token missing": {
 			change: func(in *Input) { in.Metrics = ref(named, "nothing") },
@@ -167,7 +185,9 @@ func TestDecide(t *testing.T) {
 		},
 		"token Secret unreadable": {
 			change: func(in *Input) { in.Static = func(string) fact.Fact[*corev1.Secret] { return unknown } },
-			want:   Plan{RPC: "g-rpc-secret", Static: static, Token: "token", Wait: "Secret " + static + " cannot be read: forbidden"},
+			want: Plan{
+				RPC: "g-rpc-secret", Static: static, Token: "token", Wait: "Secret " + static + " cannot be read: forbidden",
+			},
 		},
 		"token Secret has another owner": {
 			change: func(in *Input) {
@@ -190,7 +210,10 @@ func TestDecide(t *testing.T) {
 func TestStaticNameDependsOnTokens(t *testing.T) {
 	names := map[string]bool{}
 	for _, data := range []map[string][]byte{
-		{render.KeyAdminToken: []byte("ab")}, {render.KeyAdminToken: []byte("a"), render.KeyMetricsToken: []byte("b")}, {render.KeyAdminToken: []byte("b"), render.KeyMetricsToken: []byte("a")}, {render.KeyMetricsToken: []byte("ab")},
+		{
+			render.KeyAdminToken: []byte("ab"),
+		}, {render.KeyAdminToken: []byte("a"), render.KeyMetricsToken: []byte("b")},
+		{render.KeyAdminToken: []byte("b"), render.KeyMetricsToken: []byte("a")}, {render.KeyMetricsToken: []byte("ab")},
 	} {
 		names[StaticName("g", data)] = true
 	}

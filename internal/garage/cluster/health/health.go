@@ -97,17 +97,21 @@ func problems(members []Member, member Member, report Report, first Member, with
 	case report.Layout.Version == 0:
 		why = append(why, member.Name+" has no layout")
 	case report.Layout.Version != other.Layout.Version:
-		why = append(why, fmt.Sprintf("%s reports layout version %d, but %s reports version %d", member.Name, report.Layout.Version, first.Name, other.Layout.Version))
+		why = append(why, fmt.Sprintf("%s reports layout version %d, but %s reports version %d", member.Name,
+			report.Layout.Version, first.Name, other.Layout.Version))
 	case !layout.SameRoles(report.Layout, other.Layout):
-		why = append(why, fmt.Sprintf("%s reports different roles in layout version %d than %s", member.Name, report.Layout.Version, first.Name))
+		why = append(why, fmt.Sprintf("%s reports different roles in layout version %d than %s", member.Name,
+			report.Layout.Version, first.Name))
 	case !layout.Settled(report.History):
-		why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", member.Name, report.Layout.Version))
+		why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", member.Name,
+			report.Layout.Version))
 	}
 	if missing := unseen(members, report, without); len(missing) > 0 {
 		why = append(why, fmt.Sprintf("%s does not see %s", member.Name, msgfmt.Names(missing)))
 	}
 	if without == "" && !healthy(report.Health) {
-		why = append(why, fmt.Sprintf("%s reports %s: %d of %d storage nodes up, %d of %d partitions fully available", member.Name, report.Health.Status,
+		why = append(why, fmt.Sprintf("%s reports %s: %d of %d storage nodes up, %d of %d partitions fully available",
+			member.Name, report.Health.Status,
 			report.Health.StorageNodesUp, report.Health.StorageNodes, report.Health.PartitionsAllOK, report.Health.Partitions))
 	}
 	return why

@@ -14,18 +14,26 @@ import (
 
 func TestNewNodeThatFailsToStart(t *testing.T) {
 	runs := func(image, config string, ready bool) *corev1.Pod {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta2.AnnotationConfigHash: config}}}
+		pod := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta2.AnnotationConfigHash: config}},
+		}
 		pod.Spec.NodeName = "worker"
 		pod.Spec.Containers = []corev1.Container{{Name: render.ContainerGarage, Image: image}}
 		if ready {
 			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		} else {
-			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}}}
+			pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+				{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}},
+			}
 		}
 		return pod
 	}
 	node := func(name, id string, pod *corev1.Pod) observe.Node {
-		return observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: v1beta1.GarageNodeStatus{NodeID: id}}, Pod: pod}
+		return observe.Node{
+			GarageNode: &v1beta1.GarageNode{
+				ObjectMeta: metav1.ObjectMeta{Name: name}, Status: v1beta1.GarageNodeStatus{NodeID: id},
+			}, Pod: pod,
+		}
 	}
 	stuck := runs("new", "c", false)
 	starts, unplaced := stuck.DeepCopy(), stuck.DeepCopy()
@@ -42,10 +50,12 @@ func TestNewNodeThatFailsToStart(t *testing.T) {
 		"peer runs another image":         {node("n", "", stuck), node("other", "b", runs("old", "c", true)), false, false},
 		"peer runs the old config":        {node("n", "", stuck), node("other", "b", runs("new", "b", true)), false, false},
 		"peer also fails":                 {node("n", "", stuck), node("other", "b", runs("new", "c", false)), false, false},
-		"outdated config":                 {node("n", "", runs("new", "bad", false)), node("other", "b", runs("old", "c", true)), true, false},
-		"still starting":                  {node("n", "", starts), node("other", "b", runs("new", "c", true)), false, false},
-		"has a recorded ID":               {node("n", "a", stuck), node("other", "b", runs("new", "c", true)), false, false},
-		"unscheduled":                     {node("n", "", unplaced), node("other", "b", runs("new", "c", true)), true, false},
+		"outdated config": {
+			node("n", "", runs("new", "bad", false)), node("other", "b", runs("old", "c", true)), true, false,
+		},
+		"still starting":    {node("n", "", starts), node("other", "b", runs("new", "c", true)), false, false},
+		"has a recorded ID": {node("n", "a", stuck), node("other", "b", runs("new", "c", true)), false, false},
+		"unscheduled":       {node("n", "", unplaced), node("other", "b", runs("new", "c", true)), true, false},
 	} {
 		snap.Nodes = observe.Nodes{c.node, c.other}
 		if ignored, local := Ignored(snap, c.node), FailsLocally(snap, c.node); ignored != c.ignored || local != c.local {

@@ -98,7 +98,9 @@ func (n Node) PVC(name string) *corev1.PersistentVolumeClaim {
 // ManagedPVCs returns the node's PVCs, except for those that the user supplied with existingClaim.
 func (n Node) ManagedPVCs() []corev1.PersistentVolumeClaim {
 	names := render.ManagedPVCNames(n.GarageNode)
-	return slices.DeleteFunc(slices.Clone(n.PVCs), func(claim corev1.PersistentVolumeClaim) bool { return !slices.Contains(names, claim.Name) })
+	return slices.DeleteFunc(slices.Clone(n.PVCs), func(claim corev1.PersistentVolumeClaim) bool {
+		return !slices.Contains(names, claim.Name)
+	})
 }
 
 // Nodes is a list of nodes, sorted by name.

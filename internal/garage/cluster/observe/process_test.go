@@ -19,7 +19,9 @@ import (
 func runningNode(name string, pod types.UID, restarts int32) Node {
 	return Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name}}, Pod: &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{UID: pod},
-		Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: render.ContainerGarage, RestartCount: restarts}}},
+		Status: corev1.PodStatus{
+			ContainerStatuses: []corev1.ContainerStatus{{Name: render.ContainerGarage, RestartCount: restarts}},
+		},
 	}}
 }
 
@@ -30,7 +32,8 @@ func TestResponseIsDiscardedAfterRestart(t *testing.T) {
 	}
 	response["silent"] = fact.Unknown[Process]("no answer")
 	still := response.StillRunning(Nodes{
-		runningNode("same", "pod", 1), {GarageNode: runningNode("unrun", "", 0).GarageNode}, runningNode("replaced", "other", 1), runningNode("restarted", "pod", 2), runningNode("silent", "pod", 1),
+		runningNode("same", "pod", 1), {GarageNode: runningNode("unrun", "", 0).GarageNode},
+		runningNode("replaced", "other", 1), runningNode("restarted", "pod", 2), runningNode("silent", "pod", 1),
 	})
 	for name, want := range map[string]string{"same": "", "silent": "no answer"} {
 		if _, known := still.Of(name).Get(); known != (want == "") || still.Of(name).Why() != want {
@@ -45,7 +48,11 @@ func TestResponseIsDiscardedAfterRestart(t *testing.T) {
 }
 
 func TestResponseRequiresRecordedID(t *testing.T) {
-	node := Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: v1beta1.GarageNodeStatus{NodeID: "1"}}}
+	node := Node{
+		GarageNode: &v1beta1.GarageNode{
+			ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: v1beta1.GarageNodeStatus{NodeID: "1"},
+		},
+	}
 	for why, response := range map[string]fact.Fact[Process]{
 		"":          fact.Known(Process{ID: "1"}),
 		"no answer": fact.Unknown[Process]("no answer"),
@@ -63,7 +70,9 @@ func TestHungProcessTimesOut(t *testing.T) {
 		node := runningNode("a", "pod", 0)
 		node.Pod.Name, node.Pod.Status.PodIP = "a-0", "10.0.0.1"
 		begun := time.Now()
-		response := Observe(t.Context(), func(context.Context, Node) (API, error) { return &slowAPI{delay: time.Hour}, nil }, Nodes{node})
+		response := Observe(t.Context(), func(context.Context, Node) (API, error) {
+			return &slowAPI{delay: time.Hour}, nil
+		}, Nodes{node})
 		if took := time.Since(begun); took != 15*time.Second || response.Of("a").Why() != context.DeadlineExceeded.Error() {
 			t.Errorf("after %s: %s", took, response.Of("a").Why())
 		}
@@ -73,21 +82,33 @@ func TestHungProcessTimesOut(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	now := time.Unix(10000, 0)
 	sees := func(up bool, ago fact.Fact[uint64], uptime time.Duration) fact.Fact[Process] {
-		return fact.Known(Process{Started: now.Add(-uptime), Status: adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: "x"}, {ID: "a", Up: up, LastSeenSecondsAgo: ago}}}})
+		return fact.Known(Process{
+			Started: now.Add(-uptime), Status: adminapi.ClusterStatus{
+				Nodes: []adminapi.NodeStatus{{ID: "x"}, {ID: "a", Up: up, LastSeenSecondsAgo: ago}},
+			},
+		})
 	}
 	never, silent := fact.Unknown[uint64]("never"), fact.Unknown[Process]("no answer")
 	for name, c := range map[string]struct {
 		said Processes
 		want bool
 	}{
-		"at the threshold":                    {Processes{"b": sees(false, fact.Known[uint64](600), time.Hour), "c": silent}, true},
-		"below the threshold":                 {Processes{"b": sees(false, fact.Known[uint64](599), time.Hour)}, false},
-		"up for one member":                   {Processes{"b": sees(true, never, time.Hour), "c": sees(false, fact.Known[uint64](900), time.Hour)}, false},
-		"seen recently by one member":         {Processes{"b": sees(false, fact.Known[uint64](900), time.Hour), "c": sees(false, fact.Known[uint64](9), time.Hour)}, false},
-		"never seen, uptime at the threshold": {Processes{"b": sees(false, never, 600*time.Second), "c": sees(false, never, time.Minute)}, true},
-		"never seen, short uptime":            {Processes{"b": sees(false, never, 599*time.Second)}, false},
-		"unknown node":                        {Processes{"b": fact.Known(Process{Started: now.Add(-time.Hour)})}, false},
-		"no responses":                        {Processes{"b": silent}, false},
+		"at the threshold":    {Processes{"b": sees(false, fact.Known[uint64](600), time.Hour), "c": silent}, true},
+		"below the threshold": {Processes{"b": sees(false, fact.Known[uint64](599), time.Hour)}, false},
+		"up for one member": {
+			Processes{"b": sees(true, never, time.Hour), "c": sees(false, fact.Known[uint64](900), time.Hour)}, false,
+		},
+		"seen recently by one member": {
+			Processes{
+				"b": sees(false, fact.Known[uint64](900), time.Hour), "c": sees(false, fact.Known[uint64](9), time.Hour),
+			}, false,
+		},
+		"never seen, uptime at the threshold": {
+			Processes{"b": sees(false, never, 600*time.Second), "c": sees(false, never, time.Minute)}, true,
+		},
+		"never seen, short uptime": {Processes{"b": sees(false, never, 599*time.Second)}, false},
+		"unknown node":             {Processes{"b": fact.Known(Process{Started: now.Add(-time.Hour)})}, false},
+		"no responses":             {Processes{"b": silent}, false},
 	} {
 		if got := c.said.Unreachable("a", now); got != c.want {
 			t.Errorf("%s: %t", name, got)

@@ -60,7 +60,9 @@ func writeSnapshot(ctx context.Context, api API) error {
 	defer stop()
 	_, err := api.CreateMetadataSnapshot(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("the snapshot is still running after %s and continues in the background; check the snapshots directory on the metadata volume before requesting another, because Garage keeps only two", snapshotTimeout)
+		return fmt.Errorf("the snapshot is still running after %s and continues in the background; "+
+			"check the snapshots directory on the metadata volume before requesting another, because Garage keeps only two",
+			snapshotTimeout)
 	}
 	return err
 }

@@ -30,7 +30,9 @@ type fakeCluster struct {
 func start(t *testing.T) fakeCluster {
 	t.Helper()
 	clock := clocktesting.NewFakeClock(now)
-	cluster, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: 2, ReplicationFactor: 1, Clock: clock, DisableScrub: true})
+	cluster, err := garagefake.New(garagefake.Options{
+		Version: "2.4.1", Nodes: 2, ReplicationFactor: 1, Clock: clock, DisableScrub: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +110,9 @@ func TestSnapshotAndConnect(t *testing.T) {
 	s.run(Request{Peers: []string{s.ID(1) + "@" + s.RPC(1)}}, "a", "", "")
 	s.run(Request{Peers: []string{s.ID(1) + "@nowhere:1"}}, "a", "a: "+s.ID(1), "Connection refused")
 	s.Stop(1)
-	for _, request := range []Request{{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}}} {
+	for _, request := range []Request{
+		{Repair: adminapi.RepairBlocks}, {Repair: adminapi.RepairTables}, {Snapshot: true}, {Peers: []string{"x"}},
+	} {
 		s.run(request, "b", "b: call ", "connection refused")
 	}
 }
@@ -123,8 +127,10 @@ func (slowSnapshot) CreateMetadataSnapshot(ctx context.Context) (adminapi.NodeID
 
 func TestLongSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		err := Run(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil }, Request{Snapshot: true}, []string{"a"})
-		if err == nil || !strings.HasPrefix(err.Error(), "a: the snapshot is still running after 30s and continues in the background") {
+		err := Run(t.Context(), func(string) (API, error) { return slowSnapshot{}, nil },
+			Request{Snapshot: true}, []string{"a"})
+		if err == nil || !strings.HasPrefix(err.Error(),
+			"a: the snapshot is still running after 30s and continues in the background") {
 			t.Error(err)
 		}
 	})
@@ -135,7 +141,11 @@ func TestRemoveAnnotations(t *testing.T) {
 	if err := v1beta2.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	object := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "g", Annotations: map[string]string{"a": "1", "b": "2", "c": "3"}}}
+	object := &v1beta2.GarageCluster{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "g", Annotations: map[string]string{"a": "1", "b": "2", "c": "3"},
+		},
+	}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(object).Build()
 	read := func() *v1beta2.GarageCluster {
 		var live v1beta2.GarageCluster
@@ -151,14 +161,16 @@ func TestRemoveAnnotations(t *testing.T) {
 		t.Fatal(err)
 	}
 	request := Request{Annotations: []string{"a", "c"}}
-	if err := RemoveAnnotations(t.Context(), c, mine, request); !apierrors.IsConflict(err) || len(read().Annotations) != 3 {
+	if err := RemoveAnnotations(t.Context(), c, mine, request); !apierrors.IsConflict(err) ||
+		len(read().Annotations) != 3 {
 		t.Errorf("stale object: got %v, want a conflict and no change", err)
 	}
 	mine = read()
 	if err := RemoveAnnotations(t.Context(), c, mine, request); err != nil {
 		t.Fatal(err)
 	}
-	if live := read(); len(live.Annotations) != 1 || live.Annotations["b"] != "2" || mine.ResourceVersion != live.ResourceVersion || len(mine.Annotations) != 1 {
+	if live := read(); len(live.Annotations) != 1 || live.Annotations["b"] != "2" ||
+		mine.ResourceVersion != live.ResourceVersion || len(mine.Annotations) != 1 {
 		t.Errorf("stored annotations = %v, local annotations = %v", live.Annotations, mine.Annotations)
 	}
 }

@@ -46,7 +46,9 @@ func Decide(in Input, now time.Time) Plan {
 	case open(last):
 		return in.resume(request)
 	}
-	begun := &v1beta2.LastOperation{Type: request.Type, Value: &request.Value, TriggeredAt: metav1.NewTime(now.Truncate(time.Second))}
+	begun := &v1beta2.LastOperation{
+		Type: request.Type, Value: &request.Value, TriggeredAt: metav1.NewTime(now.Truncate(time.Second)),
+	}
 	why := request.Invalid
 	if why == "" {
 		why = in.rejection(request)
@@ -74,10 +76,17 @@ func (in Input) resume(request Request) Plan {
 		layoutRequest.Hash = in.Last.Hash
 		return planLayoutRequest(request, in.Last, in.Layout(layoutRequest))
 	case request.unsafeToRepeat():
-		return Plan{Step: Consume, Request: request, Last: Ended(in.Last, "the operator was interrupted, so the operation may have run on only some nodes; check them and set the annotation again if needed")}
+		return Plan{
+			Step: Consume, Request: request,
+			Last: Ended(in.Last, "the operator was interrupted, so the operation may have run on only some nodes; "+
+				"check them and set the annotation again if needed"),
+		}
 	}
 	if why := in.rejection(request); why != "" {
-		return Plan{Step: Consume, Request: request, Last: Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why)}
+		return Plan{
+			Step: Consume, Request: request,
+			Last: Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why),
+		}
 	}
 	return Plan{Step: Execute, Request: request, Last: in.Last}
 }
@@ -111,7 +120,8 @@ func (in Input) rejection(request Request) string {
 	case len(silent) == len(in.Members):
 		return "no node is reachable"
 	case request.Type == typeRepair && len(in.Draining) > 0:
-		return msgfmt.Names(in.Draining) + " is draining, and a manual repair would interfere; retry after the drain completes"
+		return msgfmt.Names(in.Draining) +
+			" is draining, and a manual repair would interfere; retry after the drain completes"
 	case in.Inconsistent != "" && request.deletesOrphans():
 		return "this repair could delete data that has not reached every node: " + in.Inconsistent
 	case request.Peers == nil && len(silent) > 0:

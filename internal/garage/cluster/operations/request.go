@@ -62,7 +62,8 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Request, 
 			continue
 		}
 		request := kind.read(value, annotations)
-		request.Type, request.Annotations = strings.TrimPrefix(kind.annotation, prefix), append(request.Annotations, kind.annotation)
+		request.Type, request.Annotations = strings.TrimPrefix(kind.annotation, prefix),
+			append(request.Annotations, kind.annotation)
 		if request.Value == "" {
 			request.Value = msgfmt.Truncate(value, maxValue)
 		}
@@ -88,7 +89,9 @@ func (o Request) unsafeToRepeat() bool { return o.Snapshot }
 
 // deletesOrphans reports whether the request is a repair that deletes entries whose parent row is missing.
 func (o Request) deletesOrphans() bool {
-	return slices.Contains([]adminapi.Repair{adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs}, o.Repair)
+	return slices.Contains([]adminapi.Repair{
+		adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs,
+	}, o.Repair)
 }
 
 func layoutParser(kind layout.RequestKind) func(string, map[string]string) Request {
@@ -105,7 +108,8 @@ func skip(value string, all map[string]string) Request {
 	version, allows := all[v1beta2.AnnotationAllowMissingData]
 	request := Request{Layout: &layout.Request{Kind: layout.RequestSkip}}
 	if allows {
-		request.Value = msgfmt.Truncate(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+version, maxValue)
+		request.Value = msgfmt.Truncate(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+
+			version, maxValue)
 		request.Annotations = []string{v1beta2.AnnotationAllowMissingData}
 		number, err := strconv.ParseUint(version, 10, 63)
 		if err != nil || number == 0 {
@@ -131,7 +135,8 @@ func connect(value string, _ map[string]string) Request {
 		host, port, err := net.SplitHostPort(address)
 		number, noPort := strconv.ParseUint(port, 10, 16)
 		if wrong != nil || err != nil || noPort != nil || host == "" || number == 0 {
-			request.Invalid = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @", request.Peers[i])
+			request.Invalid = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @",
+				request.Peers[i])
 		}
 	}
 	return request
@@ -140,14 +145,18 @@ func connect(value string, _ map[string]string) Request {
 // repairs maps the values of trigger-repair to repair types.
 var repairs = map[string]adminapi.Repair{
 	"Tables": adminapi.RepairTables, "Blocks": adminapi.RepairBlocks, "Versions": adminapi.RepairVersions,
-	"MultipartUploads": adminapi.RepairMultipartUploads, "BlockRefs": adminapi.RepairBlockRefs, "BlockRc": adminapi.RepairBlockRC,
+	"MultipartUploads": adminapi.RepairMultipartUploads, "BlockRefs": adminapi.RepairBlockRefs,
+	"BlockRc":   adminapi.RepairBlockRC,
 	"Rebalance": adminapi.RepairRebalance, "Aliases": adminapi.RepairAliases,
 }
 
 func repair(value string, _ map[string]string) Request {
 	found, known := repairs[value]
 	if !known {
-		return Request{Invalid: "the value must be one of Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance, Aliases"}
+		return Request{
+			Invalid: "the value must be one of Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, " +
+				"Rebalance, Aliases",
+		}
 	}
 	return Request{Repair: found}
 }
@@ -161,7 +170,8 @@ func snapshot(value string, _ map[string]string) Request {
 
 // scrubs maps the values of scrub-command to repair types.
 var scrubs = map[string]adminapi.Repair{
-	"start": adminapi.ScrubStart, "pause": adminapi.ScrubPause, "resume": adminapi.ScrubResume, "cancel": adminapi.ScrubCancel,
+	"start": adminapi.ScrubStart, "pause": adminapi.ScrubPause, "resume": adminapi.ScrubResume,
+	"cancel": adminapi.ScrubCancel,
 }
 
 func scrub(value string, _ map[string]string) Request {
@@ -175,7 +185,8 @@ func scrub(value string, _ map[string]string) Request {
 // LayoutRequest returns the accepted layout request that is in progress, or nil.
 func LayoutRequest(annotations map[string]string, last *v1beta2.LastOperation) *layout.Request {
 	request, given := find(annotations, last)
-	if !given || !open(last) || last.Succeeded != nil || !request.matches(last) || request.Layout == nil || last.Hash == "" {
+	if !given || !open(last) || last.Succeeded != nil || !request.matches(last) || request.Layout == nil ||
+		last.Hash == "" {
 		return nil
 	}
 	layoutRequest := *request.Layout

@@ -107,7 +107,9 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 		if !isTrue(path.ReadOnly) {
 			total += bytes
 		}
-		disk := v1beta1.NodeDataPath{Path: path.Path, Capacity: wholeBytes(size), NodeVolumeShape: nodeShape(path.Volume.VolumeShape)}
+		disk := v1beta1.NodeDataPath{
+			Path: path.Path, Capacity: wholeBytes(size), NodeVolumeShape: nodeShape(path.Volume.VolumeShape),
+		}
 		if isTrue(path.ReadOnly) {
 			disk.ReadOnly = new(true)
 		}
@@ -119,7 +121,8 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 	}
 	capacity := total/100*(100-reserve) + total%100*(100-reserve)/100
 	if capacity < minCapacity {
-		return nil, 0, refuse("spec.storage.data", "each node would have a capacity of %d bytes, but Garage requires at least %d", capacity, minCapacity)
+		return nil, 0, refuse("spec.storage.data",
+			"each node would have a capacity of %d bytes, but Garage requires at least %d", capacity, minCapacity)
 	}
 	return out, capacity, nil
 }
@@ -140,7 +143,8 @@ func wholeBytes(size *resource.Quantity) *resource.Quantity {
 func nodeShape(shape v1beta2.VolumeShape) v1beta1.NodeVolumeShape {
 	shape = *shape.DeepCopy()
 	out := v1beta1.NodeVolumeShape{
-		Type: shape.Type, Size: wholeBytes(shape.Size), AccessModes: shape.AccessModes, StorageClassName: shape.StorageClassName, Selector: shape.Selector,
+		Type: shape.Type, Size: wholeBytes(shape.Size), AccessModes: shape.AccessModes,
+		StorageClassName: shape.StorageClassName, Selector: shape.Selector,
 		Labels: shape.Labels, Annotations: shape.Annotations,
 	}
 	if shape.Type == v1beta2.VolumeTypeEmptyDir {

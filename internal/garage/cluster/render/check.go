@@ -46,8 +46,9 @@ func (p *Plan) check() error {
 func (p *Plan) checkName() error {
 	name := p.cluster.Name
 	if len(name) > maxClusterName || len(validation.IsDNS1035Label(name)) > 0 {
-		return refuse("metadata.name", "must be at most %d of the characters a-z 0-9 -, begin with a letter and end with a letter or digit: "+
-			"Services and nodes are named after it", maxClusterName)
+		return refuse("metadata.name",
+			"must be at most %d of the characters a-z 0-9 -, begin with a letter and end with a letter or digit: "+
+				"Services and nodes are named after it", maxClusterName)
 	}
 	if replicas := Replicas(p.cluster); replicas < 0 || replicas > maxReplicas {
 		return refuse("spec.storage.replicas", "must be 0 to %d", maxReplicas)
@@ -144,7 +145,8 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 	}
 	switch spec := node.Spec; {
 	case len(node.Name) > maxNodeName || len(validation.IsDNS1123Label(node.Name)) > 0:
-		return bad("metadata.name", "must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)
+		return bad("metadata.name",
+			"must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)
 	case node.Namespace != p.cluster.Namespace || spec.ClusterRef.Name != p.cluster.Name:
 		return bad("spec.clusterRef", "must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
 	case spec.Zone == "":
@@ -170,7 +172,8 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 	}
 	for i, disk := range disks.data {
 		if !diskPath.MatchString(disk.mount) || path.Clean(disk.mount) != disk.mount {
-			return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%q must be an absolute path without . or .. segments", disk.mount)
+			return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i),
+				"%q must be an absolute path without . or .. segments", disk.mount)
 		}
 		others := slices.Clone(reservedDirs)
 		for _, other := range disks.data[:i] {
@@ -223,7 +226,8 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 		}
 	}
 	refusal := &UnsupportedError{
-		Path: "spec.storage.metadataSnapshotsDir", Message: fmt.Sprintf("%q is not inside a volume of %s; choose a directory under %s", dir, node.Name, dirMetadata),
+		Path:    "spec.storage.metadataSnapshotsDir",
+		Message: fmt.Sprintf("%q is not inside a volume of %s; choose a directory under %s", dir, node.Name, dirMetadata),
 	}
 	if own != "" {
 		refusal.Node = node.Name
@@ -234,16 +238,23 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 // checkTemplate reports invalid Pod settings early, rather than as an easily missed StatefulSet or Pod failure.
 func checkTemplate(node string, t template) error {
 	if !imageName.MatchString(t.image) {
-		return &UnsupportedError{Node: node, Path: "spec.image", Message: fmt.Sprintf("%q is not a valid image reference", t.image)}
+		return &UnsupportedError{
+			Node: node, Path: "spec.image", Message: fmt.Sprintf("%q is not a valid image reference", t.image),
+		}
 	}
 	for _, variable := range t.Env {
 		if reserved[variable.Name] {
-			return &UnsupportedError{Node: node, Path: "spec.env[" + variable.Name + "]", Message: "is reserved for the operator"}
+			return &UnsupportedError{
+				Node: node, Path: "spec.env[" + variable.Name + "]", Message: "is reserved for the operator",
+			}
 		}
 	}
 	for i, from := range t.EnvFrom {
 		if from.Prefix == "" || strings.HasPrefix("GARAGE_", from.Prefix) || strings.HasPrefix(from.Prefix, "GARAGE_") {
-			return &UnsupportedError{Node: node, Path: fmt.Sprintf("spec.envFrom[%d].prefix", i), Message: "is required and must not allow variable names that start with GARAGE_"}
+			return &UnsupportedError{
+				Node: node, Path: fmt.Sprintf("spec.envFrom[%d].prefix", i),
+				Message: "is required and must not allow variable names that start with GARAGE_",
+			}
 		}
 	}
 	if err := checkPodMetadata(node, t); err != nil {
@@ -261,7 +272,10 @@ func checkTemplate(node string, t template) error {
 func checkPodMetadata(node string, t template) error {
 	for _, key := range slices.Sorted(maps.Keys(podspec.Overlay(t.PodLabels, t.PodAnnotations))) {
 		if strings.HasPrefix(key, "garage.rajsingh.info/") {
-			return &UnsupportedError{Node: node, Path: "spec.podLabels[" + key + "]", Message: "labels and annotations with this prefix are reserved for the operator"}
+			return &UnsupportedError{
+				Node: node, Path: "spec.podLabels[" + key + "]",
+				Message: "labels and annotations with this prefix are reserved for the operator",
+			}
 		}
 	}
 	if err := checkMetadata(node, "spec.podLabels", "spec.podAnnotations", t.PodLabels, t.PodAnnotations); err != nil {

@@ -142,7 +142,9 @@ func (p *Plan) addListeners(c *config) {
 		c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken), admin.TraceSink
 	}
 	if web := p.listeners.web; web != nil {
-		c.S3Web = &webConfig{BindAddr: web.address, RootDomain: fmt.Sprintf(".%s.%s.svc", p.cluster.Name, p.cluster.Namespace)}
+		c.S3Web = &webConfig{
+			BindAddr: web.address, RootDomain: fmt.Sprintf(".%s.%s.svc", p.cluster.Name, p.cluster.Namespace),
+		}
 		if of := spec.WebAPI; of != nil {
 			c.S3Web.RootDomain, c.S3Web.AddHostToMetrics = cmp.Or(of.RootDomain, c.S3Web.RootDomain), isTrue(of.AddHostToMetrics)
 		}

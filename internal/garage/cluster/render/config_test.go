@@ -64,31 +64,49 @@ func TestConfig(t *testing.T) {
 		want map[string]any
 	}{
 		"defaults": {quickstart(), map[string]any{
-			"metadata_dir": "/data/metadata", "data_dir": "/data/data", "db_engine": "lmdb", "replication_factor": int64(3), "consistency_mode": "consistent",
-			"rpc_bind_addr": "[::]:3901", "s3_api.api_bind_addr": "[::]:3900", "s3_api.s3_region": "garage", "s3_web.bind_addr": "[::]:3902",
-			"s3_web.root_domain": ".demo.objects.svc", "admin.api_bind_addr": "[::]:3903", "k2v_api.api_bind_addr": nil, "rpc_public_addr": nil,
+			"metadata_dir": "/data/metadata", "data_dir": "/data/data", "db_engine": "lmdb",
+			"replication_factor": int64(3), "consistency_mode": "consistent",
+			"rpc_bind_addr": "[::]:3901", "s3_api.api_bind_addr": "[::]:3900", "s3_api.s3_region": "garage",
+			"s3_web.bind_addr":   "[::]:3902",
+			"s3_web.root_domain": ".demo.objects.svc", "admin.api_bind_addr": "[::]:3903",
+			"k2v_api.api_bind_addr": nil, "rpc_public_addr": nil,
 			"compression_level": nil, "admin.admin_token": nil, "rpc_secret_file": nil, "metadata_fsync": nil,
 		}},
-		"factor 2 enables fsync": {spec(func(s *v1beta2.GarageClusterSpec) { s.Replication.Factor = 2 }), map[string]any{"metadata_fsync": true, "data_fsync": nil}},
+		"factor 2 enables fsync": {
+			spec(func(s *v1beta2.GarageClusterSpec) { s.Replication.Factor = 2 }),
+			map[string]any{"metadata_fsync": true, "data_fsync": nil},
+		},
 		"factor 2 with fsync disabled": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Replication.Factor, s.Storage.MetadataFsync = 2, new(false)
 		}), map[string]any{"metadata_fsync": nil}},
 		"factor 2 with Fjall": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Replication.Factor, s.Database = 2, &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseFjall}
 		}), map[string]any{"metadata_fsync": nil}},
-		"compression level zero": {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "0" }), map[string]any{"compression_level": int64(0)}},
-		"level below zero":       {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "-7" }), map[string]any{"compression_level": int64(-7)}},
-		"no compression":         {spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "none" }), map[string]any{"compression_level": "none"}},
+		"compression level zero": {
+			spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "0" }),
+			map[string]any{"compression_level": int64(0)},
+		},
+		"level below zero": {
+			spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "-7" }),
+			map[string]any{"compression_level": int64(-7)},
+		},
+		"no compression": {
+			spec(func(s *v1beta2.GarageClusterSpec) { s.Blocks.CompressionLevel = "none" }),
+			map[string]any{"compression_level": "none"},
+		},
 		"sizes to the byte": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Blocks.Size, s.Blocks.RAMBufferMax = size("1M"), size("1.5Gi")
 			s.Database = &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseFjall, FjallBlockCacheSize: size("64Mi")}
 		}), map[string]any{
-			"block_size": int64(1_000_000), "block_ram_buffer_max": int64(1_610_612_736), "db_engine": "fjall", "fjall_block_cache_size": int64(67_108_864), "lmdb_map_size": nil,
+			"block_size": int64(1_000_000), "block_ram_buffer_max": int64(1_610_612_736), "db_engine": "fjall",
+			"fjall_block_cache_size": int64(67_108_864), "lmdb_map_size": nil,
 		}},
 		"durations": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.Network = &v1beta2.NetworkSpec{RPCTimeout: "1m0.5s", RPCPingTimeout: "250ms"}
 			s.Storage.MetadataAutoSnapshotInterval = "1d 2h 0.5m"
-		}), map[string]any{"rpc_timeout_msec": int64(60_500), "rpc_ping_timeout_msec": int64(250), "metadata_auto_snapshot_interval": "93630s"}},
+		}), map[string]any{
+			"rpc_timeout_msec": int64(60_500), "rpc_ping_timeout_msec": int64(250), "metadata_auto_snapshot_interval": "93630s",
+		}},
 		"address overrides port": {spec(func(s *v1beta2.GarageClusterSpec) {
 			s.S3API = &v1beta2.S3APISpec{BindAddress: "0.0.0.0:80", BindPort: 3900}
 			s.Admin = &v1beta2.AdminSpec{BindPort: 13903}
@@ -113,7 +131,8 @@ func TestConfig(t *testing.T) {
 func TestOwnStorageSettings(t *testing.T) {
 	type settings = map[string]any
 	group := settings{
-		"metadata_fsync": true, "data_fsync": true, "metadata_auto_snapshot_interval": "5400s", "metadata_snapshots_dir": "/data/metadata/copies",
+		"metadata_fsync": true, "data_fsync": true, "metadata_auto_snapshot_interval": "5400s",
+		"metadata_snapshots_dir": "/data/metadata/copies",
 	}
 	for name, c := range map[string]struct {
 		own     v1beta1.NodeStorage
@@ -122,21 +141,31 @@ func TestOwnStorageSettings(t *testing.T) {
 	}{
 		"none": {},
 		"all": {v1beta1.NodeStorage{
-			MetadataFsync: new(false), DataFsync: new(false), MetadataAutoSnapshotInterval: "6h", MetadataSnapshotsDir: "/mnt/old/copies",
+			MetadataFsync: new(false), DataFsync: new(false), MetadataAutoSnapshotInterval: "6h",
+			MetadataSnapshotsDir: "/mnt/old/copies",
 		}, settings{
-			"metadata_fsync": nil, "data_fsync": nil, "metadata_auto_snapshot_interval": "21600s", "metadata_snapshots_dir": "/mnt/old/copies",
+			"metadata_fsync": nil, "data_fsync": nil, "metadata_auto_snapshot_interval": "21600s",
+			"metadata_snapshots_dir": "/mnt/old/copies",
 		}, ""},
-		"one":                       {v1beta1.NodeStorage{DataFsync: new(false)}, settings{"data_fsync": nil}, ""},
-		"snapshots too often":       {v1beta1.NodeStorage{MetadataAutoSnapshotInterval: "1m"}, nil, "demo-storage-0 spec.storage.metadataAutoSnapshotInterval"},
-		"snapshots outside volumes": {v1beta1.NodeStorage{MetadataSnapshotsDir: "/tmp/x"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir"},
-		"snapshots at volume root":  {v1beta1.NodeStorage{MetadataSnapshotsDir: "/mnt/old"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir"},
+		"one": {v1beta1.NodeStorage{DataFsync: new(false)}, settings{"data_fsync": nil}, ""},
+		"snapshots too often": {
+			v1beta1.NodeStorage{MetadataAutoSnapshotInterval: "1m"}, nil,
+			"demo-storage-0 spec.storage.metadataAutoSnapshotInterval",
+		},
+		"snapshots outside volumes": {
+			v1beta1.NodeStorage{MetadataSnapshotsDir: "/tmp/x"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir",
+		},
+		"snapshots at volume root": {
+			v1beta1.NodeStorage{MetadataSnapshotsDir: "/mnt/old"}, nil, "demo-storage-0 spec.storage.metadataSnapshotsDir",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, everything())
 			node := auto(t, p, 0)
 			storage := node.Spec.Storage
 			storage.MetadataFsync, storage.DataFsync = c.own.MetadataFsync, c.own.DataFsync
-			storage.MetadataAutoSnapshotInterval, storage.MetadataSnapshotsDir = c.own.MetadataAutoSnapshotInterval, c.own.MetadataSnapshotsDir
+			storage.MetadataAutoSnapshotInterval, storage.MetadataSnapshotsDir = c.own.MetadataAutoSnapshotInterval,
+				c.own.MetadataSnapshotsDir
 			out, err := p.Node(node)
 			if c.refused != "" {
 				if got := unsupported(t, err); got != c.refused {
@@ -195,10 +224,12 @@ func TestPublicAddress(t *testing.T) {
 		manual               bool
 		announced, tag       string
 	}{
-		"none":                           {},
-		"cluster address":                {cluster: "a:1", announced: "a:1"},
-		"group address":                  {cluster: "a:1", group: "b:2", announced: "b:2"},
-		"group address with ordinal":     {cluster: "a:1", group: "b{ordinal}:390{ordinal}", announced: "b1:3901", tag: "b1:3901"},
+		"none":            {},
+		"cluster address": {cluster: "a:1", announced: "a:1"},
+		"group address":   {cluster: "a:1", group: "b:2", announced: "b:2"},
+		"group address with ordinal": {
+			cluster: "a:1", group: "b{ordinal}:390{ordinal}", announced: "b1:3901", tag: "b1:3901",
+		},
 		"node address":                   {cluster: "a:1", group: "b{ordinal}:2", node: "c:3", announced: "c:3", tag: "c:3"},
 		"manual node ignores ordinal":    {cluster: "a:1", group: "b{ordinal}:2", manual: true, announced: "a:1"},
 		"manual node without fallback":   {group: "b{ordinal}:2", manual: true},
@@ -247,7 +278,8 @@ func TestConfigMaps(t *testing.T) {
 	if three.Shared || three.ConfigMap.Name == one.ConfigMap.Name {
 		t.Errorf("a node with an address of its own shares %s", three.ConfigMap.Name)
 	}
-	other := rendered(t, plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) { spec.Replication.Factor = 2 })), auto(t, p, 0))
+	other := rendered(t, plan(t,
+		with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) { spec.Replication.Factor = 2 })), auto(t, p, 0))
 	if other.ConfigMap.Name == one.ConfigMap.Name || other.ConfigHash == one.ConfigHash {
 		t.Errorf("a different configuration has the same name %s", other.ConfigMap.Name)
 	}
@@ -289,7 +321,9 @@ func TestRole(t *testing.T) {
 	node := auto(t, p, 2)
 	node.Spec.Tags = []string{"eu", "rack:7"}
 	own := []string{"cluster:demo/objects", "cluster-uid:7f0c", "tier:storage"}
-	want := render.Role{Zone: "ber-1", Capacity: 90 << 30, Tags: append(slices.Clone(own), "demo-storage-2-0", "ssd", "eu", "rack:7")}
+	want := render.Role{
+		Zone: "ber-1", Capacity: 90 << 30, Tags: append(slices.Clone(own), "demo-storage-2-0", "ssd", "eu", "rack:7"),
+	}
 	if diff := cmp.Diff(want, role(t, p, node)); diff != "" {
 		t.Errorf("role (-want +got):\n%s", diff)
 	}

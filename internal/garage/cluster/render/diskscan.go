@@ -23,7 +23,9 @@ const diskScanDeadline = 900
 
 // DataDirectories returns the directories that hold a node's blocks. Data paths cannot be removed or moved, so these
 // are all that it has ever used. It returns an error if a disk-scan Pod could not mount one of them.
-func DataDirectories(node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.PersistentVolumeClaim) ([]string, error) {
+func DataDirectories(
+	node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.PersistentVolumeClaim,
+) ([]string, error) {
 	if node.Spec.Storage == nil || pod == nil {
 		return nil, fmt.Errorf("cannot scan the volumes of %s: it has no Pod", node.Name)
 	}
@@ -75,17 +77,23 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 		},
 		Spec: corev1.PodSpec{
 			NodeName: pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
-			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline), TerminationGracePeriodSeconds: ptr.To[int64](1),
-			ServiceAccountName: pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
-			ImagePullSecrets: pod.Spec.ImagePullSecrets, SecurityContext: pod.Spec.SecurityContext,
+			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
+			TerminationGracePeriodSeconds: ptr.To[int64](1),
+			ServiceAccountName:            pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false),
+			EnableServiceLinks: new(false),
+			ImagePullSecrets:   pod.Spec.ImagePullSecrets, SecurityContext: pod.Spec.SecurityContext,
 			Containers: []corev1.Container{{
 				Name: containerDiskScan, Image: image, Args: append([]string{"blocks"}, directories...),
 				TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 				SecurityContext:          scanSecurityContext(pod),
 				// A ResourceQuota would reject a Pod without requests and limits.
 				Resources: corev1.ResourceRequirements{
-					Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi")},
-					Limits:   corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")},
+					Requests: corev1.ResourceList{
+						corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
+					},
+					Limits: corev1.ResourceList{
+						corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
+					},
 				},
 			}},
 		},
@@ -95,7 +103,8 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 			// Without ReadOnly, the container runtime may relabel the volume for SELinux and lock Garage out.
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimOf(pod, disk.name), ReadOnly: true},
 		}})
-		out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts, corev1.VolumeMount{Name: disk.name, MountPath: disk.mount, ReadOnly: true})
+		out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts,
+			corev1.VolumeMount{Name: disk.name, MountPath: disk.mount, ReadOnly: true})
 	}
 	return out, nil
 }
@@ -106,7 +115,8 @@ func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 	out := podspec.Restricted()
 	for _, container := range pod.Spec.Containers {
 		if own := container.SecurityContext; container.Name == ContainerGarage && own != nil {
-			out.RunAsUser, out.RunAsGroup, out.RunAsNonRoot, out.SELinuxOptions = own.RunAsUser, own.RunAsGroup, own.RunAsNonRoot, own.SELinuxOptions
+			out.RunAsUser, out.RunAsGroup, out.RunAsNonRoot, out.SELinuxOptions = own.RunAsUser, own.RunAsGroup,
+				own.RunAsNonRoot, own.SELinuxOptions
 		}
 	}
 	return out

@@ -22,14 +22,22 @@ func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 		path.Size = &size
 		return path
 	}
-	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n"}, Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{
-		DataPaths: []v1beta1.NodeDataPath{path("/a"), path("/b")},
-	}}}
+	node := &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n"}, Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{
+			DataPaths: []v1beta1.NodeDataPath{path("/a"), path("/b")},
+		}},
+	}
 	node.Spec.Storage.Metadata.Size = &size
-	pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "k", SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(7))}}}
-	pod.Spec.Containers = []corev1.Container{{Name: "sidecar", SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(8))}}, {
-		Name: render.ContainerGarage, SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(9)), RunAsGroup: new(int64(10)), AllowPrivilegeEscalation: new(true)},
-	}}
+	pod := &corev1.Pod{
+		Spec: corev1.PodSpec{NodeName: "k", SecurityContext: &corev1.PodSecurityContext{RunAsUser: new(int64(7))}},
+	}
+	pod.Spec.Containers = []corev1.Container{
+		{Name: "sidecar", SecurityContext: &corev1.SecurityContext{RunAsUser: new(int64(8))}}, {
+			Name: render.ContainerGarage, SecurityContext: &corev1.SecurityContext{
+				RunAsUser: new(int64(9)), RunAsGroup: new(int64(10)), AllowPrivilegeEscalation: new(true),
+			},
+		},
+	}
 	for _, volume := range []string{"metadata", "data-0", "data-1"} {
 		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume + "-n-0"},
@@ -47,13 +55,18 @@ func TestDiskScanPod(t *testing.T) {
 	}
 	container := scanner.Spec.Containers[0]
 	as := container.SecurityContext
-	if !slices.Equal(container.Args, []string{"blocks", "/a", "/b"}) || len(container.VolumeMounts) != 2 || scanner.Spec.NodeName != "k" {
+	if !slices.Equal(container.Args, []string{"blocks", "/a", "/b"}) || len(container.VolumeMounts) != 2 ||
+		scanner.Spec.NodeName != "k" {
 		t.Errorf("%+v", scanner.Spec)
 	}
-	if diff := cmp.Diff([]int64{7, 9, 10}, []int64{*scanner.Spec.SecurityContext.RunAsUser, *as.RunAsUser, *as.RunAsGroup}); diff != "" {
+	if diff := cmp.Diff([]int64{7, 9, 10}, []int64{
+		*scanner.Spec.SecurityContext.RunAsUser, *as.RunAsUser, *as.RunAsGroup,
+	}); diff != "" {
 		t.Errorf("user and group (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]int{2, 2}, []int{len(container.Resources.Requests), len(container.Resources.Limits)}); diff != "" {
+	if diff := cmp.Diff([]int{2, 2}, []int{
+		len(container.Resources.Requests), len(container.Resources.Limits),
+	}); diff != "" {
 		t.Errorf("number of requests and limits (-want +got):\n%s", diff)
 	}
 	for _, mount := range container.VolumeMounts {
@@ -74,9 +87,11 @@ func TestDiskScanPod(t *testing.T) {
 }
 
 func TestDataDirectoriesRejectsUnscannableVolumes(t *testing.T) {
-	once := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-1-n-0"}, Spec: corev1.PersistentVolumeClaimSpec{
-		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod},
-	}}
+	once := corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Name: "data-1-n-0"}, Spec: corev1.PersistentVolumeClaimSpec{
+			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod},
+		},
+	}
 	node, pod := drainedNode()
 	if found, err := render.DataDirectories(node, pod, nil); err != nil || !slices.Equal(found, []string{"/a", "/b"}) {
 		t.Errorf("%v, %v", found, err)
@@ -96,7 +111,9 @@ func TestDataDirectoriesRejectsUnscannableVolumes(t *testing.T) {
 func TestDiskScanResult(t *testing.T) {
 	ended := func(code int32, message string) *corev1.Pod {
 		return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
-			Name: "listing", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message}},
+			Name: "listing", State: corev1.ContainerState{
+				Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message},
+			},
 		}}}}
 	}
 	for name, c := range map[string]struct {
@@ -106,7 +123,10 @@ func TestDiskScanResult(t *testing.T) {
 		"running": {&corev1.Pod{}, "", ""},
 		"done":    {ended(0, "{}"), "{}", ""},
 		"failed":  {ended(1, "no"), "", "the scan exited with code 1: no"},
-		"evicted": {&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "", "the disk-scan Pod failed: Evicted"},
+		"evicted": {
+			&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "",
+			"the disk-scan Pod failed: Evicted",
+		},
 	} {
 		if output, failed := render.DiskScanResult(c.pod); output != c.says || failed != c.failed {
 			t.Errorf("%s: %q, %q", name, output, failed)

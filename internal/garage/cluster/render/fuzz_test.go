@@ -34,15 +34,22 @@ func FuzzRender(f *testing.F) {
 	}
 	f.Add("demo", string(cluster), plainNode)
 	f.Add("demo", `{}`, string(node))
-	f.Add("demo", `{}`, `{"storage":{"metadata":{"size":"1Gi"},"data":{"size":"1Gi"},"dataPaths":[{"path":"/data/a","size":"1Gi"}]}}`)
+	f.Add("demo", `{}`, `{"storage":{"metadata":{"size":"1Gi"},"data":{"size":"1Gi"},`+
+		`"dataPaths":[{"path":"/data/a","size":"1Gi"}]}}`)
 	f.Add("1", `{"storage":{"replicas":-1}}`, `{"storage":{}}`)
-	f.Add("demo", `{"storage":{"metadata":null,"data":{"paths":[{"path":"/a/b"},{}]}}}`, `{"storage":null,"external":{"address":"","port":-1}}`)
-	f.Add("demo", `{"storage":{"rpcPublicAddr":"a{ordinal}:1{ordinal}","metadataSnapshotsDir":"/","podDisruptionBudget":{"minAvailable":"x%"}}}`,
-		`{"storage":{"data":null,"dataPaths":[{"path":"/data/a","size":"1e30"},{"path":"/data/a/","existingClaim":"x","capacity":"1m"}]}}`)
+	f.Add("demo", `{"storage":{"metadata":null,"data":{"paths":[{"path":"/a/b"},{}]}}}`,
+		`{"storage":null,"external":{"address":"","port":-1}}`)
+	f.Add("demo", `{"storage":{"rpcPublicAddr":"a{ordinal}:1{ordinal}","metadataSnapshotsDir":"/",`+
+		`"podDisruptionBudget":{"minAvailable":"x%"}}}`,
+		`{"storage":{"data":null,"dataPaths":[{"path":"/data/a","size":"1e30"},{"path":"/data/a/",`+
+			`"existingClaim":"x","capacity":"1m"}]}}`)
 	f.Add("demo", `{"network":{"bootstrapPeers":["@"],"service":{"labels":{"":""},"loadBalancerIP":"::"}}}`,
-		`{"storage":{"metadata":{"type":"EmptyDir"},"data":{"existingClaim":"x"}},"env":[{"name":"GARAGE_RPC_SECRET"}],"resources":{"limits":{"cpu":"-1"}},"podLabels":{"a]b.c":"d e"},"nodeSelector":{"[":"\n"}}`)
-	f.Add("demo", `{"database":{"engine":"x","lmdbMapSize":"0"},"blocks":{"compressionLevel":"99999999999999999999"},"s3Api":{"bindAddress":":"}}`,
-		`{"storage":{"metadata":{"selector":{"matchExpressions":[{"operator":"?"}]}},"metadataAutoSnapshotInterval":"1e9y"},"capacity":null,"zone":""}`)
+		`{"storage":{"metadata":{"type":"EmptyDir"},"data":{"existingClaim":"x"}},"env":[{"name":"GARAGE_RPC_SECRET"}],`+
+			`"resources":{"limits":{"cpu":"-1"}},"podLabels":{"a]b.c":"d e"},"nodeSelector":{"[":"\n"}}`)
+	f.Add("demo", `{"database":{"engine":"x","lmdbMapSize":"0"},`+
+		`"blocks":{"compressionLevel":"99999999999999999999"},"s3Api":{"bindAddress":":"}}`,
+		`{"storage":{"metadata":{"selector":{"matchExpressions":[{"operator":"?"}]}},`+
+			`"metadataAutoSnapshotInterval":"1e9y"},"capacity":null,"zone":""}`)
 	f.Fuzz(func(t *testing.T, name, cluster, node string) { checkRender(t, name, cluster, node) })
 }
 
@@ -57,7 +64,9 @@ func checkRender(t *testing.T, name, cluster, node string) bool {
 	in.Cluster.Name = name
 	own := &v1beta1.GarageNode{
 		ObjectMeta: metav1.ObjectMeta{Name: name + "-a", Namespace: in.Cluster.Namespace},
-		Spec:       v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: name}, Zone: "a", Capacity: size("1Gi")},
+		Spec: v1beta1.GarageNodeSpec{
+			ClusterRef: v1beta1.ClusterReference{Name: name}, Zone: "a", Capacity: size("1Gi"),
+		},
 	}
 	if json.Unmarshal([]byte(cluster), &in.Cluster.Spec) != nil || json.Unmarshal([]byte(node), &own.Spec) != nil {
 		return false
@@ -129,16 +138,20 @@ func fullCluster() v1beta2.GarageClusterSpec {
 func fullNode() v1beta1.GarageNodeSpec {
 	shape := v1beta1.NodeVolumeShape{
 		Size: size("1Gi"), AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: new("x"),
-		Selector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "a", Operator: "In", Values: []string{"b"}}}},
-		Labels:   map[string]string{"a": "b"}, Annotations: map[string]string{"a": "b"},
+		Selector: &metav1.LabelSelector{
+			MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "a", Operator: "In", Values: []string{"b"}}},
+		},
+		Labels: map[string]string{"a": "b"}, Annotations: map[string]string{"a": "b"},
 	}
 	return v1beta1.GarageNodeSpec{
-		ClusterRef: v1beta1.ClusterReference{Name: "demo"}, Zone: "a", Capacity: size("1Gi"), Tags: []string{"b"}, Image: "garage:v2.3.0",
+		ClusterRef: v1beta1.ClusterReference{Name: "demo"}, Zone: "a", Capacity: size("1Gi"), Tags: []string{"b"},
+		Image:       "garage:v2.3.0",
 		PodTemplate: fullTemplate(),
 		Storage: &v1beta1.NodeStorage{
 			Metadata: v1beta1.NodeVolume{NodeVolumeShape: shape},
 			DataPaths: []v1beta1.NodeDataPath{
-				{Path: "/data/a", NodeVolumeShape: shape, ReadOnly: new(true)}, {Path: "/data/b", Capacity: size("1Gi"), NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: "x"}},
+				{Path: "/data/a", NodeVolumeShape: shape, ReadOnly: new(true)},
+				{Path: "/data/b", Capacity: size("1Gi"), NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: "x"}},
 			},
 			DataFsync: new(true), MetadataAutoSnapshotInterval: "6h", MetadataSnapshotsDir: "/data/a/b",
 		},
@@ -149,9 +162,13 @@ func fullNode() v1beta1.GarageNodeSpec {
 // fullTemplate sets every Pod setting that is validated.
 func fullTemplate() v1beta2.PodTemplate {
 	return v1beta2.PodTemplate{
-		Resources:    &corev1.ResourceRequirements{Requests: corev1.ResourceList{"cpu": *size("1")}, Limits: corev1.ResourceList{"cpu": *size("2")}},
-		NodeSelector: map[string]string{"a": "b"}, PodLabels: map[string]string{"a": "b"}, PodAnnotations: map[string]string{"a": "b"},
-		Env: []corev1.EnvVar{{Name: "A", Value: "b"}}, EnvFrom: []corev1.EnvFromSource{{Prefix: "X_"}}, PriorityClassName: "high",
+		Resources: &corev1.ResourceRequirements{
+			Requests: corev1.ResourceList{"cpu": *size("1")}, Limits: corev1.ResourceList{"cpu": *size("2")},
+		},
+		NodeSelector: map[string]string{"a": "b"}, PodLabels: map[string]string{"a": "b"},
+		PodAnnotations: map[string]string{"a": "b"},
+		Env:            []corev1.EnvVar{{Name: "A", Value: "b"}}, EnvFrom: []corev1.EnvFromSource{{Prefix: "X_"}},
+		PriorityClassName: "high",
 	}
 }
 
@@ -197,7 +214,8 @@ func checkNode(t *testing.T, p *render.Plan, cluster *v1beta2.GarageCluster, nod
 	t.Helper()
 	role, err := p.Role(node)
 	checkRefusal(t, err)
-	if err == nil && (role.Zone == "" || role.Capacity < 1024 || !slices.Contains(role.Tags, v1beta2.TagClusterUID+string(cluster.UID))) {
+	if err == nil && (role.Zone == "" || role.Capacity < 1024 ||
+		!slices.Contains(role.Tags, v1beta2.TagClusterUID+string(cluster.UID))) {
 		t.Errorf("%s has the role %v", node.Name, role)
 	}
 	_, err = render.PVCs(node)
@@ -228,7 +246,8 @@ func checkConfig(t *testing.T, cluster *v1beta2.GarageCluster, node render.Node)
 	disks, _ := config["data_dir"].([]any)
 	for _, disk := range disks {
 		// Garage requires a capacity unless the disk is read-only.
-		if entry := disk.(map[string]any); entry["read_only"] != true && (entry["capacity"] == nil || entry["capacity"] == "0B") {
+		if entry := disk.(map[string]any); entry["read_only"] != true &&
+			(entry["capacity"] == nil || entry["capacity"] == "0B") {
 			t.Errorf("%s has a writable disk without a capacity: %v", node.Name, entry)
 		}
 	}
@@ -287,9 +306,11 @@ func structHasField(of reflect.Type, path string) bool {
 // The fuzzer depends on hasField rejecting unknown paths.
 func TestHasField(t *testing.T) {
 	for path, want := range map[string]bool{
-		"metadata.name": true, "spec.storage.dataPaths[1].path": true, "spec.storage.metadata.size": true, "spec.env[A.B]": true,
-		"spec.podLabels[a/b.c]": true, "spec.resources.limits.cpu": true, "spec.storage.dataPaths[1].volume": false, "spec.storage.size": false,
-		"spec.image.tag": false, "storage": false,
+		"metadata.name": true, "spec.storage.dataPaths[1].path": true, "spec.storage.metadata.size": true,
+		"spec.env[A.B]":         true,
+		"spec.podLabels[a/b.c]": true, "spec.resources.limits.cpu": true, "spec.storage.dataPaths[1].volume": false,
+		"spec.storage.size": false,
+		"spec.image.tag":    false, "storage": false,
 	} {
 		if got := hasField(reflect.TypeFor[v1beta1.GarageNode](), path); got != want {
 			t.Errorf("%s: %v", path, got)

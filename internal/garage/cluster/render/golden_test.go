@@ -26,7 +26,8 @@ func TestGoldenObjects(t *testing.T) {
 			spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: v1beta2.RetentionDelete}
 			spec.K2VAPI = &v1beta2.K2VAPISpec{}
 			spec.Network = &v1beta2.NetworkSpec{Service: &v1beta2.ServiceSpec{
-				Type: v1beta2.ServiceTypeLoadBalancer, Labels: map[string]string{"exposed": "yes"}, Annotations: map[string]string{"example.com/pool": "a"},
+				Type: v1beta2.ServiceTypeLoadBalancer, Labels: map[string]string{"exposed": "yes"},
+				Annotations:           map[string]string{"example.com/pool": "a"},
 				ExternalTrafficPolicy: "Local", LoadBalancerIP: "192.0.2.7", LoadBalancerSourceRanges: []string{"192.0.2.0/24"},
 			}}
 		}),

@@ -72,11 +72,16 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 		return nil
 	}
 	if major < 2 {
-		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: image + " is older than Garage 2.0 and has an unsupported Admin API; use a newer image"}
+		return &UnsupportedError{
+			Node: node.Name, Path: "spec.image",
+			Message: image + " is older than Garage 2.0 and has an unsupported Admin API; use a newer image",
+		}
 	}
-	if ran, known := NewestVersion(node.Status).Get(); known && (major < ran.Major || major == ran.Major && minor < ran.Minor) {
+	if ran, known := NewestVersion(node.Status).Get(); known &&
+		(major < ran.Major || major == ran.Major && minor < ran.Minor) {
 		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: fmt.Sprintf(
-			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}
+			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor "+
+				"version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}
 	}
 	blocks := p.cluster.Spec.Blocks
 	for _, need := range []struct {
@@ -89,7 +94,8 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 		{"spec.blocks.maxConcurrentWritesPerRequest", blocks.MaxConcurrentWritesPerRequest != 0, 2},
 	} {
 		if need.set && major == 2 && minor < need.minor {
-			return refuse(need.path, "requires Garage 2.%d, but the image of %s is %s; remove the field or use a newer image", need.minor, node.Name, image)
+			return refuse(need.path, "requires Garage 2.%d, but the image of %s is %s; remove the field or use a newer image",
+				need.minor, node.Name, image)
 		}
 	}
 	return nil

@@ -37,13 +37,20 @@ func Listeners(cluster *v1beta2.GarageCluster) (*Plan, error) {
 
 func listenersOf(cluster *v1beta2.GarageCluster) (listeners, error) {
 	spec := cluster.Spec
-	network, s3, admin, web, k2v := deref(spec.Network), deref(spec.S3API), deref(spec.Admin), deref(spec.WebAPI), deref(spec.K2VAPI)
+	network, s3, admin, web, k2v := deref(spec.Network), deref(spec.S3API), deref(spec.Admin), deref(spec.WebAPI),
+		deref(spec.K2VAPI)
 	found, seen := map[string]*listener{}, map[int32]string{}
 	for _, w := range []listenerSpec{
-		{PortRPC, "spec.network.rpcBindAddress", network.RPCBindAddress, "spec.network.rpcBindPort", network.RPCBindPort, 3901, false},
+		{
+			PortRPC, "spec.network.rpcBindAddress", network.RPCBindAddress, "spec.network.rpcBindPort",
+			network.RPCBindPort, 3901, false,
+		},
 		{PortS3, "spec.s3Api.bindAddress", s3.BindAddress, "spec.s3Api.bindPort", s3.BindPort, 3900, false},
 		{PortAdmin, "spec.admin.bindAddress", admin.BindAddress, "spec.admin.bindPort", admin.BindPort, 3903, false},
-		{PortWeb, "spec.webApi.bindAddress", web.BindAddress, "spec.webApi.bindPort", web.BindPort, 3902, !trueOrUnset(web.Enabled)},
+		{
+			PortWeb, "spec.webApi.bindAddress", web.BindAddress, "spec.webApi.bindPort", web.BindPort, 3902,
+			!trueOrUnset(web.Enabled),
+		},
 		{PortK2V, "spec.k2vApi.bindAddress", k2v.BindAddress, "spec.k2vApi.bindPort", k2v.BindPort, 3904, spec.K2VAPI == nil},
 	} {
 		if w.off {

@@ -83,7 +83,8 @@ func Labels(cluster string) map[string]string {
 
 func nodeLabels(cluster, node string) map[string]string {
 	return podspec.Overlay(Labels(cluster), map[string]string{
-		v1beta2.LabelTier: v1beta2.TierStorage, v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault, v1beta2.LabelNode: node,
+		v1beta2.LabelTier: v1beta2.TierStorage, v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault,
+		v1beta2.LabelNode: node,
 	})
 }
 

@@ -45,7 +45,9 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 		return Node{}, err
 	}
 	t := p.templateOf(node)
-	for _, err := range []error{p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks)} {
+	for _, err := range []error{
+		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks),
+	} {
 		if err != nil {
 			return Node{}, err
 		}
@@ -105,7 +107,8 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 			UpdateStrategy:      appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType},
 			Selector:            &metav1.LabelSelector{MatchLabels: selectNode(p.cluster.Name, node.Name)},
 			PersistentVolumeClaimRetentionPolicy: &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{
-				WhenDeleted: appsv1.RetainPersistentVolumeClaimRetentionPolicyType, WhenScaled: appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
+				WhenDeleted: appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
+				WhenScaled:  appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
 			},
 			VolumeClaimTemplates: templates(p.cluster.Name, node.Name, disks),
 			Template: corev1.PodTemplateSpec{
@@ -151,7 +154,8 @@ func WithPVCTemplatesOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet 
 	for _, claim := range live.Spec.VolumeClaimTemplates {
 		claim = *claim.DeepCopy()
 		out.Spec.VolumeClaimTemplates = append(out.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Name: claim.Name, Labels: claim.Labels, Annotations: claim.Annotations}, Spec: claim.Spec,
+			ObjectMeta: metav1.ObjectMeta{Name: claim.Name, Labels: claim.Labels, Annotations: claim.Annotations},
+			Spec:       claim.Spec,
 		})
 	}
 	return out

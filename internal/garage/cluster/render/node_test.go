@@ -51,7 +51,8 @@ func TestTemplateMerge(t *testing.T) {
 	}
 	labels, limit := out.StatefulSet.Spec.Template.Labels, c.Resources.Limits["memory"]
 	got := merged{
-		len(spec.NodeSelector), len(spec.Tolerations), spec.ServiceAccountName, spec.PriorityClassName, spec.ImagePullSecrets[0].Name, c.EnvFrom[0].Prefix,
+		len(spec.NodeSelector), len(spec.Tolerations), spec.ServiceAccountName, spec.PriorityClassName,
+		spec.ImagePullSecrets[0].Name, c.EnvFrom[0].Prefix,
 		*spec.SecurityContext.RunAsUser, labels["team"], labels["stage"], limit.String(),
 	}
 	if diff := cmp.Diff(merged{0, 0, "own", "low", "group", "X_", 7, "y", "live", "1Gi"}, got); diff != "" {
@@ -63,25 +64,30 @@ func TestTemplateMerge(t *testing.T) {
 			env = append(env, variable.Name+"="+variable.Value)
 		}
 	}
-	want := []string{"GARAGE_CONFIG_FILE=/etc/garage/garage.toml", "RUST_LOG=trace", "GARAGE_LOG_TO_SYSLOG=true", "A=1", "B=2", "C=2"}
+	want := []string{
+		"GARAGE_CONFIG_FILE=/etc/garage/garage.toml", "RUST_LOG=trace", "GARAGE_LOG_TO_SYSLOG=true", "A=1", "B=2", "C=2",
+	}
 	if diff := cmp.Diff(want, env); diff != "" {
 		t.Errorf("variables (-want +got):\n%s", diff)
 	}
 }
 
 func TestImage(t *testing.T) {
-	const pinned = "registry.example.com:5000/dxflrs/garage:v2.3.0@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+	const pinned = "registry.example.com:5000/dxflrs/garage:v2.3.0@sha256:" +
+		"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	for name, c := range map[string]struct {
 		byDefault, cluster, clusterRepository, node, nodeRepository, want string
 	}{
 		"the default":        {want: defaultImage},
 		"cluster image":      {cluster: "a/b:v2.4.1", clusterRepository: "c/d", want: "a/b:v2.4.1"},
 		"cluster repository": {clusterRepository: "c/d", want: "c/d:v2.3.0"},
-		"with a digest":      {byDefault: pinned, clusterRepository: "c/d", want: "c/d" + pinned[len("registry.example.com:5000/dxflrs/garage"):]},
-		"without a tag":      {byDefault: "registry.example.com:5000/garage", clusterRepository: "c/d", want: "c/d"},
-		"node image":         {cluster: "a/b:v2.4.1", node: "e:v2.4.0", nodeRepository: "f", want: "e:v2.4.0"},
-		"node repository":    {cluster: "a/b:v2.4.1", nodeRepository: "f", want: "f:v2.3.0"},
-		"non-version tag":    {cluster: "a/b:nightly", want: "a/b:nightly"},
+		"with a digest": {
+			byDefault: pinned, clusterRepository: "c/d", want: "c/d" + pinned[len("registry.example.com:5000/dxflrs/garage"):],
+		},
+		"without a tag":   {byDefault: "registry.example.com:5000/garage", clusterRepository: "c/d", want: "c/d"},
+		"node image":      {cluster: "a/b:v2.4.1", node: "e:v2.4.0", nodeRepository: "f", want: "e:v2.4.0"},
+		"node repository": {cluster: "a/b:v2.4.1", nodeRepository: "f", want: "f:v2.3.0"},
+		"non-version tag": {cluster: "a/b:nightly", want: "a/b:nightly"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, with(func(in *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -106,15 +112,25 @@ func TestVolumes(t *testing.T) {
 	node.Spec.Storage.Data = nil
 	shape := func(s v1beta1.NodeVolumeShape) v1beta1.NodeVolumeShape { return s }
 	node.Spec.Storage.DataPaths = []v1beta1.NodeDataPath{
-		{Path: "/data/a", NodeVolumeShape: shape(v1beta1.NodeVolumeShape{Size: size("1Ti"), StorageClassName: new("fast"), Labels: map[string]string{"x": "y"}})},
+		{
+			Path: "/data/a", NodeVolumeShape: shape(v1beta1.NodeVolumeShape{
+				Size: size("1Ti"), StorageClassName: new("fast"), Labels: map[string]string{"x": "y"},
+			}),
+		},
 		{Path: "/data/b", Capacity: size("2Ti"), NodeVolumeShape: shape(v1beta1.NodeVolumeShape{ExistingClaim: "old"})},
-		{Path: "/data/c", Capacity: size("1Gi"), NodeVolumeShape: shape(v1beta1.NodeVolumeShape{Type: v1beta2.VolumeTypeEmptyDir})},
+		{
+			Path: "/data/c", Capacity: size("1Gi"),
+			NodeVolumeShape: shape(v1beta1.NodeVolumeShape{Type: v1beta2.VolumeTypeEmptyDir}),
+		},
 		{Path: "/data/d", ReadOnly: new(true), NodeVolumeShape: shape(v1beta1.NodeVolumeShape{Size: size("1Gi")})},
 	}
 	out := rendered(t, p, node)
 	want := []render.PVC{
 		{Name: "metadata-demo-storage-0-0", Volume: "metadata", Size: *size("1Gi"), Path: "spec.storage.metadata.size"},
-		{Name: "data-0-demo-storage-0-0", Volume: "data-0", Size: *size("1Ti"), Path: "spec.storage.dataPaths[0].size", Data: true},
+		{
+			Name: "data-0-demo-storage-0-0", Volume: "data-0", Size: *size("1Ti"),
+			Path: "spec.storage.dataPaths[0].size", Data: true,
+		},
 		{Name: "old", Volume: "data-1", Existing: true},
 		{Name: "data-3-demo-storage-0-0", Volume: "data-3", Size: *size("1Gi"), Path: "spec.storage.dataPaths[3].size"},
 	}
@@ -135,17 +151,22 @@ func TestVolumes(t *testing.T) {
 	for _, volume := range pod(out).Volumes {
 		volumes = append(volumes, volume.Name)
 	}
-	if diff := cmp.Diff([][]string{{"metadata", "data-0", "data-3"}, {"config", "data-1", "data-2"}}, [][]string{made, volumes}); diff != "" {
+	if diff := cmp.Diff([][]string{{"metadata", "data-0", "data-3"}, {"config", "data-1", "data-2"}},
+		[][]string{made, volumes}); diff != "" {
 		t.Errorf("claim templates and Pod volumes (-want +got):\n%s", diff)
 	}
 	mounts := map[string]string{}
 	for _, mount := range container(out).VolumeMounts {
 		mounts[mount.Name] = mount.MountPath
 	}
-	if diff := cmp.Diff(map[string]string{"config": "/etc/garage", "metadata": "/data/metadata", "data-0": "/data/a", "data-1": "/data/b", "data-2": "/data/c", "data-3": "/data/d"}, mounts); diff != "" {
+	if diff := cmp.Diff(map[string]string{
+		"config": "/etc/garage", "metadata": "/data/metadata", "data-0": "/data/a", "data-1": "/data/b",
+		"data-2": "/data/c", "data-3": "/data/d",
+	}, mounts); diff != "" {
 		t.Errorf("mounts (-want +got):\n%s", diff)
 	}
-	if template := out.StatefulSet.Spec.VolumeClaimTemplates[1]; *template.Spec.StorageClassName != "fast" || template.Labels["x"] != "y" {
+	if template := out.StatefulSet.Spec.VolumeClaimTemplates[1]; *template.Spec.StorageClassName != "fast" ||
+		template.Labels["x"] != "y" {
 		t.Errorf("claim: %+v", template)
 	}
 }
@@ -157,8 +178,12 @@ func TestExternalNodeHasNoPVCs(t *testing.T) {
 }
 
 func TestEphemeral(t *testing.T) {
-	for name, want := range map[string]string{"metadata": "metadata", "data": "data", "data-0": "data-0", "datas": "", "mine": ""} {
-		spec := corev1.PodSpec{Volumes: []corev1.Volume{{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}}
+	for name, want := range map[string]string{
+		"metadata": "metadata", "data": "data", "data-0": "data-0", "datas": "", "mine": "",
+	} {
+		spec := corev1.PodSpec{
+			Volumes: []corev1.Volume{{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
+		}
 		if got := render.Ephemeral(spec); got != want {
 			t.Errorf("%s: %q", name, got)
 		}
@@ -193,20 +218,36 @@ func TestHashes(t *testing.T) {
 		change      func(*render.Input, *v1beta2.GarageClusterSpec)
 		config, pod bool
 	}{
-		"nothing":          {func(*render.Input, *v1beta2.GarageClusterSpec) {}, false, false},
-		"garage.toml":      {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Blocks.MaxConcurrentReads = 2 }, true, false},
-		"the image":        {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Image = "x:v2.4.1" }, false, true},
-		"a Pod's label":    {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.PodLabels = map[string]string{"a": "b"} }, false, true},
+		"nothing": {func(*render.Input, *v1beta2.GarageClusterSpec) {}, false, false},
+		"garage.toml": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Blocks.MaxConcurrentReads = 2 }, true, false,
+		},
+		"the image": {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Image = "x:v2.4.1" }, false, true},
+		"a Pod's label": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) {
+				s.Storage.PodLabels = map[string]string{"a": "b"}
+			}, false, true,
+		},
 		"a secret":         {func(in *render.Input, _ *v1beta2.GarageClusterSpec) { in.Admin.Name = "other" }, false, true},
 		"a secret's bytes": {func(in *render.Input, _ *v1beta2.GarageClusterSpec) { in.Admin.Digest = "other" }, false, true},
-		"a port":           {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.S3API = &v1beta2.S3APISpec{BindPort: 80} }, true, true},
-		"PVC size":         {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.Data.Size = size("200Gi") }, false, false},
+		"a port": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.S3API = &v1beta2.S3APISpec{BindPort: 80} }, true, true,
+		},
+		"PVC size": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.Data.Size = size("200Gi") }, false, false,
+		},
 		"the retention": {func(_ *render.Input, s *v1beta2.GarageClusterSpec) {
 			s.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenDeleted: "Delete"}
 		}, false, false},
-		"the layout's zones": {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Zone, s.DefaultNodeTags = "b", []string{"t"} }, false, false},
-		"the workers":        {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Workers.ResyncWorkerCount = 2 }, false, false},
-		"more nodes":         {func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.Replicas = new(int32(5)) }, false, false},
+		"the layout's zones": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Zone, s.DefaultNodeTags = "b", []string{"t"} }, false, false,
+		},
+		"the workers": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Workers.ResyncWorkerCount = 2 }, false, false,
+		},
+		"more nodes": {
+			func(_ *render.Input, s *v1beta2.GarageClusterSpec) { s.Storage.Replicas = new(int32(5)) }, false, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			is := first(t, with(c.change))
@@ -264,9 +305,13 @@ func TestBudget(t *testing.T) {
 		"leaving nodes count":     {replicas: 2, nodes: 3, least: &two},
 		"manual nodes":            {replicas: 9, manual: true, nodes: 3, least: &two},
 		"single node":             {replicas: 1, nodes: 1, most: new(intstr.FromInt32(1)), serve: true},
-		"explicit minAvailable":   {budget: &v1beta2.PodDisruptionBudget{MinAvailable: &percent}, replicas: 3, least: &percent},
-		"explicit maxUnavailable": {budget: &v1beta2.PodDisruptionBudget{MaxUnavailable: &percent}, replicas: 3, most: &percent},
-		"turned off":              {budget: &v1beta2.PodDisruptionBudget{Enabled: new(false)}, replicas: 3, none: true},
+		"explicit minAvailable": {
+			budget: &v1beta2.PodDisruptionBudget{MinAvailable: &percent}, replicas: 3, least: &percent,
+		},
+		"explicit maxUnavailable": {
+			budget: &v1beta2.PodDisruptionBudget{MaxUnavailable: &percent}, replicas: 3, most: &percent,
+		},
+		"turned off": {budget: &v1beta2.PodDisruptionBudget{Enabled: new(false)}, replicas: 3, none: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
@@ -275,7 +320,10 @@ func TestBudget(t *testing.T) {
 					spec.LayoutPolicy = v1beta2.LayoutPolicyManual
 				}
 			}))
-			at := slices.IndexFunc(p.Shared(c.nodes, c.serve), func(o client.Object) bool { _, is := o.(*policyv1.PodDisruptionBudget); return is })
+			at := slices.IndexFunc(p.Shared(c.nodes, c.serve), func(o client.Object) bool {
+				_, is := o.(*policyv1.PodDisruptionBudget)
+				return is
+			})
 			if c.none {
 				if at >= 0 {
 					t.Error("got a PodDisruptionBudget although it is disabled")
@@ -283,7 +331,8 @@ func TestBudget(t *testing.T) {
 				return
 			}
 			spec := p.Shared(c.nodes, c.serve)[at].(*policyv1.PodDisruptionBudget).Spec
-			if diff := cmp.Diff([]*intstr.IntOrString{c.least, c.most}, []*intstr.IntOrString{spec.MinAvailable, spec.MaxUnavailable}); diff != "" {
+			if diff := cmp.Diff([]*intstr.IntOrString{c.least, c.most},
+				[]*intstr.IntOrString{spec.MinAvailable, spec.MaxUnavailable}); diff != "" {
 				t.Errorf("minAvailable and maxUnavailable (-want +got):\n%s", diff)
 			}
 			if serving := spec.Selector.MatchLabels[v1beta2.LabelS3Member] == "true"; serving != (c.serve && c.most == nil) {
@@ -295,7 +344,10 @@ func TestBudget(t *testing.T) {
 
 // Clients reach only S3 members, peers reach unready Pods, and neither the Admin API nor RPC is exposed externally.
 func TestServices(t *testing.T) {
-	for kind, want := range map[v1beta2.ServiceType]string{"": "s3 admin web", v1beta2.ServiceTypeClusterIP: "s3 admin web", v1beta2.ServiceTypeNodePort: "s3 web", v1beta2.ServiceTypeLoadBalancer: "s3 web"} {
+	for kind, want := range map[v1beta2.ServiceType]string{
+		"": "s3 admin web", v1beta2.ServiceTypeClusterIP: "s3 admin web", v1beta2.ServiceTypeNodePort: "s3 web",
+		v1beta2.ServiceTypeLoadBalancer: "s3 web",
+	} {
 		p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 			spec.Network = &v1beta2.NetworkSpec{Service: &v1beta2.ServiceSpec{Type: kind}}
 		}))
@@ -310,7 +362,8 @@ func TestServices(t *testing.T) {
 		if service.Spec.PublishNotReadyAddresses || service.Spec.Selector[v1beta2.LabelS3Member] != "true" {
 			t.Errorf("the S3 Service includes non-members: %+v", service.Spec)
 		}
-		if !headless.Spec.PublishNotReadyAddresses || headless.Spec.Selector[v1beta2.LabelS3Member] != "" || headless.Spec.ClusterIP != corev1.ClusterIPNone {
+		if !headless.Spec.PublishNotReadyAddresses || headless.Spec.Selector[v1beta2.LabelS3Member] != "" ||
+			headless.Spec.ClusterIP != corev1.ClusterIPNone {
 			t.Errorf("want a headless Service that includes every Pod: %+v", headless.Spec)
 		}
 		labels := first(t, quickstart()).StatefulSet.Spec.Template.Labels
@@ -355,9 +408,12 @@ func TestAutoNodes(t *testing.T) {
 		t.Errorf("%d nodes, %d with the policy Manual, %v", len(nodes), len(none), err)
 	}
 	want := []string{
-		"garage.rajsingh.info/cluster=demo,garage.rajsingh.info/scale-target=storage", "garage.rajsingh.info/cluster=demo,garage.rajsingh.info/scale-target=disabled",
+		"garage.rajsingh.info/cluster=demo,garage.rajsingh.info/scale-target=storage",
+		"garage.rajsingh.info/cluster=demo,garage.rajsingh.info/scale-target=disabled",
 	}
-	if diff := cmp.Diff(want, []string{render.ScaleSelector(quickstart().Cluster), render.ScaleSelector(manual.Cluster)}); diff != "" {
+	if diff := cmp.Diff(want, []string{
+		render.ScaleSelector(quickstart().Cluster), render.ScaleSelector(manual.Cluster),
+	}); diff != "" {
 		t.Errorf("selectors (-want +got):\n%s", diff)
 	}
 	unset := quickstart().Cluster
@@ -366,7 +422,8 @@ func TestAutoNodes(t *testing.T) {
 		t.Errorf("default replicas = %d, want 3", got)
 	}
 	if diff := cmp.Diff(v1beta2.Endpoints{
-		S3: "http://demo.objects.svc:3900", Admin: "http://demo-headless.objects.svc:3903", RPC: "demo-headless.objects.svc:3901",
+		S3: "http://demo.objects.svc:3900", Admin: "http://demo-headless.objects.svc:3903",
+		RPC: "demo-headless.objects.svc:3901",
 	}, p.Endpoints()); diff != "" {
 		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}
@@ -383,7 +440,8 @@ func TestReservedNames(t *testing.T) {
 			t.Errorf("%s: refused as %s", name, got)
 		}
 	}
-	if err := error(&render.UnsupportedError{Path: "a", Message: "b"}); err.Error() != "a: b" || errors.Unwrap(err) != nil {
+	if err := error(&render.UnsupportedError{Path: "a", Message: "b"}); err.Error() != "a: b" ||
+		errors.Unwrap(err) != nil {
 		t.Errorf("%v", err)
 	}
 }
@@ -394,7 +452,11 @@ func TestKeepLargerSizes(t *testing.T) {
 		size := func(text string) v1beta1.NodeVolumeShape {
 			return v1beta1.NodeVolumeShape{Size: new(resource.MustParse(text))}
 		}
-		node := &v1beta1.GarageNode{Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: size(metadata)}}}}
+		node := &v1beta1.GarageNode{
+			Spec: v1beta1.GarageNodeSpec{
+				Storage: &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: size(metadata)}},
+			},
+		}
 		if data != "" {
 			node.Spec.Storage.Data = &v1beta1.NodeVolume{NodeVolumeShape: size(data)}
 		}
@@ -404,10 +466,12 @@ func TestKeepLargerSizes(t *testing.T) {
 		return node
 	}
 	for name, c := range map[string]struct{ wanted, there, want *v1beta1.GarageNode }{
-		"unchanged":           {storage("1Gi", "1Gi"), storage("1Gi", "1Gi"), storage("1Gi", "1Gi")},
-		"desired is larger":   {storage("2Gi", "3Gi"), storage("1Gi", "1Gi"), storage("2Gi", "3Gi")},
-		"existing is larger":  {storage("1Gi", "1Gi"), storage("2Gi", "3Gi"), storage("2Gi", "3Gi")},
-		"mixed data paths":    {storage("1Gi", "", "1Gi", "4Gi"), storage("1Gi", "", "2Gi", "3Gi"), storage("1Gi", "", "2Gi", "4Gi")},
+		"unchanged":          {storage("1Gi", "1Gi"), storage("1Gi", "1Gi"), storage("1Gi", "1Gi")},
+		"desired is larger":  {storage("2Gi", "3Gi"), storage("1Gi", "1Gi"), storage("2Gi", "3Gi")},
+		"existing is larger": {storage("1Gi", "1Gi"), storage("2Gi", "3Gi"), storage("2Gi", "3Gi")},
+		"mixed data paths": {
+			storage("1Gi", "", "1Gi", "4Gi"), storage("1Gi", "", "2Gi", "3Gi"), storage("1Gi", "", "2Gi", "4Gi"),
+		},
 		"no existing storage": {storage("1Gi", "1Gi"), &v1beta1.GarageNode{}, storage("1Gi", "1Gi")},
 		"fractional size":     {storage("1Gi", "1Gi"), storage("1Gi", "1.8Gi"), storage("1Gi", "1932735284")},
 	} {

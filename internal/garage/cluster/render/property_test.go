@@ -29,8 +29,11 @@ func anyInput(t *rapid.T) render.Input {
 	spec.Storage.Env = variables(t, "env")
 	spec.Storage.CapacityReservePercent = new(rapid.Int32Range(0, 50).Draw(t, "reserve"))
 	spec.Storage.RPCPublicAddr = rapid.SampledFrom([]string{"", "a:1", "n{ordinal}:1"}).Draw(t, "address")
-	spec.Network = &v1beta2.NetworkSpec{Service: &v1beta2.ServiceSpec{Labels: words(t, "service"), Annotations: words(t, "notes")}}
-	spec.DefaultNodeTags = rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c"}), 0, 3, rapid.ID).Draw(t, "tags")
+	spec.Network = &v1beta2.NetworkSpec{
+		Service: &v1beta2.ServiceSpec{Labels: words(t, "service"), Annotations: words(t, "notes")},
+	}
+	spec.DefaultNodeTags = rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c"}), 0, 3,
+		rapid.ID).Draw(t, "tags")
 	in.Admin.Digest = rapid.SampledFrom([]string{"", "x"}).Draw(t, "digest")
 	return in
 }
@@ -133,7 +136,10 @@ func mutateOutput(t *rapid.T, in render.Input, change func(*v1beta1.GarageNode))
 		t.Fatal(err)
 	}
 	template := &out.StatefulSet.Spec.Template
-	maps := []map[string]string{template.Labels, template.Annotations, template.Spec.NodeSelector, out.StatefulSet.Spec.VolumeClaimTemplates[0].Labels, node.Spec.Storage.Metadata.Labels}
+	maps := []map[string]string{
+		template.Labels, template.Annotations, template.Spec.NodeSelector,
+		out.StatefulSet.Spec.VolumeClaimTemplates[0].Labels, node.Spec.Storage.Metadata.Labels,
+	}
 	for _, object := range p.Shared(1, true) {
 		maps = append(maps, object.GetLabels(), object.GetAnnotations())
 	}
@@ -184,6 +190,7 @@ func TestPodSpecHashIdentifiesTemplate(t *testing.T) {
 }
 
 func ExamplePodName() {
-	fmt.Println(render.PodName(render.NodeName("demo", 2)), render.PVCName("data-0", render.NodeName("demo", 2)), render.RPCSecretName("demo"))
+	fmt.Println(render.PodName(render.NodeName("demo", 2)), render.PVCName("data-0", render.NodeName("demo", 2)),
+		render.RPCSecretName("demo"))
 	// Output: demo-storage-2-0 data-0-demo-storage-2-0 demo-rpc-secret
 }

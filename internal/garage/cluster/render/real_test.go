@@ -39,7 +39,8 @@ func realServers(t *testing.T) []program {
 		}
 	}
 	if len(out) == 0 {
-		t.Fatalf("%s is not set: `make test` builds garage and sets it, as version=path, separated by commas and oldest first", serversVariable)
+		t.Fatalf("%s is not set: `make test` builds garage and sets it, as version=path, separated by commas and "+
+			"oldest first", serversVariable)
 	}
 	return out
 }
@@ -73,7 +74,9 @@ func newSandbox(t *testing.T, in render.Input) *sandbox {
 	if _, announced := b.config["rpc_public_addr"]; announced {
 		b.config["rpc_public_addr"] = free[0]
 	}
-	for i, at := range [][2]string{{"s3_api", "api_bind_addr"}, {"s3_web", "bind_addr"}, {"k2v_api", "api_bind_addr"}, {"admin", "api_bind_addr"}} {
+	for i, at := range [][2]string{
+		{"s3_api", "api_bind_addr"}, {"s3_web", "bind_addr"}, {"k2v_api", "api_bind_addr"}, {"admin", "api_bind_addr"},
+	} {
 		if of, existing := b.config[at[0]].(map[string]any); existing {
 			of[at[1]] = free[i+1]
 		}
@@ -114,7 +117,8 @@ func freeAddresses(t *testing.T, n int) []string {
 
 // secrets maps Secret keys to test values.
 var secrets = map[string]string{
-	render.KeyRPCSecret: strings.Repeat("5e", 32), render.KeyAdminToken: strings.Repeat("ad", 16), render.KeyMetricsToken: strings.Repeat("3e", 16),
+	render.KeyRPCSecret: strings.Repeat("5e", 32), render.KeyAdminToken: strings.Repeat("ad", 16),
+	render.KeyMetricsToken: strings.Repeat("3e", 16),
 }
 
 // command returns the server command with the rendered container's environment.
@@ -150,7 +154,8 @@ func TestRealServerStarts(t *testing.T) {
 				b.start(t, garage.path)
 				g := gomega.NewWithT(t)
 				// Only the admin token from the Secret is accepted.
-				g.Eventually(func() error { return b.get("/v2/GetClusterStatus", render.KeyAdminToken) }, 30*time.Second, 50*time.Millisecond).Should(gomega.Succeed())
+				g.Eventually(func() error { return b.get("/v2/GetClusterStatus", render.KeyAdminToken) },
+					30*time.Second, 50*time.Millisecond).Should(gomega.Succeed())
 				g.Expect(b.get("/v2/GetClusterStatus", render.KeyRPCSecret)).NotTo(gomega.Succeed())
 				if name == "everything" {
 					g.Expect(b.get("/metrics", "")).NotTo(gomega.Succeed(), "metrics_require_token")
@@ -235,7 +240,9 @@ func TestRealServerKnowsEveryKey(t *testing.T) {
 					}
 				})
 			}
-			for _, key := range []string{"made_up", "s3_api.made_up", "s3_web.made_up", "k2v_api.made_up", "admin.made_up", "data_dir.made_up"} {
+			for _, key := range []string{
+				"made_up", "s3_api.made_up", "s3_web.made_up", "k2v_api.made_up", "admin.made_up", "data_dir.made_up",
+			} {
 				t.Run(key, func(t *testing.T) {
 					b := newSandbox(t, everything())
 					set(b.config, strings.Split(key, "."), true)
@@ -311,7 +318,8 @@ func (b *sandbox) refuses(t *testing.T, garage string) (bool, string) {
 func TestRealServerRunsWithoutFjall(t *testing.T) {
 	for _, garage := range realServers(t) {
 		ended, output := newSandbox(t, variants()[withFjall]).refuses(t, garage.path)
-		if !ended || !slices.ContainsFunc(strings.Split(strings.ToLower(output), "\n"), func(line string) bool { return strings.Contains(line, "fjall") }) {
+		if !ended || !slices.ContainsFunc(strings.Split(strings.ToLower(output), "\n"),
+			func(line string) bool { return strings.Contains(line, "fjall") }) {
 			t.Errorf("%s does not refuse the engine:\n%s", garage.version, output)
 		}
 	}

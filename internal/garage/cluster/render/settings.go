@@ -108,7 +108,8 @@ func timeout(path, text string) (time.Duration, error) {
 var (
 	intervalPart = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)\s*(ns|us|ms|s|m|h|d|w|M|y)\s*`)
 	secondsIn    = map[string]float64{
-		"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 24 * 3600, "w": 7 * 24 * 3600, "M": 30.44 * 24 * 3600, "y": 365.25 * 24 * 3600,
+		"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600, "d": 24 * 3600, "w": 7 * 24 * 3600,
+		"M": 30.44 * 24 * 3600, "y": 365.25 * 24 * 3600,
 	}
 )
 

@@ -43,7 +43,9 @@ func with(change func(*render.Input, *v1beta2.GarageClusterSpec)) render.Input {
 func paths() render.Input {
 	return with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {
 		path := func(at, capacity string, readOnly *bool) v1beta2.DataPath {
-			out := v1beta2.DataPath{Path: at, ReadOnly: readOnly, Volume: v1beta2.VolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: size("1Ti")}}}
+			out := v1beta2.DataPath{
+				Path: at, ReadOnly: readOnly, Volume: v1beta2.VolumeConfig{VolumeShape: v1beta2.VolumeShape{Size: size("1Ti")}},
+			}
 			if capacity != "" {
 				out.Capacity = size(capacity)
 			}
@@ -61,15 +63,17 @@ func everything() render.Input {
 		in.Metrics = render.SecretKey{Name: "demo-metrics", Key: render.KeyMetricsToken}
 		spec.Database = &v1beta2.DatabaseSpec{Engine: v1beta2.DatabaseLMDB, LMDBMapSize: size("1Gi")}
 		spec.Blocks = v1beta2.BlocksSpec{
-			Size: size("2Mi"), RAMBufferMax: size("512M"), MaxConcurrentReads: 8, MaxConcurrentWritesPerRequest: 2, CompressionLevel: "none",
-			DisableScrub: new(true), UseLocalTZ: new(true),
+			Size: size("2Mi"), RAMBufferMax: size("512M"), MaxConcurrentReads: 8, MaxConcurrentWritesPerRequest: 2,
+			CompressionLevel: "none",
+			DisableScrub:     new(true), UseLocalTZ: new(true),
 		}
 		spec.S3API = &v1beta2.S3APISpec{Region: "eu-1", RootDomain: ".s3.example.com"}
 		spec.K2VAPI = &v1beta2.K2VAPISpec{}
 		spec.WebAPI = &v1beta2.WebAPISpec{RootDomain: ".web.example.com", AddHostToMetrics: new(true)}
 		spec.Admin = &v1beta2.AdminSpec{MetricsRequireToken: new(true), TraceSink: "http://127.0.0.1:4317"}
 		spec.Network = &v1beta2.NetworkSpec{
-			RPCBindOutgoing: new(true), RPCPublicAddr: "127.0.0.1:3901", RPCPublicAddrSubnet: "127.0.0.0/8", RPCPingTimeout: "5s", RPCTimeout: "1m30s",
+			RPCBindOutgoing: new(true), RPCPublicAddr: "127.0.0.1:3901", RPCPublicAddrSubnet: "127.0.0.0/8",
+			RPCPingTimeout: "5s", RPCTimeout: "1m30s",
 			BootstrapPeers: []string{"4d0b2ba2f3e3ba0a5d2a33c2f0b1a0b8e1d5b0f2a0d9c8b7a6958473625140ff@127.0.0.1:3999"},
 		}
 		spec.Security = v1beta2.SecuritySpec{AllowPunycode: new(true), AllowInsecureSecretPermissions: new(true)}

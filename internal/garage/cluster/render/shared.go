@@ -71,7 +71,9 @@ func (p *Plan) headless() *corev1.Service {
 
 // servicePort targets the container port by name, because Pods have different numbers while a port change rolls out.
 func servicePort(l listener) corev1.ServicePort {
-	return corev1.ServicePort{Name: l.name, Protocol: corev1.ProtocolTCP, Port: l.port, TargetPort: intstr.FromString(l.name)}
+	return corev1.ServicePort{
+		Name: l.name, Protocol: corev1.ProtocolTCP, Port: l.port, TargetPort: intstr.FromString(l.name),
+	}
 }
 
 func selectServing(cluster string) map[string]string {
@@ -86,7 +88,9 @@ func (p *Plan) budget(nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	out := &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
 		ObjectMeta: p.meta(BudgetName(p.cluster.Name)),
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: SelectNodes(p.cluster.Name)}},
+		Spec: policyv1.PodDisruptionBudgetSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: SelectNodes(p.cluster.Name)},
+		},
 	}
 	switch of := p.cluster.Spec.Storage.PodDisruptionBudget; {
 	case of != nil && of.MinAvailable != nil:

@@ -42,13 +42,18 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	storage := node.Spec.Storage
 	out := volumes{metadata: disk{name: volumeMetadata, mount: dirMetadata, shape: storage.Metadata.NodeVolumeShape}}
 	if storage.Data != nil && len(storage.DataPaths) > 0 {
-		return out, &UnsupportedError{Node: node.Name, Path: "spec.storage.data", Message: "cannot be set together with dataPaths"}
+		return out, &UnsupportedError{
+			Node: node.Name, Path: "spec.storage.data", Message: "cannot be set together with dataPaths",
+		}
 	}
 	if storage.Data != nil {
 		out.data = []disk{{name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape}}
 	}
 	for i, path := range storage.DataPaths {
-		next := disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape, readOnly: isTrue(path.ReadOnly)}
+		next := disk{
+			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape,
+			readOnly: isTrue(path.ReadOnly),
+		}
 		size := path.Capacity
 		if size == nil {
 			size = path.Size
@@ -59,8 +64,10 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 				bytes, ok = bytesOf(size)
 			}
 			if !ok {
-				return out, &UnsupportedError{Node: node.Name, Path: fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i), Message: "must be " +
-					"between 1 byte and 64Pi: Garage uses it to distribute blocks across the node's disks"}
+				return out, &UnsupportedError{
+					Node: node.Name, Path: fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i), Message: "must be " +
+						"between 1 byte and 64Pi: Garage uses it to distribute blocks across the node's disks",
+				}
 			}
 			next.capacity = bytes
 		}
@@ -77,7 +84,9 @@ func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 	var out []disk
 	for i, path := range data.Paths {
 		bytes, _ := bytesOf(orSize(path.Capacity, path.Volume.Size))
-		out = append(out, disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, readOnly: isTrue(path.ReadOnly), capacity: bytes})
+		out = append(out, disk{
+			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, readOnly: isTrue(path.ReadOnly), capacity: bytes,
+		})
 	}
 	return out
 }
@@ -156,7 +165,8 @@ func DataPathSize(claims []corev1.PersistentVolumeClaim, node string, path int) 
 		if !known || claims[i].Name != name {
 			continue
 		}
-		if requested := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; requested.Cmp(has) < 0 { // provisioners may round up
+		// provisioners may round up
+		if requested := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; requested.Cmp(has) < 0 {
 			return &requested
 		}
 		return &has
@@ -190,7 +200,9 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 				AccessModes:      modes,
 				StorageClassName: disk.shape.StorageClassName,
 				Selector:         disk.shape.Selector.DeepCopy(),
-				Resources:        corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: disk.shape.Size.DeepCopy()}},
+				Resources: corev1.VolumeResourceRequirements{
+					Requests: corev1.ResourceList{corev1.ResourceStorage: disk.shape.Size.DeepCopy()},
+				},
 			},
 		})
 	}
@@ -212,7 +224,9 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: disk.shape.ExistingClaim},
 			}})
 		case disk.shape.Type == v1beta2.VolumeTypeEmptyDir:
-			out = append(out, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+			out = append(out, corev1.Volume{
+				Name: disk.name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
+			})
 		}
 	}
 	return out, at

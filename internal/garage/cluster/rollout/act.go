@@ -37,10 +37,13 @@ type Actor struct {
 
 // Act executes the plan's action if a fresh observation leads to the same decision. The caller must write the journal
 // first. Act returns an error if the API server rejects a request.
-func (a *Actor) Act(ctx context.Context, cluster *v1beta2.GarageCluster, rendered render.Node, plan Plan) (outcome.Outcome, error) {
+func (a *Actor) Act(
+	ctx context.Context, cluster *v1beta2.GarageCluster, rendered render.Node, plan Plan,
+) (outcome.Outcome, error) {
 	node, same := a.again(ctx, *plan.Action)
 	if !same {
-		return outcome.Stale(fmt.Sprintf("cluster state changed before action %s on %s", plan.Action.Kind, plan.Action.Node)), nil
+		return outcome.Stale(fmt.Sprintf("cluster state changed before action %s on %s", plan.Action.Kind,
+			plan.Action.Node)), nil
 	}
 	var err error
 	out := outcome.Continue()
@@ -74,7 +77,9 @@ func (a *Actor) again(ctx context.Context, action Action) (observe.Node, bool) {
 }
 
 // replace writes the new configuration and template, then deletes the old Pod.
-func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, plan Plan) (outcome.Outcome, error) {
+func (a *Actor) replace(
+	ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, plan Plan,
+) (outcome.Outcome, error) {
 	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil || node.Pod == nil {
 		return outcome.Continue(), err
 	}
@@ -95,7 +100,10 @@ func (a *Actor) replace(ctx context.Context, cluster *v1beta2.GarageCluster, nod
 }
 
 // prepare writes the configuration, protects the PVCs, and writes the template last.
-func (a *Actor) prepare(ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, journal *v1beta2.StorageRollout) error {
+func (a *Actor) prepare(
+	ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node,
+	journal *v1beta2.StorageRollout,
+) error {
 	// Dry-run first, so that a rejected template changes nothing.
 	if err := node.Workload.DryRun(ctx, a.Applier, rendered); err != nil {
 		return err

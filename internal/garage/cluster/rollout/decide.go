@@ -83,7 +83,8 @@ func Decide(in Input, now time.Time) Plan {
 // drifted reports whether the workload needs an update that restarts nothing. Updating a workload without a Pod creates
 // the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs.
 func (n Node) drifted() bool {
-	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered && (n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.PVCProblem == ""))
+	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered &&
+		(n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.PVCProblem == ""))
 }
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
@@ -91,7 +92,9 @@ func (n Node) drifted() bool {
 // with a proven revision come last.
 func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
-	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool { return n.Suspended != "" || n.RevisionProven }); len(free) > 0 {
+	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool {
+		return n.Suspended != "" || n.RevisionProven
+	}); len(free) > 0 {
 		waiting = free
 	}
 	older := func(node Node) bool { return in.downgradeReason(node) != "" }
@@ -181,7 +184,8 @@ func retire(journal *v1beta2.StorageRollout, node Node) string {
 		return ""
 	}
 	if len(journal.RetiredWorkloadUIDs) >= MaxRetired {
-		return fmt.Sprintf("its workload was recreated more than %d times in one step, which exceeds the tracking limit", MaxRetired)
+		return fmt.Sprintf("its workload was recreated more than %d times in one step, which exceeds the tracking limit",
+			MaxRetired)
 	}
 	journal.RetiredWorkloadUIDs = append(journal.RetiredWorkloadUIDs, string(journal.WorkloadUID))
 	journal.WorkloadUID = node.Workload.UID

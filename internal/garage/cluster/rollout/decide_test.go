@@ -27,7 +27,10 @@ func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprin
 func three() *Input {
 	in := &Input{HealthySince: now.Add(-health.StablePeriod)}
 	report := health.Report{
-		Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
+		Health: adminapi.ClusterHealth{
+			Status: adminapi.Healthy, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256,
+			PartitionsAllOK: 256,
+		},
 		Layout:  adminapi.Layout{Version: 1},
 		History: adminapi.LayoutHistory{CurrentVersion: 1, MinAck: 1},
 	}
@@ -91,7 +94,8 @@ func (in *Input) hang(name string) {
 func (in *Input) begun(name string) {
 	node := in.node(name)
 	in.Journal = &v1beta2.StorageRollout{
-		GarageNodeName: name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod, WorkloadUID: node.Workload.UID,
+		GarageNodeName: name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod,
+		WorkloadUID:       node.Workload.UID,
 		DesiredConfigHash: after.Config, DesiredPodSpecHash: after.PodSpec, PersistentVolumeClaims: node.PVCs,
 	}
 	if node.Pod != nil {
@@ -113,34 +117,50 @@ func TestDecide(t *testing.T) {
 		// journal is the expected previousPodUID, or empty for no journal.
 		journal string
 	}{
-		"up to date":                     {func(*Input) {}, "", ""},
-		"first outdated node by name":    {func(in *Input) { in.outdate("b", "c") }, "Replace b", "pod-b"},
-		"workload drift":                 {func(in *Input) { in.node("b").Workload.Rendered = false }, "Correct b", ""},
-		"workload drift on first node":   {func(in *Input) { in.node("a").Workload.Rendered = false }, "Correct a", ""},
-		"drift corrected before rollout": {func(in *Input) { in.outdate("a"); in.node("b").Workload.Rendered = false }, "Correct b", ""},
-		"workload scaled to zero":        {func(in *Input) { in.fail("b"); in.node("b").Pod, in.node("b").Workload.Rendered = nil, false }, "Correct b", ""},
+		"up to date":                   {func(*Input) {}, "", ""},
+		"first outdated node by name":  {func(in *Input) { in.outdate("b", "c") }, "Replace b", "pod-b"},
+		"workload drift":               {func(in *Input) { in.node("b").Workload.Rendered = false }, "Correct b", ""},
+		"workload drift on first node": {func(in *Input) { in.node("a").Workload.Rendered = false }, "Correct a", ""},
+		"drift corrected before rollout": {
+			func(in *Input) { in.outdate("a"); in.node("b").Workload.Rendered = false }, "Correct b", "",
+		},
+		"workload scaled to zero": {
+			func(in *Input) { in.fail("b"); in.node("b").Pod, in.node("b").Workload.Rendered = nil, false }, "Correct b", "",
+		},
 		"scaled to zero with missing PVC": {func(in *Input) {
 			in.fail("b")
 			in.node("b").Pod, in.node("b").Workload.Rendered, in.node("b").PVCProblem = nil, false, "gone"
 		}, "", ""},
-		"workload missing":   {func(in *Input) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", ""},
+		"workload missing": {
+			func(in *Input) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", "",
+		},
 		"no workload or Pod": {func(in *Input) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
 
-		"pending layout change":        {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, GateLayout, ""},
-		"foreign staged changes":       {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, GateLayout, ""},
-		"own PVC at risk":              {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = "gone" }, GatePVCs, ""},
-		"peer PVC at risk":             {func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = "gone" }, "Replace b", "pod-b"},
-		"peer identity conflict":       {func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, GateIdentified, ""},
-		"peer ID unconfirmed":          {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, GateIdentified, ""},
-		"own ID unconfirmed":           {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, GateIdentified, ""},
-		"peer Pod missing":             {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, GatePods, ""},
-		"ignored new node without Pod": {func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true}) }, "Replace b", "pod-b"},
+		"pending layout change":  {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, GateLayout, ""},
+		"foreign staged changes": {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, GateLayout, ""},
+		"own PVC at risk":        {func(in *Input) { in.outdate("b"); in.node("b").PVCProblem = "gone" }, GatePVCs, ""},
+		"peer PVC at risk": {
+			func(in *Input) { in.outdate("b"); in.node("a").PVCProblem = "gone" }, "Replace b", "pod-b",
+		},
+		"peer identity conflict": {
+			func(in *Input) { in.outdate("b"); in.node("c").IdentityConflict = "another" }, GateIdentified, "",
+		},
+		"peer ID unconfirmed": {func(in *Input) { in.outdate("b"); in.node("c").Current = false }, GateIdentified, ""},
+		"own ID unconfirmed":  {func(in *Input) { in.outdate("b"); in.node("b").Current = false }, GateIdentified, ""},
+		"peer Pod missing":    {func(in *Input) { in.outdate("b"); in.node("c").Pod = nil }, GatePods, ""},
+		"ignored new node without Pod": {
+			func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true}) }, "Replace b", "pod-b",
+		},
 		"failing node with proven revision is last": {func(in *Input) {
 			in.outdate("b")
 			in.add(Node{Ignored: true, RevisionProven: true, Workload: &Workload{Revision: before}, Pod: &Pod{Revision: before}})
 		}, "Replace b", "pod-b"},
-		"ignored new node with Pod": {func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b"},
-		"scheduled new node blocks": {func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, ""},
+		"ignored new node with Pod": {
+			func(in *Input) { in.outdate("b"); in.add(Node{Ignored: true, Pod: &Pod{Revision: after}}) }, "Replace b", "pod-b",
+		},
+		"scheduled new node blocks": {
+			func(in *Input) { in.outdate("b"); in.add(Node{Pod: &Pod{Revision: after}}) }, GateIdentified + " " + GatePods, "",
+		},
 		"no layout, known node down": {func(in *Input) {
 			in.outdate("b")
 			in.clearLayout("a", "b", "c")
@@ -154,34 +174,74 @@ func TestDecide(t *testing.T) {
 			in.fail("a")
 			in.node("a").ID, in.Members[0].ID = "", ""
 		}, "Replace b", "pod-b"},
-		"no layout, PVC at risk":      {func(in *Input) { in.outdate("b"); in.clearLayout("a", "b", "c"); in.node("b").PVCProblem = "gone" }, GatePVCs, ""},
-		"peer Pod terminating":        {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, GatePods, ""},
-		"peer Pod unready":            {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods, ""},
-		"peer health unknown":         {func(in *Input) { in.outdate("b"); in.Members[2].Report = fact.Unknown[health.Report]("no answer") }, GateHealthy, ""},
-		"node ready but unresponsive": {func(in *Input) { in.outdate("b"); in.hang("b") }, GateIdentified + " " + GateHealthy, ""},
-		"own health unknown":          {func(in *Input) { in.outdate("b"); in.Members[1].Report = fact.Unknown[health.Report]("no answer") }, GateHealthy, ""},
-		"one healthy observation":     {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, GateHealthy, ""},
-		"healthy too briefly":         {func(in *Input) { in.outdate("b"); in.HealthySince = now.Add(time.Millisecond - health.StablePeriod) }, GateHealthy, ""},
-		"up-to-date peer down":        {func(in *Input) { in.outdate("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateHealthy, ""},
+		"no layout, PVC at risk": {
+			func(in *Input) { in.outdate("b"); in.clearLayout("a", "b", "c"); in.node("b").PVCProblem = "gone" }, GatePVCs, "",
+		},
+		"peer Pod terminating": {func(in *Input) { in.outdate("b"); in.node("c").Pod.Terminating = true }, GatePods, ""},
+		"peer Pod unready":     {func(in *Input) { in.outdate("b"); in.node("c").Pod.Ready = false }, GatePods, ""},
+		"peer health unknown": {
+			func(in *Input) { in.outdate("b"); in.Members[2].Report = fact.Unknown[health.Report]("no answer") },
+			GateHealthy, "",
+		},
+		"node ready but unresponsive": {
+			func(in *Input) { in.outdate("b"); in.hang("b") }, GateIdentified + " " + GateHealthy, "",
+		},
+		"own health unknown": {
+			func(in *Input) { in.outdate("b"); in.Members[1].Report = fact.Unknown[health.Report]("no answer") },
+			GateHealthy, "",
+		},
+		"one healthy observation": {func(in *Input) { in.outdate("b"); in.HealthySince = time.Time{} }, GateHealthy, ""},
+		"healthy too briefly": {
+			func(in *Input) { in.outdate("b"); in.HealthySince = now.Add(time.Millisecond - health.StablePeriod) },
+			GateHealthy, "",
+		},
+		"up-to-date peer down": {
+			func(in *Input) { in.outdate("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateHealthy, "",
+		},
 
-		"down node first":               {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c") }, "Replace c", "pod-c"},
-		"several nodes down":            {func(in *Input) { in.outdate("a", "b", "c"); in.fail("b"); in.fail("c"); in.arbitrate(layoutPending) }, "Replace b", "pod-b"},
-		"down node with PVC at risk":    {func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = "gone" }, GatePVCs, ""},
-		"node seen by peer is not down": {func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Seen = true; in.arbitrate(layoutPending) }, GateLayout, ""},
+		"down node first": {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c") }, "Replace c", "pod-c"},
+		"several nodes down": {
+			func(in *Input) { in.outdate("a", "b", "c"); in.fail("b"); in.fail("c"); in.arbitrate(layoutPending) },
+			"Replace b", "pod-b",
+		},
+		"down node with PVC at risk": {
+			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").PVCProblem = "gone" }, GatePVCs, "",
+		},
+		"node seen by peer is not down": {
+			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Seen = true; in.arbitrate(layoutPending) },
+			GateLayout, "",
+		},
 		"reachable node is not down": {func(in *Input) {
 			in.outdate("c")
 			in.fail("c")
 			in.node("c").Reachable = true
 			in.arbitrate(layoutPending)
 		}, GateLayout, ""},
-		"ready node is not down":           {func(in *Input) { in.outdate("a", "c"); in.fail("c"); in.node("c").Pod.Ready = true }, GateIdentified + " " + GateHealthy, ""},
-		"down node replaced during drain":  {func(in *Input) { in.outdate("a", "b", "c"); in.fail("c"); in.arbitrate(drainRunning) }, "Replace c", "pod-c"},
-		"drain blocks serving node":        {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, GateLayout, ""},
-		"node without Pod is down":         {func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Pod = nil }, "Replace c", NoPod},
-		"unready node first":               {func(in *Input) { in.outdate("a", "b"); in.node("b").Pod.Ready = false }, "Replace b", "pod-b"},
-		"unready node skips stable period": {func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.HealthySince = time.Time{} }, "Replace a", "pod-a"},
-		"unready node ignores own health":  {func(in *Input) { in.outdate("a"); in.fail("a"); in.node("a").Seen = true }, "Replace a", "pod-a"},
-		"unready node waits for peers":     {func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.fail("b") }, GateIdentified + " " + GatePods + " " + GateHealthy, ""},
+		"ready node is not down": {
+			func(in *Input) { in.outdate("a", "c"); in.fail("c"); in.node("c").Pod.Ready = true },
+			GateIdentified + " " + GateHealthy, "",
+		},
+		"down node replaced during drain": {
+			func(in *Input) { in.outdate("a", "b", "c"); in.fail("c"); in.arbitrate(drainRunning) }, "Replace c", "pod-c",
+		},
+		"drain blocks serving node": {func(in *Input) { in.outdate("b"); in.arbitrate(drainRunning) }, GateLayout, ""},
+		"node without Pod is down": {
+			func(in *Input) { in.outdate("c"); in.fail("c"); in.node("c").Pod = nil }, "Replace c", NoPod,
+		},
+		"unready node first": {
+			func(in *Input) { in.outdate("a", "b"); in.node("b").Pod.Ready = false }, "Replace b", "pod-b",
+		},
+		"unready node skips stable period": {
+			func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.HealthySince = time.Time{} },
+			"Replace a", "pod-a",
+		},
+		"unready node ignores own health": {
+			func(in *Input) { in.outdate("a"); in.fail("a"); in.node("a").Seen = true }, "Replace a", "pod-a",
+		},
+		"unready node waits for peers": {
+			func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready = false; in.fail("b") },
+			GateIdentified + " " + GatePods + " " + GateHealthy, "",
+		},
 		"new node first": {func(in *Input) {
 			in.outdate("a", "b", "c")
 			in.fail("a")
@@ -189,70 +249,179 @@ func TestDecide(t *testing.T) {
 			in.node("b").ID = ""
 			in.node("b").PVCProblem = "gone"
 		}, "Replace b", ""},
-		"new node without Pod":      {func(in *Input) { in.outdate("b"); in.fail("b"); in.node("b").ID = ""; in.node("b").Pod = nil }, "Correct b", ""},
-		"reachable node without ID": {func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, GateIdentified, ""},
+		"new node without Pod": {
+			func(in *Input) { in.outdate("b"); in.fail("b"); in.node("b").ID = ""; in.node("b").Pod = nil }, "Correct b", "",
+		},
+		"reachable node without ID": {
+			func(in *Input) { in.outdate("a"); in.node("a").ID = ""; in.node("a").Current = false }, GateIdentified, "",
+		},
 
-		"suspended node":                  {func(in *Input) { in.outdate("b"); in.suspend("b") }, GateSuspended, ""},
-		"suspended peer skipped":          {func(in *Input) { in.outdate("a", "b"); in.suspend("a") }, "Replace b", "pod-b"},
-		"suspended peer down":             {func(in *Input) { in.outdate("a", "b"); in.suspend("a"); in.fail("a") }, GateIdentified + " " + GatePods + " " + GateHealthy, ""},
-		"suspended and down":              {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, GateSuspended, ""},
-		"suspended new node":              {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, GateSuspended, ""},
-		"suspended with drift":            {func(in *Input) { in.node("b").Workload.Rendered = false; in.suspend("b") }, "", ""},
-		"suspended before Pod deletion":   {func(in *Input) { in.outdate("a", "b"); in.begun("b"); in.suspend("b") }, "Cancel b over", "pod-b"},
-		"suspended after spec revert":     {func(in *Input) { in.begun("b"); in.node("b").Workload.Rendered = false; in.suspend("b") }, "Cancel b over", "pod-b"},
-		"suspended after replacement":     {func(in *Input) { in.replaced("b"); in.suspend("b") }, "Release b over", "pod-b"},
-		"suspended with outdated new Pod": {func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, GateSuspended, "pod-b"},
-		"suspended, no Pod, old template": {func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil; in.suspend("b") }, "suspended", "pod-b"},
-		"suspended, no Pod, new template": {func(in *Input) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil; in.suspend("b") }, "its new Pod has not been created yet", "pod-b"},
-		"no yield to suspended peer":      {func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.suspend("c") }, "c did not report its status: no answer", "pod-b"},
+		"suspended node":         {func(in *Input) { in.outdate("b"); in.suspend("b") }, GateSuspended, ""},
+		"suspended peer skipped": {func(in *Input) { in.outdate("a", "b"); in.suspend("a") }, "Replace b", "pod-b"},
+		"suspended peer down": {
+			func(in *Input) { in.outdate("a", "b"); in.suspend("a"); in.fail("a") },
+			GateIdentified + " " + GatePods + " " + GateHealthy, "",
+		},
+		"suspended and down": {func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b") }, GateSuspended, ""},
+		"suspended new node": {
+			func(in *Input) { in.outdate("b"); in.suspend("b"); in.fail("b"); in.node("b").ID = "" }, GateSuspended, "",
+		},
+		"suspended with drift": {func(in *Input) { in.node("b").Workload.Rendered = false; in.suspend("b") }, "", ""},
+		"suspended before Pod deletion": {
+			func(in *Input) { in.outdate("a", "b"); in.begun("b"); in.suspend("b") }, "Cancel b over", "pod-b",
+		},
+		"suspended after spec revert": {
+			func(in *Input) { in.begun("b"); in.node("b").Workload.Rendered = false; in.suspend("b") }, "Cancel b over", "pod-b",
+		},
+		"suspended after replacement": {func(in *Input) { in.replaced("b"); in.suspend("b") }, "Release b over", "pod-b"},
+		"suspended with outdated new Pod": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.suspend("b") }, GateSuspended, "pod-b",
+		},
+		"suspended, no Pod, old template": {
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil; in.suspend("b") }, "suspended", "pod-b",
+		},
+		"suspended, no Pod, new template": {
+			func(in *Input) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil; in.suspend("b") },
+			"its new Pod has not been created yet", "pod-b",
+		},
+		"no yield to suspended peer": {
+			func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.suspend("c") },
+			"c did not report its status: no answer", "pod-b",
+		},
 
-		"journalled step resumes":             {func(in *Input) { in.outdate("a", "b"); in.begun("b") }, "Replace b", "pod-b"},
-		"resumed step checks gates":           {func(in *Input) { in.outdate("b"); in.begun("b"); in.fail("c") }, GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b"},
-		"layout change waits for step":        {func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(layoutPending) }, "Replace b", "pod-b"},
-		"foreign staging blocks step":         {func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, GateLayout, "pod-b"},
-		"old Pod terminating":                 {func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod.Terminating = true }, "its Pod is stopping", "pod-b"},
-		"old Pod deleted":                     {func(in *Input) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil }, "its new Pod has not been created yet", "pod-b"},
-		"Pod deleted before template write":   {func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil }, "Replace b", "pod-b"},
-		"workload deleted during step":        {func(in *Input) { in.begun("b"); in.node("b").Workload = nil }, "its workload does not exist", "pod-b"},
-		"GarageNode deleted during step":      {func(in *Input) { in.begun("b"); in.node("b").UID = "other" }, "Release b over", "pod-b"},
-		"spec reverted":                       {func(in *Input) { in.begun("b") }, "Cancel b over", "pod-b"},
-		"spec reverted after template write":  {func(in *Input) { in.begun("b"); in.node("b").Workload.Rendered = false }, "Correct b", "pod-b"},
-		"drain waits for step":                {func(in *Input) { in.begun("b"); in.fail("b"); in.arbitrate(drainRunning) }, "Replace b", "pod-b"},
-		"spec reverted, node down":            {func(in *Input) { in.begun("b"); in.fail("b") }, "Replace b", "pod-b"},
-		"new Pod healthy":                     {func(in *Input) { in.replaced("b") }, "Release b over", "pod-b"},
-		"new Pod unready":                     {func(in *Input) { in.replaced("b"); in.node("b").Pod.Ready, in.node("b").Pod.Why = false, "no image" }, "its new Pod is not ready: no image", "pod-b"},
-		"new Pod unreachable":                 {func(in *Input) { in.replaced("b"); in.node("b").Reachable = false }, "its new Pod has not reported its node ID", "pod-b"},
-		"new Pod ID unconfirmed":              {func(in *Input) { in.replaced("b"); in.node("b").Current = false }, "its new Pod has not reported its node ID", "pod-b"},
-		"new Pod identity conflict":           {func(in *Input) { in.replaced("b"); in.node("b").IdentityConflict = "its metadata volume has changed" }, "its metadata volume has changed", "pod-b"},
-		"unhealthy after replacement":         {func(in *Input) { in.replaced("b"); in.fail("c") }, "c did not report its status: no answer", "pod-b"},
-		"catch-up pending":                    {func(in *Input) { in.replaced("b"); in.Missed = "a is syncing tables" }, "a is syncing tables", "pod-b"},
-		"outdated new Pod skips catch-up":     {func(in *Input) { in.replaced("b"); in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "new"},
-		"yielding skips catch-up":             {func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.Missed = "a is sending" }, "Release b over", "pod-b"},
-		"no layout skips catch-up":            {func(in *Input) { in.replaced("b"); in.clearLayout("a", "b", "c"); in.Missed = "a is sending" }, "Release b over", "pod-b"},
-		"catch-up ignored outside step":       {func(in *Input) { in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "pod-b"},
-		"step ends without layout":            {func(in *Input) { in.replaced("b"); in.clearLayout("a", "b", "c") }, "Release b over", "pod-b"},
-		"some nodes lack layout":              {func(in *Input) { in.replaced("b"); in.clearLayout("a", "b") }, "a has no layout", "pod-b"},
-		"yields to outdated down peer":        {func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c") }, "Release b over", "pod-b"},
-		"step ends with outdated peers":       {func(in *Input) { in.outdate("c"); in.replaced("b") }, "Release b over", "pod-b"},
-		"workload edited during step":         {func(in *Input) { in.replaced("b"); in.node("b").Workload.Rendered = false }, "its workload differs from the desired state", "pod-b"},
-		"corrected spec, node down":           {func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("b") }, "Replace b", "new"},
-		"corrected spec, node up":             {func(in *Input) { in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
-		"corrected spec, peer down":           {func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("a") }, GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b"},
-		"corrected spec, layout pending":      {func(in *Input) { in.replaced("b"); in.outdate("b"); in.arbitrate(layoutPending) }, "Replace b", "new"},
-		"corrected spec, node unresponsive":   {func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b") }, "Replace b", "new"},
-		"resumed step, node unresponsive":     {func(in *Input) { in.begun("b"); in.outdate("b"); in.hang("b") }, "Replace b", "pod-b"},
-		"node and peer unresponsive":          {func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b"); in.hang("c") }, GateIdentified + " " + GateHealthy, "pod-b"},
-		"blocked step yields":                 {func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a") }, "Release b over", "pod-b"},
-		"blocked step yields before deletion": {func(in *Input) { in.begun("b"); in.outdate("a", "b"); in.fail("a") }, "Cancel b over", "pod-b"},
-		"down node does not yield":            {func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a"); in.fail("b") }, "Replace b", "new"},
-		"recovery requested":                  {func(in *Input) { in.replaced("b"); in.fail("b"); in.Recover = "1" }, "Replace b", "new"},
-		"recovery already handled":            {func(in *Input) { in.replaced("b"); in.fail("b"); in.Recover = "1"; in.Journal.RecoveryRequest = "1" }, "its new Pod is not ready", "pod-b"},
-		"recovery ignored for healthy node":   {func(in *Input) { in.replaced("b"); in.Recover = "1" }, "Release b over", "pod-b"},
+		"journalled step resumes": {func(in *Input) { in.outdate("a", "b"); in.begun("b") }, "Replace b", "pod-b"},
+		"resumed step checks gates": {
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.fail("c") },
+			GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b",
+		},
+		"layout change waits for step": {
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(layoutPending) }, "Replace b", "pod-b",
+		},
+		"foreign staging blocks step": {
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.arbitrate(foreignStaging) }, GateLayout, "pod-b",
+		},
+		"old Pod terminating": {
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod.Terminating = true },
+			"its Pod is stopping", "pod-b",
+		},
+		"old Pod deleted": {
+			func(in *Input) { in.begun("b"); in.fail("b"); in.node("b").Pod = nil },
+			"its new Pod has not been created yet", "pod-b",
+		},
+		"Pod deleted before template write": {
+			func(in *Input) { in.outdate("b"); in.begun("b"); in.node("b").Pod = nil }, "Replace b", "pod-b",
+		},
+		"workload deleted during step": {
+			func(in *Input) { in.begun("b"); in.node("b").Workload = nil }, "its workload does not exist", "pod-b",
+		},
+		"GarageNode deleted during step": {
+			func(in *Input) { in.begun("b"); in.node("b").UID = "other" }, "Release b over", "pod-b",
+		},
+		"spec reverted": {func(in *Input) { in.begun("b") }, "Cancel b over", "pod-b"},
+		"spec reverted after template write": {
+			func(in *Input) { in.begun("b"); in.node("b").Workload.Rendered = false }, "Correct b", "pod-b",
+		},
+		"drain waits for step": {
+			func(in *Input) { in.begun("b"); in.fail("b"); in.arbitrate(drainRunning) }, "Replace b", "pod-b",
+		},
+		"spec reverted, node down": {func(in *Input) { in.begun("b"); in.fail("b") }, "Replace b", "pod-b"},
+		"new Pod healthy":          {func(in *Input) { in.replaced("b") }, "Release b over", "pod-b"},
+		"new Pod unready": {
+			func(in *Input) { in.replaced("b"); in.node("b").Pod.Ready, in.node("b").Pod.Why = false, "no image" },
+			"its new Pod is not ready: no image", "pod-b",
+		},
+		"new Pod unreachable": {
+			func(in *Input) { in.replaced("b"); in.node("b").Reachable = false },
+			"its new Pod has not reported its node ID", "pod-b",
+		},
+		"new Pod ID unconfirmed": {
+			func(in *Input) { in.replaced("b"); in.node("b").Current = false },
+			"its new Pod has not reported its node ID", "pod-b",
+		},
+		"new Pod identity conflict": {
+			func(in *Input) { in.replaced("b"); in.node("b").IdentityConflict = "its metadata volume has changed" },
+			"its metadata volume has changed", "pod-b",
+		},
+		"unhealthy after replacement": {
+			func(in *Input) { in.replaced("b"); in.fail("c") }, "c did not report its status: no answer", "pod-b",
+		},
+		"catch-up pending": {
+			func(in *Input) { in.replaced("b"); in.Missed = "a is syncing tables" }, "a is syncing tables", "pod-b",
+		},
+		"outdated new Pod skips catch-up": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "new",
+		},
+		"yielding skips catch-up": {
+			func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c"); in.Missed = "a is sending" },
+			"Release b over", "pod-b",
+		},
+		"no layout skips catch-up": {
+			func(in *Input) { in.replaced("b"); in.clearLayout("a", "b", "c"); in.Missed = "a is sending" },
+			"Release b over", "pod-b",
+		},
+		"catch-up ignored outside step": {
+			func(in *Input) { in.outdate("b"); in.Missed = "a is sending" }, "Replace b", "pod-b",
+		},
+		"step ends without layout": {
+			func(in *Input) { in.replaced("b"); in.clearLayout("a", "b", "c") }, "Release b over", "pod-b",
+		},
+		"some nodes lack layout": {
+			func(in *Input) { in.replaced("b"); in.clearLayout("a", "b") }, "a has no layout", "pod-b",
+		},
+		"yields to outdated down peer": {
+			func(in *Input) { in.replaced("b"); in.outdate("c"); in.fail("c") }, "Release b over", "pod-b",
+		},
+		"step ends with outdated peers": {func(in *Input) { in.outdate("c"); in.replaced("b") }, "Release b over", "pod-b"},
+		"workload edited during step": {
+			func(in *Input) { in.replaced("b"); in.node("b").Workload.Rendered = false },
+			"its workload differs from the desired state", "pod-b",
+		},
+		"corrected spec, node down": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("b") }, "Replace b", "new",
+		},
+		"corrected spec, node up": {func(in *Input) { in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
+		"corrected spec, peer down": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.fail("a") },
+			GateIdentified + " " + GatePods + " " + GateHealthy, "pod-b",
+		},
+		"corrected spec, layout pending": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.arbitrate(layoutPending) }, "Replace b", "new",
+		},
+		"corrected spec, node unresponsive": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b") }, "Replace b", "new",
+		},
+		"resumed step, node unresponsive": {
+			func(in *Input) { in.begun("b"); in.outdate("b"); in.hang("b") }, "Replace b", "pod-b",
+		},
+		"node and peer unresponsive": {
+			func(in *Input) { in.replaced("b"); in.outdate("b"); in.hang("b"); in.hang("c") },
+			GateIdentified + " " + GateHealthy, "pod-b",
+		},
+		"blocked step yields": {
+			func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a") }, "Release b over", "pod-b",
+		},
+		"blocked step yields before deletion": {
+			func(in *Input) { in.begun("b"); in.outdate("a", "b"); in.fail("a") }, "Cancel b over", "pod-b",
+		},
+		"down node does not yield": {
+			func(in *Input) { in.replaced("b"); in.outdate("a", "b"); in.fail("a"); in.fail("b") }, "Replace b", "new",
+		},
+		"recovery requested": {func(in *Input) { in.replaced("b"); in.fail("b"); in.Recover = "1" }, "Replace b", "new"},
+		"recovery already handled": {
+			func(in *Input) { in.replaced("b"); in.fail("b"); in.Recover = "1"; in.Journal.RecoveryRequest = "1" },
+			"its new Pod is not ready", "pod-b",
+		},
+		"recovery ignored for healthy node": {
+			func(in *Input) { in.replaced("b"); in.Recover = "1" }, "Release b over", "pod-b",
+		},
 		"workload recreated": {func(in *Input) {
 			in.replaced("b")
 			in.node("b").Workload.UID, in.node("b").Pod.Owner = "other", "other"
 		}, "Release b over", "pod-b"},
-		"Pod of retired workload": {func(in *Input) { in.replaced("b"); in.node("b").Workload.UID = "other" }, "its Pod belongs to a deleted workload", "pod-b"},
+		"Pod of retired workload": {
+			func(in *Input) { in.replaced("b"); in.node("b").Workload.UID = "other" },
+			"its Pod belongs to a deleted workload", "pod-b",
+		},
 		"downgrade blocks step": {func(in *Input) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b") },
 			"it runs Garage 2.3.0, after 2.4.1 (a runs 2.4.1, c runs 2.4.1): Garage cannot be downgraded", "pod-b"},
 		"downgraded node does not yield": {func(in *Input) {
@@ -261,9 +430,16 @@ func TestDecide(t *testing.T) {
 			in.outdate("c")
 			in.fail("c")
 		}, "it runs Garage 2.3.0, after 2.4.1", "pod-b"},
-		"downgrade corrected":   {func(in *Input) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b"); in.outdate("b") }, "Replace b", "new"},
-		"minor upgrade":         {func(in *Input) { in.runs("2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0"); in.replaced("b") }, "Release b over", "pod-b"},
-		"downgraded node first": {func(in *Input) { in.outdate("a", "b"); in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1") }, "Replace b", "pod-b"},
+		"downgrade corrected": {
+			func(in *Input) { in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1"); in.replaced("b"); in.outdate("b") },
+			"Replace b", "new",
+		},
+		"minor upgrade": {
+			func(in *Input) { in.runs("2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0"); in.replaced("b") }, "Release b over", "pod-b",
+		},
+		"downgraded node first": {
+			func(in *Input) { in.outdate("a", "b"); in.runs("2.4.1 2.3.0 2.4.1", "2.4.1 2.4.1 2.4.1") }, "Replace b", "pod-b",
+		},
 		"workload recreated too often": {func(in *Input) {
 			in.replaced("b")
 			in.node("b").Workload.UID = "other"
@@ -281,7 +457,8 @@ func TestDecide(t *testing.T) {
 				got = strings.TrimSpace(got + " " + gate.Name)
 			}
 			if plan.Action != nil {
-				got = strings.TrimSpace(fmt.Sprintf("%s %s %s", plan.Action.Kind, plan.Action.Node, map[bool]string{true: "over"}[plan.EndsStep]))
+				got = strings.TrimSpace(fmt.Sprintf("%s %s %s", plan.Action.Kind, plan.Action.Node,
+					map[bool]string{true: "over"}[plan.EndsStep]))
 			}
 			if got != c.want && (c.want == "" || !strings.HasPrefix(got, c.want)) {
 				t.Errorf("got %q, want %q", got, c.want)
@@ -313,14 +490,19 @@ func (in *Input) runs(now, record string) {
 // A node counts as downgraded only if its version decreased, not if other nodes were upgraded first.
 func TestDowngradeReason(t *testing.T) {
 	for name, c := range map[string]struct{ now, record, want string }{
-		"nothing is known":                 {"- - -", "- - -", ""},
-		"the same":                         {"2.4.1 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
-		"a patch version back":             {"2.4.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
-		"a minor version back":             {"2.3.9 2.4.0 2.4.1", "2.4.0 2.4.0 2.4.1", "it runs Garage 2.3.9, after 2.4.0 (b runs 2.4.0, c runs 2.4.1)"},
-		"a major version back":             {"2.9.0 3.0.0 3.0.0", "3.0.0 3.0.0 3.0.0", "it runs Garage 2.9.0, after 3.0.0"},
-		"a major version on":               {"3.0.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
-		"a minor version on":               {"2.4.0 2.3.0 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
-		"no number after one":              {"- 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", "it runs a version of Garage that is not known, since \"-\" has no version in it, after 2.4.1"},
+		"nothing is known":     {"- - -", "- - -", ""},
+		"the same":             {"2.4.1 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
+		"a patch version back": {"2.4.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
+		"a minor version back": {
+			"2.3.9 2.4.0 2.4.1", "2.4.0 2.4.0 2.4.1", "it runs Garage 2.3.9, after 2.4.0 (b runs 2.4.0, c runs 2.4.1)",
+		},
+		"a major version back": {"2.9.0 3.0.0 3.0.0", "3.0.0 3.0.0 3.0.0", "it runs Garage 2.9.0, after 3.0.0"},
+		"a major version on":   {"3.0.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
+		"a minor version on":   {"2.4.0 2.3.0 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
+		"no number after one": {
+			"- 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1",
+			"it runs a version of Garage that is not known, since \"-\" has no version in it, after 2.4.1",
+		},
 		"others try a later one":           {"2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
 		"nothing on record, and others go": {"2.3.0 2.3.0 2.4.1", "- - -", "it runs Garage 2.3.0, after 2.4.1"},
 		"nor with the others":              {"2.3.0 - -", "- - -", ""},
@@ -346,7 +528,8 @@ func TestJournal(t *testing.T) {
 	in.Recover = "0"
 	plan := Decide(*in, now)
 	want := &v1beta2.StorageRollout{
-		GarageNodeName: "a", GarageNodeUID: "node-a", GarageNodeID: string(id(0)), PreviousPodUID: "pod-a", WorkloadUID: "set-a",
+		GarageNodeName: "a", GarageNodeUID: "node-a", GarageNodeID: string(id(0)), PreviousPodUID: "pod-a",
+		WorkloadUID:       "set-a",
 		DesiredConfigHash: "c2", DesiredPodSpecHash: "p2", RecoveryRequest: "0",
 		PersistentVolumeClaims: []v1beta2.KeptClaim{{Name: "data-a", UID: "claim-a"}},
 	}
@@ -378,11 +561,15 @@ func TestWake(t *testing.T) {
 		change func(*Input)
 		want   time.Duration
 	}{
-		"up to date":           {func(*Input) {}, 0},
-		"not yet observed":     {func(in *Input) { in.outdate("a"); in.HealthySince = time.Time{} }, health.StablePeriod},
-		"healthy for a second": {func(in *Input) { in.outdate("a"); in.HealthySince = now.Add(-time.Second) }, health.StablePeriod - time.Second},
-		"already stable":       {func(in *Input) { in.outdate("a"); in.arbitrate(layoutPending); in.HealthySince = now.Add(-time.Hour) }, 0},
-		"unhealthy":            {func(in *Input) { in.outdate("a"); in.fail("b"); in.HealthySince = time.Time{} }, 0},
+		"up to date":       {func(*Input) {}, 0},
+		"not yet observed": {func(in *Input) { in.outdate("a"); in.HealthySince = time.Time{} }, health.StablePeriod},
+		"healthy for a second": {
+			func(in *Input) { in.outdate("a"); in.HealthySince = now.Add(-time.Second) }, health.StablePeriod - time.Second,
+		},
+		"already stable": {
+			func(in *Input) { in.outdate("a"); in.arbitrate(layoutPending); in.HealthySince = now.Add(-time.Hour) }, 0,
+		},
+		"unhealthy": {func(in *Input) { in.outdate("a"); in.fail("b"); in.HealthySince = time.Time{} }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := three()

@@ -30,7 +30,9 @@ func TestTerminatingUserPVCBlocksReplacement(t *testing.T) {
 	now := metav1.Now()
 	there := fake.NewClientBuilder().WithObjects(pvc("stays", nil), pvc("terminating", &now)).Build()
 	reader := interceptor.NewClient(there, interceptor.Funcs{
-		Get: func(ctx context.Context, under client.WithWatch, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, under client.WithWatch, key client.ObjectKey, into client.Object, options ...client.GetOption,
+		) error {
 			if key.Name == "unread" {
 				return errors.New("no answer")
 			}
@@ -45,7 +47,9 @@ func TestTerminatingUserPVCBlocksReplacement(t *testing.T) {
 		"gone":        "",
 		"unread":      "cannot check whether PVC unread is being deleted: no answer",
 	} {
-		rendered := render.Node{PodSpecHash: "new", PVCs: []render.PVC{{Name: "stays", Existing: true}, {Name: name, Existing: true}}}
+		rendered := render.Node{
+			PodSpecHash: "new", PVCs: []render.PVC{{Name: "stays", Existing: true}, {Name: name, Existing: true}},
+		}
 		snap.Rendered = map[string]render.Node{"a": rendered}
 		one, err := buildNode(t.Context(), step.Env{Live: reader}, snap, node)
 		if err != nil || one.PVCProblem != want {

@@ -36,6 +36,7 @@ func (in Input) downgradeReason(node Node) string {
 		}
 		has = "Garage " + runs.String()
 	}
-	return fmt.Sprintf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version; set spec.image to %d.%d or newer to continue",
+	return fmt.Sprintf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version; "+
+		"set spec.image to %d.%d or newer to continue",
 		has, least, msgfmt.Names(peerVersions), least.Major, least.Minor)
 }

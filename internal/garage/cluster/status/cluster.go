@@ -73,15 +73,19 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		ready.Message = joinSentences(ready.Message, r.unready(nodes))
 	}
 	ready.Message = joinSentences(ready.Message, r.stranded(), r.terminatingPVCs())
-	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, append([]metav1.Condition{
-		ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health), r.unreachable(),
-	}, r.suspension()...)...))
+	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
+		append([]metav1.Condition{
+			ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health),
+			r.unreachable(),
+		}, r.suspension()...)...))
 	return next
 }
 
 // snapshots returns the current credential Secret and the earlier ones that still exist.
 func (r Report) snapshots(previous []string) []string {
-	all := slices.DeleteFunc(slices.Clone(previous), func(name string) bool { return slices.Contains(r.DeletedSnapshots, name) })
+	all := slices.DeleteFunc(slices.Clone(previous), func(name string) bool {
+		return slices.Contains(r.DeletedSnapshots, name)
+	})
 	if r.CurrentSnapshot != "" && !slices.Contains(all, r.CurrentSnapshot) {
 		all = append(all, r.CurrentSnapshot)
 	}
@@ -93,7 +97,8 @@ func Deleting(cluster *v1beta2.GarageCluster, reason string, now time.Time) v1be
 	next := *cluster.Status.DeepCopy()
 	next.ObservedGeneration, next.Phase = cluster.Generation, v1beta2.PhaseDeleting
 	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now,
-		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting, "The cluster is being deleted: "+reason))
+		condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting,
+			"The cluster is being deleted: "+reason))
 	return next
 }
 
@@ -142,7 +147,8 @@ func (r Report) clusterID(previous string) string {
 func (r Report) draining(status adminapi.ClusterStatus) int32 {
 	n := int32(0)
 	for _, node := range status.Nodes {
-		if node.Draining || r.Drain != nil && r.Drain.Journal != nil && !r.Drain.Journal.Cancelled && r.Drain.Journal.ID == node.ID {
+		if node.Draining || r.Drain != nil && r.Drain.Journal != nil && !r.Drain.Journal.Cancelled &&
+			r.Drain.Journal.ID == node.ID {
 			n++
 		}
 	}
@@ -190,9 +196,12 @@ func (r Report) worst(counts func(adminapi.ClusterHealth) bool) *v1beta2.Cluster
 	}
 	count := func(n uint64) *int32 { return new(int32(min(n, math.MaxInt32))) }
 	return &v1beta2.ClusterHealth{
-		Status: string(worst.Status), Healthy: new(worst.StorageNodesUp == worst.StorageNodes && worst.Status == adminapi.Healthy),
-		Available: new(worst.Status != adminapi.OutOfService), KnownNodes: count(worst.KnownNodes), ConnectedNodes: count(worst.ConnectedNodes),
-		StorageNodes: count(worst.StorageNodes), StorageNodesOK: count(worst.StorageNodesUp), Partitions: count(worst.Partitions),
+		Status:    string(worst.Status),
+		Healthy:   new(worst.StorageNodesUp == worst.StorageNodes && worst.Status == adminapi.Healthy),
+		Available: new(worst.Status != adminapi.OutOfService), KnownNodes: count(worst.KnownNodes),
+		ConnectedNodes: count(worst.ConnectedNodes),
+		StorageNodes:   count(worst.StorageNodes), StorageNodesOK: count(worst.StorageNodesUp),
+		Partitions:       count(worst.Partitions),
 		PartitionsQuorum: count(worst.PartitionsQuorum), PartitionsAllOK: count(worst.PartitionsAllOK),
 	}
 }
@@ -217,7 +226,8 @@ func (r Report) diagnosis(staged string) string {
 	case plan.Refused != "":
 		return "Garage rejected the layout change: " + plan.Refused
 	case len(plan.Foreign) > 0:
-		return "The layout has staged changes that the operator did not make. To discard them all, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout +
+		return "The layout has staged changes that the operator did not make. " +
+			"To discard them all, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout +
 			"=true. Staged: " + staged
 	case plan.Wanted && len(why) > 0:
 		return "A layout change is blocked: " + strings.Join(why, "; ")

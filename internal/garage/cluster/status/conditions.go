@@ -30,7 +30,8 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 	case r.Nodes == nil || next.Replicas == nil:
 		return notReady(v1beta2.ReasonReconcileFailed, "The operator could not read the GarageNodes.")
 	case *next.ReadyReplicas < *next.Replicas:
-		return notReady(v1beta2.ReasonNotAllReplicasReady, fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
+		return notReady(v1beta2.ReasonNotAllReplicasReady,
+			fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
 	case r.ScaleDown != "":
 		return notReady(v1beta2.ReasonStorageScaleDownBlocked, r.ScaleDown)
 	case topology.Status != metav1.ConditionTrue:
@@ -73,7 +74,8 @@ func (r Report) unready(nodes map[string]v1beta1.GarageNodeStatus) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Not ready: %s (see kubectl describe garagenode %s -n %s).", msgfmt.Names(names), names[0], r.Cluster.Namespace)
+	return fmt.Sprintf("Not ready: %s (see kubectl describe garagenode %s -n %s).", msgfmt.Names(names), names[0],
+		r.Cluster.Namespace)
 }
 
 // stranded warns about unused PVCs of nodes that were never drained, or returns "".
@@ -81,7 +83,8 @@ func (r Report) stranded() string {
 	if len(r.Stranded) == 0 {
 		return ""
 	}
-	return "Unused PVCs of undrained nodes may hold the only replica of some data: " + msgfmt.Names(r.Stranded) + ". To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."
+	return "Unused PVCs of undrained nodes may hold the only replica of some data: " + msgfmt.Names(r.Stranded) +
+		". To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."
 }
 
 // terminatingPVCs warns about deleted PVCs of nodes that are meant to stay, or returns "". The Pod keeps running
@@ -104,7 +107,8 @@ func (r Report) terminatingPVCs() string {
 		return ""
 	}
 	return fmt.Sprintf("PVC %s is terminating, and its data will be lost when the Pod is deleted. Drain the node first "+
-		"(kubectl annotate garagenode %s -n %s %s=true), then delete it. Increase spec.storage.replicas if too few nodes would remain.",
+		"(kubectl annotate garagenode %s -n %s %s=true), then delete it. Increase spec.storage.replicas if too few "+
+		"nodes would remain.",
 		msgfmt.Names(claims), first, r.Cluster.Namespace, v1beta2.AnnotationDrain)
 }
 
@@ -123,13 +127,16 @@ func (r Report) topology() metav1.Condition {
 	case len(r.Workload.Surplus) > 0:
 		return notReady(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
 	case len(r.Workload.Add)+len(r.Workload.Later) > 0:
-		return notReady(v1beta2.ReasonAddingMembers, joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.lostNodeHint()))
+		return notReady(v1beta2.ReasonAddingMembers,
+			joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.lostNodeHint()))
 	case len(r.Expansion.Growing) > 0:
-		return notReady(v1beta2.ReasonWaitingForLayoutSync, "Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
+		return notReady(v1beta2.ReasonWaitingForLayoutSync,
+			"Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
 	case r.Layout.Wanted || len(r.Layout.Gates) > 0 || r.Layout.Version == 0:
 		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(r.diagnosis(r.staged()), r.lostNodeHint()))
 	case r.layoutSyncing():
-		return notReady(v1beta2.ReasonWaitingForLayoutSync, joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.lostNodeHint()))
+		return notReady(v1beta2.ReasonWaitingForLayoutSync,
+			joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.lostNodeHint()))
 	}
 	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionTrue, v1beta2.ReasonConverged,
 		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.suspendedNodes()))
@@ -141,13 +148,15 @@ func (r Report) lostNodeHint() string {
 	var lost []string
 	before := ""
 	for id, tracker := range view.History.Trackers {
-		if tracker.Sync >= view.History.CurrentVersion || adminapi.HasRole(view.Layout.Roles, id) || !r.Processes.Unreachable(id, r.ObservedAt) {
+		if tracker.Sync >= view.History.CurrentVersion || adminapi.HasRole(view.Layout.Roles, id) ||
+			!r.Processes.Unreachable(id, r.ObservedAt) {
 			continue
 		}
 		lost = append(lost, fmt.Sprintf("node %.16s", id))
 		for _, node := range r.nodes() {
 			if r.recorded(node.Name()) == id { // the node could return while its GarageNode exists
-				before = fmt.Sprintf("accept the loss of its data (kubectl annotate garagenode %s -n %s %s=true), delete its GarageNode, and then ", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
+				before = fmt.Sprintf("accept the loss of its data (kubectl annotate garagenode %s -n %s %s=true), "+
+					"delete its GarageNode, and then ", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
 			}
 		}
 	}
@@ -155,11 +164,13 @@ func (r Report) lostNodeHint() string {
 		return ""
 	}
 	slices.Sort(lost)
-	command := fmt.Sprintf("kubectl annotate garagecluster %s -n %s %s=true", r.Cluster.Name, r.Cluster.Namespace, v1beta2.AnnotationSkipDeadNodes)
+	command := fmt.Sprintf("kubectl annotate garagecluster %s -n %s %s=true", r.Cluster.Name, r.Cluster.Namespace,
+		v1beta2.AnnotationSkipDeadNodes)
 	if render.Factor(r.Cluster) < 3 {
 		command += fmt.Sprintf(" %s=%d", v1beta2.AnnotationAllowMissingData, view.Layout.Version)
 	}
-	return "The sync is waiting for " + msgfmt.Names(lost) + ", which is unreachable and no longer has a role. If it is permanently lost, " + before + "skip it: " + command
+	return "The sync is waiting for " + msgfmt.Names(lost) +
+		", which is unreachable and no longer has a role. If it is permanently lost, " + before + "skip it: " + command
 }
 
 func (r Report) layoutSyncing() bool {
@@ -179,15 +190,19 @@ func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 	}
 	switch {
 	case health == nil:
-		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum, "Quorum is unknown: no node has responded yet.")
+		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum,
+			"Quorum is unknown: no node has responded yet.")
 	case len(r.Processes) > 0 && len(r.known()) == 0: // health is left over from an earlier reconcile
-		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum, "Quorum is unknown: no node is responding.")
+		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum,
+			"Quorum is unknown: no node is responding.")
 	}
 	if *health.PartitionsQuorum < *health.Partitions {
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionTrue, v1beta2.ReasonPartitionsBelowQuorum,
-			fmt.Sprintf("%d of %d partitions have no write quorum. Bring the unavailable nodes back.", *health.Partitions-*health.PartitionsQuorum, *health.Partitions))
+			fmt.Sprintf("%d of %d partitions have no write quorum. Bring the unavailable nodes back.",
+				*health.Partitions-*health.PartitionsQuorum, *health.Partitions))
 	}
-	return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionFalse, v1beta2.ReasonAllPartitionsQuorate, "All partitions have write quorum.")
+	return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionFalse, v1beta2.ReasonAllPartitionsQuorate,
+		"All partitions have write quorum.")
 }
 
 // unreachable builds the PeerUnreachable condition from the nodes that some member has not seen for ten minutes.
@@ -196,16 +211,21 @@ func (r Report) unreachable() metav1.Condition {
 	for _, node := range r.nodes() {
 		id := r.recorded(node.Name())
 		for _, process := range r.sortedKnown() {
-			young := node.Pod != nil && r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second // may still be connecting
-			if misses, known := process.LostContact(id, r.ObservedAt).Get(); known && misses && !young && !slices.Contains(away, node.Name()) {
+			// may still be connecting
+			young := node.Pod != nil &&
+				r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second
+			if misses, known := process.LostContact(id, r.ObservedAt).Get(); known && misses && !young &&
+				!slices.Contains(away, node.Name()) {
 				away = append(away, node.Name())
 			}
 		}
 	}
 	if len(away) > 0 {
-		return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionTrue, v1beta2.ReasonSustainedUnreachable, "Unreachable for ten minutes or more: "+msgfmt.Names(away)+". Check the Pods and their network.")
+		return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionTrue, v1beta2.ReasonSustainedUnreachable,
+			"Unreachable for ten minutes or more: "+msgfmt.Names(away)+". Check the Pods and their network.")
 	}
-	return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionFalse, v1beta2.ReasonAllReachable, "No node has been unreachable for ten minutes.")
+	return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionFalse, v1beta2.ReasonAllReachable,
+		"No node has been unreachable for ten minutes.")
 }
 
 // joinSentences joins the non-empty parts and adds missing full stops between them. It adds none at the end, where a

@@ -40,15 +40,19 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 	case r.Drain == nil && before != nil:
 		return *before
 	case r.Drain == nil || r.Drain.Step == "":
-		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle, "No drain is in progress.")
+		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle,
+			"No drain is in progress.")
 	case r.Drain.Step == drain.PhasePreflight:
-		return notReady(r.preflightReason(), r.drainCaveats()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.Drain.gates()))
+		return notReady(r.preflightReason(),
+			r.drainCaveats()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.Drain.gates()))
 	case r.Drain.Journal != nil && !r.Drain.Journal.CompletedAt.IsZero():
-		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted, r.drainCaveats()+r.Drain.Source+" is drained and can be deleted.")
+		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted,
+			r.drainCaveats()+r.Drain.Source+" is drained and can be deleted.")
 	}
 	message := r.Drain.progress(reported)
 	if how := r.abandonCommand(); how != "" {
-		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, accept the loss of any data that only it holds, then delete it: "+how)
+		message = joinSentences(message, "If "+r.Drain.Source+
+			" is permanently lost, accept the loss of any data that only it holds, then delete it: "+how)
 	} else if how := r.cancelHint(); how != "" {
 		message = joinSentences(message, "To cancel, "+how)
 	}
@@ -69,7 +73,8 @@ func (r Report) drainCaveats() string {
 	if factor >= 3 {
 		return message
 	}
-	message += fmt.Sprintf("With replication factor %d, run a scrub and a blockRc repair first: a drain does not verify block contents. ", factor)
+	message += fmt.Sprintf("With replication factor %d, run a scrub and a blockRc repair first: a drain does not "+
+		"verify block contents. ", factor)
 	if !ptr.Deref(r.Cluster.Spec.Storage.DataFsync, false) {
 		message += "With storage.dataFsync off, a power failure can lose blocks copied in the last minute. "
 	}
@@ -82,11 +87,13 @@ func (r Report) abandonCommand() string {
 	node, exists := r.nodes().Get(r.Drain.Source)
 	view, seen := r.view()
 	_, answers := r.known()[r.Drain.Source]
-	if !exists || !seen || answers || node.External() || view.Layout.Version == 0 || !r.Processes.Unreachable(r.recorded(node.Name()), r.ObservedAt) ||
+	if !exists || !seen || answers || node.External() || view.Layout.Version == 0 ||
+		!r.Processes.Unreachable(r.recorded(node.Name()), r.ObservedAt) ||
 		adminapi.HasRole(view.Layout.Roles, r.recorded(node.Name())) {
 		return ""
 	}
-	return fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
+	return fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name(), r.Cluster.Namespace,
+		v1beta2.AnnotationAllowMissingData)
 }
 
 // cancelHint returns how to cancel the drain, or "" if it is too late or already cancelled.
@@ -96,7 +103,8 @@ func (r Report) cancelHint() string {
 	case !r.Drain.isProving() || !exists || node.GarageNode.DeletionTimestamp != nil:
 		return ""
 	case node.DrainRequested():
-		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationDrain)
+		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace,
+			v1beta2.AnnotationDrain)
 	}
 	if ordinal, auto := render.Ordinal(node.GarageNode); auto {
 		return fmt.Sprintf("set spec.storage.replicas back to %d", ordinal+1)
@@ -152,7 +160,10 @@ func (d Drain) progress(reported v1beta2.StorageDrain) string {
 	for _, count := range []struct {
 		most *int64
 		what string
-	}{{reported.Rows, "metadata rows left"}, {reported.QueueLength, "blocks queued for resync"}, {reported.Blocks, "blocks on disk"}} {
+	}{
+		{reported.Rows, "metadata rows left"}, {reported.QueueLength, "blocks queued for resync"},
+		{reported.Blocks, "blocks on disk"},
+	} {
 		switch {
 		case count.most == nil || !d.isProving():
 		case *count.most == 0:
@@ -174,9 +185,11 @@ func (d Drain) progress(reported v1beta2.StorageDrain) string {
 // scaleDownBlocked builds the StorageScaleDownBlocked condition.
 func (r Report) scaleDownBlocked() metav1.Condition {
 	if r.ScaleDown != "" {
-		return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionTrue, v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
+		return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionTrue,
+			v1beta2.ReasonWouldDropBelowReplicationFactor, r.ScaleDown)
 	}
-	return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionFalse, v1beta2.ReasonScaleDownSafe, "No scale-down is blocked by the replication factor.")
+	return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionFalse, v1beta2.ReasonScaleDownSafe,
+		"No scale-down is blocked by the replication factor.")
 }
 
 // drainOf returns the node's DrainPrepared condition as far as a drain determines it, or nil.
@@ -192,17 +205,21 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 		return nil
 	case r.Drain.Source != node.Name():
 		if node.DrainRequested() && observe.NeverInLayout(next) {
-			return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout, "The node has never had a layout role and can be deleted.")
+			return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout,
+				"The node has never had a layout role and can be deleted.")
 		}
 		return nil
 	case r.Drain.Step == drain.PhasePreflight:
-		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, msgfmt.Because("The drain cannot start", r.Drain.gates()))
+		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked,
+			msgfmt.Because("The drain cannot start", r.Drain.gates()))
 	case r.Drain.Journal == nil || r.Drain.Journal.Cancelled:
 		return nil
 	case next.DrainProof.NodeID != "":
-		return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion, "All of the node's data is on other nodes. It can be deleted.")
+		return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion,
+			"All of the node's data is on other nodes. It can be deleted.")
 	}
-	return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparing, msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
+	return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparing,
+		msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.gates()))
 }
 
 func (r Report) proof(node observe.Node, id adminapi.NodeID) v1beta1.DrainProof {

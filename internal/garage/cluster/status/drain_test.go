@@ -31,7 +31,11 @@ func TestDrainConditions(t *testing.T) {
 	}
 	refused := func(gate string) func(*Report) {
 		return func(r *Report) {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: drain.GateHealthy, Why: "x"}, {Name: gate, Why: "y"}}}}
+			r.Drain = &Drain{
+				Source: name(2), Plan: drain.Plan{
+					Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: drain.GateHealthy, Why: "x"}, {Name: gate, Why: "y"}},
+				},
+			}
 		}
 	}
 	topology := map[string]string{
@@ -48,41 +52,68 @@ func TestDrainConditions(t *testing.T) {
 		cluster, node, scaled string
 		proof                 bool
 	}{
-		"nothing": {func(r *Report) { r.Drain = &Drain{} }, "True Idle: No drain is in progress.", "none", "False ScaleDownSafe", false},
-		"too few": {func(r *Report) { r.ScaleDown = "2 are too few" }, "True Idle: No drain is in progress.", "none", "True WouldDropBelowReplicationFactor: 2 are too few", false},
+		"nothing": {
+			func(r *Report) { r.Drain = &Drain{} }, "True Idle: No drain is in progress.", "none", "False ScaleDownSafe", false,
+		},
+		"too few": {
+			func(r *Report) { r.ScaleDown = "2 are too few" }, "True Idle: No drain is in progress.", "none",
+			"True WouldDropBelowReplicationFactor: 2 are too few", false,
+		},
 		"another mode": {
-			refused(drain.GateMode), "False UnsupportedConsistencyMode: " + name(2) + " cannot start draining: ClusterHealthy (x); ConsistentMode (y)",
+			refused(drain.GateMode), "False UnsupportedConsistencyMode: " + name(2) +
+				" cannot start draining: ClusterHealthy (x); ConsistentMode (y)",
 			"False PreparationBlocked: The drain cannot start", "False ScaleDownSafe", false,
 		},
-		"unverified peers": {refused(drain.GatePeers), "False UnverifiedPeersBlocked: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
-		"a rollout":        {refused(drain.GateBusy), "False WaitingForStorageRollout: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
-		"unhealthy":        {refused(drain.GateAnswers), "False WaitingForClusterHealth: ", "False PreparationBlocked: ", "False ScaleDownSafe", false},
+		"unverified peers": {
+			refused(drain.GatePeers), "False UnverifiedPeersBlocked: ", "False PreparationBlocked: ",
+			"False ScaleDownSafe", false,
+		},
+		"a rollout": {
+			refused(drain.GateBusy), "False WaitingForStorageRollout: ", "False PreparationBlocked: ",
+			"False ScaleDownSafe", false,
+		},
+		"unhealthy": {
+			refused(drain.GateAnswers), "False WaitingForClusterHealth: ", "False PreparationBlocked: ",
+			"False ScaleDownSafe", false,
+		},
 		"in progress": {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.PhaseMovingMetadata, Gates: blocked, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
-					Progress: drain.Progress{Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x")},
+					Step: drain.PhaseMovingMetadata, Gates: blocked,
+					Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
+					Progress: drain.Progress{
+						Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x"),
+					},
 				}}
 			},
-			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, earliest completion " + now.UTC().Format(time.DateTime) +
+			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, " +
+				"earliest completion " + now.UTC().Format(time.DateTime) +
 				" UTC. Waiting for TablesEmpty (rows). To cancel, set spec.storage.replicas back to 3",
 			"False Preparing: The node is draining, phase MovingMetadata: TablesEmpty (rows)", "False ScaleDownSafe", false,
 		},
 		"cancelling": {
 			func(r *Report) {
-				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseCancelling, Gates: blocked, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true}}}
+				r.Drain = &Drain{
+					Source: name(2), Plan: drain.Plan{
+						Step: drain.PhaseCancelling, Gates: blocked,
+						Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true},
+					},
+				}
 			},
-			"False Draining: " + name(2) + " is getting its role back. Waiting for TablesEmpty (rows)", "none", "False ScaleDownSafe", false,
+			"False Draining: " + name(2) + " is getting its role back. Waiting for TablesEmpty (rows)", "none",
+			"False ScaleDownSafe", false,
 		},
 		"annotated": {
 			func(r *Report) {
 				marked := (*r.Nodes)[2].GarageNode
 				marked.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Progress: drain.Progress{Rows: fact.Known(uint64(0))},
+					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
+					Progress: drain.Progress{Rows: fact.Known(uint64(0))},
 				}}
 			},
-			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. To cancel, run kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
+			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. " +
+				"To cancel, run kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
 			"False Preparing: ", "False ScaleDownSafe", false,
 		},
 		"proved": {
@@ -99,8 +130,10 @@ func TestDrainConditions(t *testing.T) {
 			"StorageDrainReady":       {formatCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady), c.cluster},
 			"StorageScaleDownBlocked": {formatCondition(cluster.Conditions, v1beta2.ConditionStorageScaleDownBlocked), c.scaled},
 			"DrainPrepared":           {formatCondition(node.Conditions, v1beta1.ConditionDrainPrepared), c.node},
-			"StorageTopologyReady":    {formatCondition(cluster.Conditions, v1beta2.ConditionStorageTopologyReady), topology[label]},
-			"StorageRolloutReady":     {formatCondition(cluster.Conditions, v1beta2.ConditionStorageRolloutReady), rolls[label]},
+			"StorageTopologyReady": {
+				formatCondition(cluster.Conditions, v1beta2.ConditionStorageTopologyReady), topology[label],
+			},
+			"StorageRolloutReady": {formatCondition(cluster.Conditions, v1beta2.ConditionStorageRolloutReady), rolls[label]},
 		} {
 			if !strings.HasPrefix(pair[0], pair[1]) {
 				t.Errorf("%s: %s is\n%s, want\n%s", label, kind, pair[0], pair[1])
@@ -129,15 +162,38 @@ func TestDrainCaveatsComeFirst(t *testing.T) {
 		plan   drain.Plan
 		want   string
 	}{
-		"factor 2 in preflight":   {2, false, drain.Plan{Step: drain.PhasePreflight}, "With replication factor 2" + bytes + power + name(2) + " cannot start draining"},
-		"factor 1 while draining": {1, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "With replication factor 1" + bytes + power + name(2) + " is draining, phase MovingMetadata"},
-		"factor 1 when complete":  {1, false, drain.Plan{Step: drain.PhaseFinalCheck, Journal: &done}, "With replication factor 1" + bytes + power + name(2) + " is drained"},
-		"fsync enabled":           {2, true, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, "With replication factor 2" + bytes + name(2) + " is draining, phase MovingMetadata"},
-		"cancelling":              {2, false, drain.Plan{Step: drain.PhaseCancelling, Journal: journal}, name(2) + " is getting its role back"},
-		"source gone":             {2, false, drain.Plan{Step: drain.PhaseSourceGone, Journal: journal}, name(2) + " was deleted before its data was verified on the other nodes"},
-		"external source": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is external, so its disks are not scanned " +
-			"and the drain relies on Garage's own counts. " + name(2) + " is draining, phase MovingMetadata"},
-		"factor 3": {3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal}, name(2) + " is draining, phase MovingMetadata"},
+		"factor 2 in preflight": {
+			2, false, drain.Plan{Step: drain.PhasePreflight},
+			"With replication factor 2" + bytes + power + name(2) + " cannot start draining",
+		},
+		"factor 1 while draining": {
+			1, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			"With replication factor 1" + bytes + power + name(2) + " is draining, phase MovingMetadata",
+		},
+		"factor 1 when complete": {
+			1, false, drain.Plan{Step: drain.PhaseFinalCheck, Journal: &done},
+			"With replication factor 1" + bytes + power + name(2) + " is drained",
+		},
+		"fsync enabled": {
+			2, true, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			"With replication factor 2" + bytes + name(2) + " is draining, phase MovingMetadata",
+		},
+		"cancelling": {
+			2, false, drain.Plan{Step: drain.PhaseCancelling, Journal: journal}, name(2) + " is getting its role back",
+		},
+		"source gone": {
+			2, false, drain.Plan{Step: drain.PhaseSourceGone, Journal: journal},
+			name(2) + " was deleted before its data was verified on the other nodes",
+		},
+		"external source": {
+			3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			name(2) + " is external, so its disks are not scanned " +
+				"and the drain relies on Garage's own counts. " + name(2) + " is draining, phase MovingMetadata",
+		},
+		"factor 3": {
+			3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			name(2) + " is draining, phase MovingMetadata",
+		},
 	} {
 		r := healthyReport()
 		r.Cluster.Spec.Replication.Factor, r.Cluster.Spec.Storage.DataFsync = c.factor, &c.fsync
@@ -146,7 +202,8 @@ func TestDrainCaveatsComeFirst(t *testing.T) {
 		}
 		r.Drain = &Drain{Source: name(2), Plan: c.plan}
 		cluster, _ := r.all()
-		if got := meta.FindStatusCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady).Message; !strings.HasPrefix(got, c.want) {
+		if got := meta.FindStatusCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady).
+			Message; !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: got\n%s, want\n%s", label, got, c.want)
 		}
 	}
@@ -157,19 +214,26 @@ func TestProofFollowsJournal(t *testing.T) {
 		change func(*Drain, *drain.Journal)
 		want   string
 	}{
-		"drain not evaluated":           {nil, "t"},
-		"member unreachable":            {func(d *Drain, _ *drain.Journal) { d.Proved = false }, "t"},
-		"still proved":                  {func(*Drain, *drain.Journal) {}, "t"},
-		"completion revoked":            {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, time.Time{} }, ""},
-		"no journal":                    {func(d *Drain, _ *drain.Journal) { d.Proved, d.Journal = false, nil }, ""},
-		"journal of another node":       {func(d *Drain, j *drain.Journal) { d.Proved, j.Name = false, name(1) }, ""},
-		"newer completion, unconfirmed": {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, now.Add(time.Hour) }, ""},
-		"newer completion, confirmed":   {func(_ *Drain, j *drain.Journal) { j.CompletedAt = now.Add(time.Hour) }, "0303030303030303-4"},
+		"drain not evaluated":     {nil, "t"},
+		"member unreachable":      {func(d *Drain, _ *drain.Journal) { d.Proved = false }, "t"},
+		"still proved":            {func(*Drain, *drain.Journal) {}, "t"},
+		"completion revoked":      {func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, time.Time{} }, ""},
+		"no journal":              {func(d *Drain, _ *drain.Journal) { d.Proved, d.Journal = false, nil }, ""},
+		"journal of another node": {func(d *Drain, j *drain.Journal) { d.Proved, j.Name = false, name(1) }, ""},
+		"newer completion, unconfirmed": {
+			func(d *Drain, j *drain.Journal) { d.Proved, j.CompletedAt = false, now.Add(time.Hour) }, "",
+		},
+		"newer completion, confirmed": {
+			func(_ *Drain, j *drain.Journal) { j.CompletedAt = now.Add(time.Hour) }, "0303030303030303-4",
+		},
 	} {
 		r := healthyReport()
 		node, _ := r.Nodes.Get(name(2))
 		j := journal()
-		node.GarageNode.Status.DrainProof = v1beta1.DrainProof{TransactionID: "t", NodeID: string(id(2)), LayoutVersion: 5, RoleHash: "h", CompletedAt: new(metav1.NewTime(j.CompletedAt))}
+		node.GarageNode.Status.DrainProof = v1beta1.DrainProof{
+			TransactionID: "t", NodeID: string(id(2)), LayoutVersion: 5, RoleHash: "h",
+			CompletedAt: new(metav1.NewTime(j.CompletedAt)),
+		}
 		if c.change != nil {
 			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
 			c.change(r.Drain, j)
@@ -191,7 +255,11 @@ func TestLostSourceHint(t *testing.T) {
 		"source has its role":      {3, true, 600, ". To cancel, set spec.storage.replicas back to 3"},
 		"source responds":          {2, false, 0, ". To cancel, set spec.storage.replicas back to 3"},
 		"possibly just restarting": {2, true, 599, ". To cancel, set spec.storage.replicas back to 3"},
-		"lost without a role":      {2, true, 600, ". If " + name(2) + " is permanently lost, accept the loss of any data that only it holds, then delete it: kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/allow-missing-data=true"},
+		"lost without a role": {
+			2, true, 600, ". If " + name(2) +
+				" is permanently lost, accept the loss of any data that only it holds, then delete it: kubectl " +
+				"annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/allow-missing-data=true",
+		},
 	} {
 		r := healthyReport()
 		for i := range 3 {
@@ -208,7 +276,11 @@ func TestLostSourceHint(t *testing.T) {
 			})
 			editProcess(r, 1, func(p *observe.Process) { p.Status.Nodes = nil })
 		}
-		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}}}
+		r.Drain = &Drain{
+			Source: name(2), Plan: drain.Plan{
+				Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
+			},
+		}
 		cluster, _ := r.all()
 		if got := formatCondition(cluster.Conditions, v1beta2.ConditionStorageDrainReady); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: %s", label, got)

@@ -38,7 +38,8 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 		}
 		status, _ := r.all()
 		message := meta.FindStatusCondition(status.Conditions, v1beta2.ConditionStorageTopologyReady).Message
-		if _, command, _ := strings.Cut(message, "skip it: "); command != c.want || !strings.HasPrefix(message, "Layout version 2 is still syncing.") {
+		if _, command, _ := strings.Cut(message, "skip it: "); command != c.want ||
+			!strings.HasPrefix(message, "Layout version 2 is still syncing.") {
 			t.Errorf("%s: %s", name, message)
 		}
 	}
@@ -46,7 +47,9 @@ func TestLayoutThatWaitsForALostNode(t *testing.T) {
 
 // Members that started after a node was lost have never seen it. After ten minutes it counts as unreachable.
 func TestNeverSeenPeerBecomesUnreachable(t *testing.T) {
-	for runs, want := range map[time.Duration]metav1.ConditionStatus{599 * time.Second: metav1.ConditionFalse, 600 * time.Second: metav1.ConditionTrue} {
+	for runs, want := range map[time.Duration]metav1.ConditionStatus{
+		599 * time.Second: metav1.ConditionFalse, 600 * time.Second: metav1.ConditionTrue,
+	} {
 		r := healthyReport()
 		r.ObservedAt = now
 		makeUnreachable(r, 2)
@@ -66,7 +69,8 @@ func TestPhaseOfAFailure(t *testing.T) {
 	before, _ := r.all()
 	r.Failure.Text = "Secret a does not exist"
 	after, _ := r.all()
-	if diff := cmp.Diff([]v1beta2.Phase{v1beta2.PhaseRunning, v1beta2.PhaseFailed}, []v1beta2.Phase{before.Phase, after.Phase}); diff != "" {
+	if diff := cmp.Diff([]v1beta2.Phase{v1beta2.PhaseRunning, v1beta2.PhaseFailed},
+		[]v1beta2.Phase{before.Phase, after.Phase}); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -90,10 +94,14 @@ func TestIgnoredDrainAnnotationIsReported(t *testing.T) {
 	}
 	r := healthyReport()
 	node := (*r.Nodes)[1].GarageNode
-	node.Annotations, node.Status = map[string]string{v1beta2.AnnotationDrain: "true"}, v1beta1.GarageNodeStatus{RoleVersion: 1}
+	node.Annotations, node.Status = map[string]string{
+		v1beta2.AnnotationDrain: "true",
+	}, v1beta1.GarageNodeStatus{RoleVersion: 1}
 	makeUnreachable(r, 1)
 	_, nodes := r.all()
-	if reported := meta.FindStatusCondition(nodes[name(1)].Conditions, v1beta1.ConditionDrainPrepared); reported == nil || !strings.Contains(reported.Message, "until its Pod runs and reports a node ID") {
+	if reported := meta.FindStatusCondition(nodes[name(1)].Conditions,
+		v1beta1.ConditionDrainPrepared); reported == nil ||
+		!strings.Contains(reported.Message, "until its Pod runs and reports a node ID") {
 		t.Errorf("node without an ID: %+v", reported)
 	}
 }

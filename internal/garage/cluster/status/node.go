@@ -41,7 +41,8 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 		next.DataPartition = space(next.DataPartition, process.Info.Data)
 		next.MetadataPartition = space(next.MetadataPartition, process.Info.Metadata)
 	}
-	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() { // a replacement Pod's version may still be rolled back
+	// a replacement Pod's version may still be rolled back
+	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() {
 		if ran, known := render.NewestVersion(node.GarageNode.Status, next).Get(); known {
 			next.NewestVersion = ran.String()
 		}
@@ -57,7 +58,8 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	case ready.Reason == v1beta1.ReasonReconcileFailed:
 		next.Phase = v1beta2.PhaseFailed
 	}
-	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now, slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), r.suspensionOf(node))...)
+	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now,
+		slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), r.suspensionOf(node))...)
 	return next
 }
 
@@ -141,14 +143,17 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained
 	}
-	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); r.Removal.Blocked == nil && reported != nil {
+	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions,
+		v1beta1.ConditionDrainPrepared); r.Removal.Blocked == nil && reported != nil {
 		return []metav1.Condition{*reported}
 	}
 	why := r.Removal.Blocked[node.Name()]
 	if why == "" {
 		return nil
 	}
-	return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, why)}
+	return []metav1.Condition{
+		condition(v1beta1.ConditionDrainPrepared, metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, why),
+	}
 }
 
 // ignoredDrainAnnotation returns why the node's drain annotation cannot start a drain, or "".
@@ -158,10 +163,13 @@ func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) st
 	case node.GarageNode.DeletionTimestamp != nil: // the reason that blocks the deletion is more useful
 		return ""
 	case annotation != "" && !node.DrainRequested() && !strings.EqualFold(annotation, "false"):
-		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.", v1beta2.AnnotationDrain, annotation)
+		return fmt.Sprintf("%s is %.63q and is ignored. Set it to true to drain the node.",
+			v1beta2.AnnotationDrain, annotation)
 	case node.DrainRequested() && next.NodeID == "" && !node.External() && !observe.NeverInLayout(next):
-		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
-			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace, v1beta2.AnnotationAllowMissingData)
+		return fmt.Sprintf("The node cannot be drained until its Pod runs and reports a node ID. "+
+			"If its disk is permanently lost, accept the loss of any data that only it holds, then delete it: "+
+			"kubectl annotate garagenode %s -n %s %s=true", node.Name(), node.GarageNode.Namespace,
+			v1beta2.AnnotationAllowMissingData)
 	}
 	return ""
 }
@@ -178,7 +186,8 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 	if i < 0 {
 		return
 	}
-	next.Zone, next.Tags = msgfmt.Truncate(at.Roles[i].Zone, 253), slices.Clone(at.Roles[i].Tags[:min(len(at.Roles[i].Tags), 128)])
+	next.Zone, next.Tags = msgfmt.Truncate(at.Roles[i].Zone, 253),
+		slices.Clone(at.Roles[i].Tags[:min(len(at.Roles[i].Tags), 128)])
 	if partitions, known := at.Roles[i].StoredPartitions.Get(); known {
 		next.Partitions = new(int32(min(partitions, math.MaxInt32)))
 	}
@@ -237,7 +246,8 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 	case !node.External() && !r.Identity.Current[node.Name()]:
 		return notReady(v1beta1.ReasonNodeDisconnected, "The current Pod has not reported its node ID: "+why)
 	}
-	return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonNodeReady, "The node is connected and has its layout role.")
+	return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonNodeReady,
+		"The node is connected and has its layout role.")
 }
 
 func disconnected(node observe.Node, why string) string {
@@ -261,7 +271,10 @@ func space(previous *v1beta1.Partition, reported fact.Fact[adminapi.Space]) *v1b
 			return previous
 		}
 	}
-	return &v1beta1.Partition{Total: total, Available: resource.NewQuantity(int64(min(now.Available, math.MaxInt64)), resource.BinarySI), UsedPercent: new(int32(used))}
+	return &v1beta1.Partition{
+		Total: total, Available: resource.NewQuantity(int64(min(now.Available, math.MaxInt64)), resource.BinarySI),
+		UsedPercent: new(int32(used)),
+	}
 }
 
 func condition(kind string, value metav1.ConditionStatus, reason, message string) metav1.Condition {

@@ -31,9 +31,11 @@ func TestRetainedPVCImpliesEarlierRole(t *testing.T) {
 	} {
 		size := resource.MustParse("1Gi")
 		volume := v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{Size: &size}}
-		node := observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Spec: v1beta1.GarageNodeSpec{
-			Storage: &v1beta1.NodeStorage{Metadata: volume, Data: &volume},
-		}}}
+		node := observe.Node{
+			GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Spec: v1beta1.GarageNodeSpec{
+				Storage: &v1beta1.NodeStorage{Metadata: volume, Data: &volume},
+			}},
+		}
 		node.GarageNode.Status.RoleVersion = c.recorded
 		made := metav1.NewTime(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
 		if c.older {

@@ -17,7 +17,9 @@ import (
 )
 
 // rolloutReady builds the StorageRolloutReady condition.
-func (r Report) rolloutReady(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
+func (r Report) rolloutReady(
+	next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus,
+) metav1.Condition {
 	plan := r.Rollout
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionFalse, reason, message)
@@ -37,7 +39,8 @@ func (r Report) rolloutReady(next v1beta2.GarageClusterStatus, nodes map[string]
 	case r.hasUnreadyMember(next, nodes):
 		return notReady(v1beta2.ReasonInitializing, "Waiting for all nodes to become ready.")
 	}
-	return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionTrue, v1beta2.ReasonConverged, "All nodes run the current spec.")
+	return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionTrue, v1beta2.ReasonConverged,
+		"All nodes run the current spec.")
 }
 
 // hasUnreadyMember reports whether a node is not ready. Once a layout exists, it ignores nodes that never had a role or
@@ -49,7 +52,8 @@ func (r Report) hasUnreadyMember(next v1beta2.GarageClusterStatus, nodes map[str
 	missing := slices.ContainsFunc(r.Wanted, func(name string) bool { _, exists := nodes[name]; return !exists })
 	return missing || slices.ContainsFunc(r.nodes(), func(node observe.Node) bool {
 		reported := nodes[node.Name()]
-		return reported.Phase != v1beta2.PhaseReady && !observe.NeverInLayout(reported) && (reported.NodeID != "" || node.External())
+		return reported.Phase != v1beta2.PhaseReady && !observe.NeverInLayout(reported) &&
+			(reported.NodeID != "" || node.External())
 	})
 }
 
@@ -59,7 +63,8 @@ func (r Report) replacing() string {
 	name := plan.Journal.GarageNodeName
 	after := slices.DeleteFunc(slices.Clone(plan.Behind), func(behind string) bool { return behind == name })
 	// Each node needs two healthy observations, however quickly it restarts.
-	message := fmt.Sprintf("%s is being replaced (%d of %d, each must catch up and stay healthy for %s)%s", name, len(r.nodes())-len(after), len(r.nodes()), health.StablePeriod, r.images(name))
+	message := fmt.Sprintf("%s is being replaced (%d of %d, each must catch up and stay healthy for %s)%s", name,
+		len(r.nodes())-len(after), len(r.nodes()), health.StablePeriod, r.images(name))
 	switch {
 	case plan.Action != nil:
 		return message
@@ -81,7 +86,8 @@ func (r Report) recoveryHint(name string) string {
 	}
 	node, exists := r.nodes().Get(name)
 	if exists && r.Cluster.Status.LayoutVersion != nil && canRecreate(node) {
-		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s", name, r.Cluster.Namespace)
+		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s",
+			name, r.Cluster.Namespace)
 	}
 	if node.Pod != nil && pods.Stuck(node.Pod) {
 		return "The Pod cannot start: " + next

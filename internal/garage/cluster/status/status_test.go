@@ -48,17 +48,29 @@ func healthyReport() Report {
 	}
 	r.Identity.Current, r.Identity.Conflicts = map[string]bool{}, map[string]string{}
 	reported := observe.Process{
-		Info:    adminapi.NodeInfo{GarageVersion: "v2.4.1", Data: fact.Known(adminapi.Space{Available: 75, Total: 100})},
-		Health:  adminapi.ClusterHealth{Status: adminapi.Healthy, KnownNodes: 3, ConnectedNodes: 3, StorageNodes: 3, StorageNodesUp: 3, Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256},
-		Layout:  adminapi.Layout{Version: 2},
-		History: adminapi.LayoutHistory{CurrentVersion: 2, MinAck: 2, Versions: []adminapi.LayoutVersion{{Version: 2, Status: adminapi.Current, StorageNodes: 3}, {Version: 1, Status: adminapi.Historical, StorageNodes: 2}}},
+		Info: adminapi.NodeInfo{GarageVersion: "v2.4.1", Data: fact.Known(adminapi.Space{Available: 75, Total: 100})},
+		Health: adminapi.ClusterHealth{
+			Status: adminapi.Healthy, KnownNodes: 3, ConnectedNodes: 3, StorageNodes: 3, StorageNodesUp: 3,
+			Partitions: 256, PartitionsQuorum: 256, PartitionsAllOK: 256,
+		},
+		Layout: adminapi.Layout{Version: 2},
+		History: adminapi.LayoutHistory{
+			CurrentVersion: 2, MinAck: 2, Versions: []adminapi.LayoutVersion{
+				{Version: 2, Status: adminapi.Current, StorageNodes: 3}, {Version: 1, Status: adminapi.Historical, StorageNodes: 2},
+			},
+		},
 	}
 	for i := range 3 {
-		reported.Layout.Roles = append(reported.Layout.Roles, adminapi.NodeRole{ID: id(i), Role: adminapi.Role{Zone: "z", Tags: []string{"t"}}, StoredPartitions: fact.Known[uint64](256)})
+		reported.Layout.Roles = append(reported.Layout.Roles, adminapi.NodeRole{
+			ID: id(i), Role: adminapi.Role{Zone: "z", Tags: []string{"t"}}, StoredPartitions: fact.Known[uint64](256),
+		})
 	}
 	for i := range 3 {
 		slot := map[string]string{v1beta2.LabelAutoNodeSlot: strconv.Itoa(i)}
-		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name(i), Generation: 1, Labels: slot}, Status: v1beta1.GarageNodeStatus{NodeID: string(id(i))}}
+		node := &v1beta1.GarageNode{
+			ObjectMeta: metav1.ObjectMeta{Name: name(i), Generation: 1, Labels: slot},
+			Status:     v1beta1.GarageNodeStatus{NodeID: string(id(i))},
+		}
 		node.Spec.ClusterRef.Name = "g"
 		*r.Nodes = append(*r.Nodes, observe.Node{GarageNode: node})
 		r.Wanted = append(r.Wanted, name(i))
@@ -66,7 +78,9 @@ func healthyReport() Report {
 		own := reported
 		own.ID, own.Status = id(i), adminapi.ClusterStatus{LayoutVersion: 2}
 		for j := range 3 {
-			own.Status.Nodes = append(own.Status.Nodes, adminapi.NodeStatus{ID: id(j), Up: true, Addr: fact.Known(fmt.Sprintf("10.0.0.%d:3901", j))})
+			own.Status.Nodes = append(own.Status.Nodes, adminapi.NodeStatus{
+				ID: id(j), Up: true, Addr: fact.Known(fmt.Sprintf("10.0.0.%d:3901", j)),
+			})
 		}
 		r.Processes[name(i)] = fact.Known(own)
 	}
@@ -83,7 +97,9 @@ func editProcess(r Report, i int, do func(*observe.Process)) {
 // join adds a node that is not yet connected to the others.
 func join(r *Report) {
 	const i = 3
-	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: name(i), Generation: 1}, Status: v1beta1.GarageNodeStatus{NodeID: string(id(i))}}
+	node := &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Name: name(i), Generation: 1}, Status: v1beta1.GarageNodeStatus{NodeID: string(id(i))},
+	}
 	*r.Nodes = append(*r.Nodes, observe.Node{GarageNode: node})
 	r.Wanted, r.Identity.Current[name(i)] = append(r.Wanted, name(i)), true
 	r.Processes[name(i)] = fact.Known(observe.Process{
@@ -95,10 +111,14 @@ func join(r *Report) {
 // setImages sets the image of a node's Pod and that of its StatefulSet.
 func setImages(r *Report, i int, has, asks string) {
 	spec := func(image string) corev1.PodSpec {
-		return corev1.PodSpec{Containers: []corev1.Container{{Name: "first", Image: "proxy:1"}, {Name: render.ContainerGarage, Image: image}}}
+		return corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "first", Image: "proxy:1"}, {Name: render.ContainerGarage, Image: image}},
+		}
 	}
 	(*r.Nodes)[i].Pod = &corev1.Pod{Spec: spec(has)}
-	(*r.Nodes)[i].Workload = statefulset.Workload{Set: &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec(asks)}}}}
+	(*r.Nodes)[i].Workload = statefulset.Workload{
+		Set: &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: spec(asks)}}},
+	}
 }
 
 func makeUnreachable(r Report, i int) {
@@ -147,7 +167,8 @@ func TestConditions(t *testing.T) {
 		first    = "g-storage-0's Ready"
 		// diagnosis selects status.layoutDiagnosis instead of a condition.
 		diagnosis = "the diagnosis of the layout"
-		theirs    = "The layout has staged changes that the operator did not make. To discard them all, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true. Staged: "
+		theirs    = "The layout has staged changes that the operator did not make. " +
+			"To discard them all, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true. Staged: "
 	)
 	listed := func(n int) string {
 		var entries []string
@@ -181,14 +202,21 @@ func TestConditions(t *testing.T) {
 		"rollout condition carried over": {
 			change: func(r *Report) {
 				r.Rollout = nil
-				r.Cluster.Status.Conditions = []metav1.Condition{{Type: rolled, Status: metav1.ConditionTrue, Reason: v1beta2.ReasonConverged, Message: "as before"}}
+				r.Cluster.Status.Conditions = []metav1.Condition{
+					{Type: rolled, Status: metav1.ConditionTrue, Reason: v1beta2.ReasonConverged, Message: "as before"},
+				}
 			},
 			want: map[string]string{rolled: "True Converged: as before"},
 		},
 		"rollout condition from an older generation": {
 			change: func(r *Report) {
 				r.Rollout, r.Cluster.Generation = nil, 2
-				r.Cluster.Status.Conditions = []metav1.Condition{{Type: rolled, Status: metav1.ConditionTrue, Reason: v1beta2.ReasonConverged, Message: "as before", ObservedGeneration: 1}}
+				r.Cluster.Status.Conditions = []metav1.Condition{
+					{
+						Type: rolled, Status: metav1.ConditionTrue, Reason: v1beta2.ReasonConverged,
+						Message: "as before", ObservedGeneration: 1,
+					},
+				}
 			},
 			want: map[string]string{
 				ready:  "False StorageRolloutNotReady: The Pods have not been compared with the current spec yet.",
@@ -233,44 +261,67 @@ func TestConditions(t *testing.T) {
 		"rollout blocked": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1"}, Next: "g-storage-0", Gates: []gates.Gate{
-					{Name: rollout.GateLayout, Why: "a change of the layout comes first"}, {Name: rollout.GateHealthy, Why: "g-storage-2 did not report its status: no answer"}}}
+					{Name: rollout.GateLayout, Why: "a change of the layout comes first"},
+					{Name: rollout.GateHealthy, Why: "g-storage-2 did not report its status: no answer"}}}
 			},
 			want: map[string]string{
-				ready:  "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
-				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
+				ready: "False StorageRolloutNotReady: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a " +
+					"change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
+				rolled: "False Waiting: Waiting to replace 2 of 3 nodes, g-storage-0 first: LayoutSettled (a " +
+					"change of the layout comes first); ClusterHealthy (g-storage-2 did not report its status: no answer)",
 			},
 		},
 		"replacing a Pod": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Action: &rollout.Action{}}
+				r.Rollout = &rollout.Plan{
+					Behind: []string{"g-storage-0"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+					Action: &rollout.Action{},
+				}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)",
+			},
 		},
 		"image change": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-0", "g-storage-1", "g-storage-2"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
+				r.Rollout = &rollout.Plan{
+					Behind:  []string{"g-storage-0", "g-storage-1", "g-storage-2"},
+					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+				}
 				setImages(r, 0, "garage:2", "garage:3")
 				setImages(r, 1, "garage:2", "garage:2")
 				(*r.Nodes)[2].Pod = nil
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from garage:2 to garage:3"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (1 of 3, each must catch up and stay " +
+					"healthy for 3s), from garage:2 to garage:3",
+			},
 		},
 		"image change visible on the remaining nodes": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
+				r.Rollout = &rollout.Plan{
+					Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+				}
 				setImages(r, 0, "garage:3", "garage:3")
 				setImages(r, 1, "garage:2", "garage:2")
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s), from garage:2 to garage:3"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay " +
+					"healthy for 3s), from garage:2 to garage:3",
+			},
 		},
 		"config change with a per-node image": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
+				r.Rollout = &rollout.Plan{
+					Behind: []string{"g-storage-1"}, Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+				}
 				setImages(r, 0, "garage:3", "garage:3")
 				setImages(r, 1, "garage:3", "garage:3")
 				setImages(r, 2, "garage:2", "garage:2")
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s)"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s)",
+			},
 		},
 		"no shared layout and a missing PVC": {
 			change: func(r *Report) {
@@ -281,52 +332,94 @@ func TestConditions(t *testing.T) {
 		},
 		"a new Pod does not come up": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "its new Pod is not ready: container garage, ImagePullBackOff"}
+				r.Rollout = &rollout.Plan{
+					Journal:    &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+					WaitingFor: "its new Pod is not ready: container garage, ImagePullBackOff",
+				}
 				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}
-				(*r.Nodes)[0].Pod = &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "garage", State: waiting}}}}
+				(*r.Nodes)[0].Pod = &corev1.Pod{
+					Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "garage", State: waiting}}},
+				}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: its new Pod is not ready: container garage, ImagePullBackOff. The Pod cannot start: check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay " +
+					"healthy for 3s). The rollout waits for this node: its new Pod is not ready: container garage, " +
+					"ImagePullBackOff. The Pod cannot start: check kubectl describe pod g-storage-0-0 -n ns, and " +
+					"fix or revert the spec",
+			},
 		},
 		"joining node does not come up": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready"}
+				r.Rollout = &rollout.Plan{
+					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready",
+				}
 				r.Cluster.Status.LayoutVersion = new(int64(1))
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: it is not ready. If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec; or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay " +
+					"healthy for 3s). The rollout waits for this node: it is not ready. " +
+					"If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec; " +
+					"or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns",
+			},
 		},
 		"Pod does not come up during a drain": {
 			change: func(r *Report) {
 				r.Drain = &Drain{Plan: drain.Plan{Journal: &drain.Journal{Name: "g-storage-3"}}}
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready"}
+				r.Rollout = &rollout.Plan{
+					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, WaitingFor: "it is not ready",
+				}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). The rollout waits for this node: it is not ready. If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix its GarageNode, because the cluster spec is locked during a drain"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay " +
+					"healthy for 3s). The rollout waits for this node: it is not ready. " +
+					"If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix its GarageNode, " +
+					"because the cluster spec is locked during a drain",
+			},
 		},
 		"replacement blocked by a gate": {
 			change: func(r *Report) {
-				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}, Gates: []gates.Gate{{Name: rollout.GatePVCs, Why: "claim c is being deleted"}}}
+				r.Rollout = &rollout.Plan{
+					Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"},
+					Gates:   []gates.Gate{{Name: rollout.GatePVCs, Why: "claim c is being deleted"}},
+				}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). Waiting for PVCsRetained (claim c is being deleted). The rollout then continues automatically."},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). " +
+					"Waiting for PVCsRetained (claim c is being deleted). The rollout then continues automatically.",
+			},
 		},
 		"replacement not blocked": {
 			change: func(r *Report) {
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
 			},
-			want: map[string]string{rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)"},
+			want: map[string]string{
+				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)",
+			},
 		},
 		"warning keeps Ready true": {
 			change: func(r *Report) { r.Warning = "Secret mine has changed" },
-			want:   map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. Secret mine has changed"},
+			want: map[string]string{
+				ready: "True ClusterReady: All 3 nodes are connected and have their roles. Secret mine has changed",
+			},
 		},
 		"stranded PVCs keep Ready true": {
 			change: func(r *Report) { r.Stranded = []string{"data-g-storage-3-0", "metadata-g-storage-3-0"} },
-			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. Unused PVCs of undrained nodes may hold the only replica of some data: data-g-storage-3-0, metadata-g-storage-3-0. " +
-				"To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."},
+			want: map[string]string{
+				ready: "True ClusterReady: All 3 nodes are connected and have their roles. Unused PVCs of " +
+					"undrained nodes may hold the only replica of some data: data-g-storage-3-0, metadata-g-storage-3-0. " +
+					"To recover it, restore the previous spec.storage.replicas while the other nodes still have their " +
+					"original volumes.",
+			},
 		},
 		"terminating PVC keeps Ready true": {
 			change: deletePVCs,
-			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. PVC metadata-g-storage-1-0 is terminating, and its data will be lost " +
-				"when the Pod is deleted. Drain the node first (kubectl annotate garagenode g-storage-1 -n ns garage.rajsingh.info/drain=true), " +
-				"then delete it. Increase spec.storage.replicas if too few nodes would remain."},
+			want: map[string]string{
+				ready: "True ClusterReady: All 3 nodes are connected and have their roles. " +
+					"PVC metadata-g-storage-1-0 is terminating, and its data will be lost " +
+					"when the Pod is deleted. Drain the node first (kubectl annotate garagenode g-storage-1 -n ns " +
+					"garage.rajsingh.info/drain=true), " +
+					"then delete it. Increase spec.storage.replicas if too few nodes would remain.",
+			},
 		},
 		"stuck expansion keeps Ready true": {
 			change: func(r *Report) { r.Expansion.Stuck = []string{"g-storage-1: PVC x does not grow"} },
@@ -339,7 +432,8 @@ func TestConditions(t *testing.T) {
 		"PVCs expanding": {
 			change: func(r *Report) { r.Expansion.Growing = []string{"g-storage-1: PVC x grows"} },
 			want: map[string]string{
-				topology:  "False WaitingForLayoutSync: Waiting for volume expansion before increasing layout capacity: g-storage-1: PVC x grows",
+				topology: "False WaitingForLayoutSync: Waiting for volume expansion before increasing layout " +
+					"capacity: g-storage-1: PVC x grows",
 				diagnosis: "Volumes are smaller than requested: g-storage-1: PVC x grows",
 			},
 		},
@@ -356,14 +450,16 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
+				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. " +
+					"Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
 				first: "False NodeDisconnected: The node is not responding or is disconnected from its peers: no answer",
 			},
 		},
 		"joining node has no peers yet": {
 			change: func(r *Report) { join(r) },
 			want: map[string]string{
-				ready: "False NotAllReplicasReady: 3 of 4 nodes are ready. Not ready: g-storage-3 (see kubectl describe garagenode g-storage-3 -n ns).",
+				ready: "False NotAllReplicasReady: 3 of 4 nodes are ready. " +
+					"Not ready: g-storage-3 (see kubectl describe garagenode g-storage-3 -n ns).",
 				risk:  "False AllPartitionsQuorate: All partitions have write quorum.",
 				first: "True NodeReady: The node is connected and has its layout role.",
 			},
@@ -371,7 +467,8 @@ func TestConditions(t *testing.T) {
 		"node unreachable before its peers notice": {
 			change: func(r *Report) { makeUnreachable(*r, 0); delete(r.Identity.Current, name(0)) },
 			want: map[string]string{
-				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
+				ready: "False NotAllReplicasReady: 2 of 3 nodes are ready. " +
+					"Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
 				first: "False NodeDisconnected: The current Pod has not reported its node ID: no answer",
 			},
 		},
@@ -405,9 +502,16 @@ func TestConditions(t *testing.T) {
 				for i := range 3 {
 					editProcess(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[1:] })
 				}
-				r.Drain = &Drain{Source: name(0), Plan: drain.Plan{Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)}}}
+				r.Drain = &Drain{
+					Source: name(0), Plan: drain.Plan{
+						Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)},
+					},
+				}
 			},
-			want: map[string]string{first: "False NotInLayout: The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."},
+			want: map[string]string{
+				first: "False NotInLayout: The node is draining and no longer has a layout role. " +
+					"See the GarageCluster's StorageDrainReady condition.",
+			},
 		},
 		"scale-up": {
 			change: func(r *Report) {
@@ -428,9 +532,13 @@ func TestConditions(t *testing.T) {
 		},
 		"layout change blocked": {
 			change: func(r *Report) {
-				r.Layout.Wanted, r.Layout.Gates = true, []gates.Gate{{Name: layout.GateConnected, Why: "g-storage-1 is not connected to g-storage-2"}}
+				r.Layout.Wanted, r.Layout.Gates = true, []gates.Gate{
+					{Name: layout.GateConnected, Why: "g-storage-1 is not connected to g-storage-2"},
+				}
 			},
-			want: map[string]string{topology: "False WaitingForLayoutSync: A layout change is blocked: g-storage-1 is not connected to g-storage-2"},
+			want: map[string]string{
+				topology: "False WaitingForLayoutSync: A layout change is blocked: g-storage-1 is not connected to g-storage-2",
+			},
 		},
 		"Garage refuses the layout": {
 			change: func(r *Report) { r.Layout.Wanted, r.Layout.Refused = true, "too few zones" },
@@ -440,7 +548,11 @@ func TestConditions(t *testing.T) {
 			change: func(r *Report) {
 				r.Layout.Gates, r.Layout.Foreign = []gates.Gate{{Name: layout.GateStaging}}, []string{"node 01 without a role"}
 			},
-			want: map[string]string{topology: "False WaitingForLayoutSync: The layout has staged changes that the operator did not make. To discard them all, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true. Staged: node 01 without a role"},
+			want: map[string]string{
+				topology: "False WaitingForLayoutSync: The layout has staged changes that the operator did not " +
+					"make. To discard them all, annotate the GarageCluster with " +
+					"garage.rajsingh.info/revert-layout=true. Staged: node 01 without a role",
+			},
 		},
 		"foreign staging exceeds the message limit": {
 			change: func(r *Report) {
@@ -463,13 +575,19 @@ func TestConditions(t *testing.T) {
 			change: func(r *Report) {
 				editProcess(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.StorageNodesUp = adminapi.Degraded, 2 })
 			},
-			want: map[string]string{ready: "False LayoutNotReady: At least one member is not connected to every node in the layout."},
+			want: map[string]string{
+				ready: "False LayoutNotReady: At least one member is not connected to every node in the layout.",
+			},
 		},
 		"partitions cannot be written": {
 			change: func(r *Report) {
-				editProcess(*r, 1, func(p *observe.Process) { p.Health.Status, p.Health.PartitionsQuorum = adminapi.OutOfService, 200 })
+				editProcess(*r, 1, func(p *observe.Process) {
+					p.Health.Status, p.Health.PartitionsQuorum = adminapi.OutOfService, 200
+				})
 			},
-			want: map[string]string{risk: "True PartitionsBelowQuorum: 56 of 256 partitions have no write quorum. Bring the unavailable nodes back."},
+			want: map[string]string{
+				risk: "True PartitionsBelowQuorum: 56 of 256 partitions have no write quorum. Bring the unavailable nodes back.",
+			},
 		},
 		"restarted member has no peers": {
 			change: func(r *Report) {
@@ -487,7 +605,9 @@ func TestConditions(t *testing.T) {
 					})
 				}
 			},
-			want: map[string]string{risk: "True PartitionsBelowQuorum: 256 of 256 partitions have no write quorum. Bring the unavailable nodes back."},
+			want: map[string]string{
+				risk: "True PartitionsBelowQuorum: 256 of 256 partitions have no write quorum. Bring the unavailable nodes back.",
+			},
 		},
 		"node unreachable for ten minutes": {
 			change: func(r *Report) {
@@ -495,7 +615,10 @@ func TestConditions(t *testing.T) {
 					p.Status.Nodes[0].Up, p.Status.Nodes[0].LastSeenSecondsAgo = false, fact.Known[uint64](600)
 				})
 			},
-			want: map[string]string{peer: "True SustainedUnreachable: Unreachable for ten minutes or more: g-storage-0. Check the Pods and their network."},
+			want: map[string]string{
+				peer: "True SustainedUnreachable: Unreachable for ten minutes or more: g-storage-0. " +
+					"Check the Pods and their network.",
+			},
 		},
 		"node unreachable for under ten minutes": {
 			change: func(r *Report) {
@@ -560,12 +683,15 @@ func TestDiskUsageHasHysteresis(t *testing.T) {
 	r := healthyReport()
 	_, nodes := r.all()
 	(*r.Nodes)[0].GarageNode.Status = nodes[name(0)]
-	for used, same := range map[uint64]bool{259: true, 260: true, 264: true, 265: false, 250: true, 245: true, 244: false} {
+	for used, same := range map[uint64]bool{
+		259: true, 260: true, 264: true, 265: false, 250: true, 245: true, 244: false,
+	} {
 		editProcess(r, 0, func(p *observe.Process) {
 			p.Info.Data = fact.Known(adminapi.Space{Available: 1000 - used, Total: 1000})
 		})
 		(*r.Nodes)[0].GarageNode.Status.DataPartition = &v1beta1.Partition{
-			Total: space(nil, fact.Known(adminapi.Space{Available: 750, Total: 1000})).Total, Available: nodes[name(0)].DataPartition.Available, UsedPercent: new(int32(25)),
+			Total:     space(nil, fact.Known(adminapi.Space{Available: 750, Total: 1000})).Total,
+			Available: nodes[name(0)].DataPartition.Available, UsedPercent: new(int32(25)),
 		}
 		next := r.Node((*r.Nodes)[0], now).DataPartition
 		if (*next.UsedPercent == 25) != same || same && next.Available.Cmp(*nodes[name(0)].DataPartition.Available) != 0 {
@@ -580,7 +706,8 @@ func TestStatusFields(t *testing.T) {
 	cluster, nodes := r.all()
 	versions, node := cluster.LayoutHistory.Versions, nodes[name(1)]
 	got := []any{
-		cluster.ClusterID, *cluster.LayoutVersion, cluster.Phase, cluster.BuildInfo.Version, *cluster.Replicas, *cluster.ScaleReplicas,
+		cluster.ClusterID, *cluster.LayoutVersion, cluster.Phase, cluster.BuildInfo.Version, *cluster.Replicas,
+		*cluster.ScaleReplicas,
 		len(versions), *versions[0].Version, *versions[1].StorageNodes,
 		node.Zone, *node.Partitions, node.Address, *node.Connected, *node.InLayout, *node.DataPartition.UsedPercent,
 	}
@@ -614,7 +741,11 @@ func TestEverInLayout(t *testing.T) {
 		t.Error("everInLayout set for a node that never had a role")
 	}
 	give := func(change adminapi.RoleChange) {
-		r.Layout = &layout.Plan{Action: &layout.Action{Kind: layout.Apply, Version: 6, Change: adminapi.LayoutChange{Roles: []adminapi.RoleChange{change}}}}
+		r.Layout = &layout.Plan{
+			Action: &layout.Action{
+				Kind: layout.Apply, Version: 6, Change: adminapi.LayoutChange{Roles: []adminapi.RoleChange{change}},
+			},
+		}
 	}
 	give(adminapi.Assign(id(1), adminapi.Role{}))
 	if ever(r) != nil {
@@ -643,8 +774,12 @@ func TestNewestVersion(t *testing.T) {
 		"only status.version recorded": {version: "v2.4.1", runs: "v2.3.0", want: "2.4.1"},
 		"no number":                    {was: "2.4.1", version: "v2.4.1", runs: "git:f00", want: "2.4.1"},
 		"never had a version number":   {runs: "git:f00"},
-		"node being replaced":          {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-0", want: "2.3.0"},
-		"another node being replaced":  {was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-1", want: "2.4.1"},
+		"node being replaced": {
+			was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-0", want: "2.3.0",
+		},
+		"another node being replaced": {
+			was: "2.3.0", version: "v2.3.0", runs: "v2.4.1", rolls: "g-storage-1", want: "2.4.1",
+		},
 	} {
 		r := healthyReport()
 		r.Cluster.Status.StorageRollout.GarageNodeName = c.rolls
@@ -671,7 +806,11 @@ func TestRoleVersion(t *testing.T) {
 		return r
 	}
 	action := func(node int, kind layout.Kind) *layout.Action {
-		return &layout.Action{Kind: kind, Version: 6, Change: adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(id(node), adminapi.Role{})}}}
+		return &layout.Action{
+			Kind: kind, Version: 6, Change: adminapi.LayoutChange{
+				Roles: []adminapi.RoleChange{adminapi.Assign(id(node), adminapi.Role{})},
+			},
+		}
 	}
 	in := healthyReport()
 	for i := range 3 {
@@ -743,7 +882,8 @@ func TestNodeRecordsItsPVCs(t *testing.T) {
 	}
 	r := Report{Cluster: &v1beta2.GarageCluster{}}
 	is := r.Node(node, now)
-	if diff := cmp.Diff([]v1beta1.ManagedPVC{{Name: "data-n-0", UID: "uid-data-n-0"}}, is.ManagedPVCs); diff != "" || is.TeardownSince == nil {
+	if diff := cmp.Diff([]v1beta1.ManagedPVC{{Name: "data-n-0", UID: "uid-data-n-0"}}, is.ManagedPVCs); diff != "" ||
+		is.TeardownSince == nil {
 		t.Errorf("%s, marked %v", diff, is.TeardownSince)
 	}
 	node.PVCs[0].Finalizers, node.Workload = nil, statefulset.Workload{Set: &appsv1.StatefulSet{}}
@@ -754,7 +894,9 @@ func TestNodeRecordsItsPVCs(t *testing.T) {
 	if is := r.Node(node, now); is.TeardownSince != nil {
 		t.Error("teardownSince kept on a node owned by a user's controller")
 	}
-	node.GarageNode.OwnerReferences = []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, UID: "was", Controller: new(true)}}
+	node.GarageNode.OwnerReferences = []metav1.OwnerReference{
+		{Kind: v1beta2.KindGarageCluster, UID: "was", Controller: new(true)},
+	}
 	if is := r.Node(node, now); is.TeardownSince == nil {
 		t.Error("teardownSince cleared on a node owned by an earlier GarageCluster")
 	}

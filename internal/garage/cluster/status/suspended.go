@@ -34,18 +34,24 @@ func (r Report) suspension() []metav1.Condition {
 	if !r.suspended() {
 		return nil
 	}
-	return []metav1.Condition{condition(v1beta2.ConditionSuspended, metav1.ConditionTrue, v1beta2.ReasonMaintenanceSuspended, suspendedMessage)}
+	return []metav1.Condition{
+		condition(v1beta2.ConditionSuspended, metav1.ConditionTrue, v1beta2.ReasonMaintenanceSuspended, suspendedMessage),
+	}
 }
 
 // suspensionOf returns a GarageNode's Suspended condition, which is present only while True.
 func (r Report) suspensionOf(node observe.Node) []metav1.Condition {
 	switch {
 	case node.Suspended() != "":
-		return []metav1.Condition{condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonMaintenanceSuspended,
-			"The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset.")}
+		return []metav1.Condition{
+			condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonMaintenanceSuspended,
+				"The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset."),
+		}
 	case r.suspended():
-		return []metav1.Condition{condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonClusterMaintenanceSuspended,
-			"Reconciliation is paused until spec.maintenance.suspended is unset on GarageCluster "+r.Cluster.Name+".")}
+		return []metav1.Condition{
+			condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonClusterMaintenanceSuspended,
+				"Reconciliation is paused until spec.maintenance.suspended is unset on GarageCluster "+r.Cluster.Name+"."),
+		}
 	}
 	return nil
 }
@@ -68,9 +74,13 @@ func (r Report) keepUnevaluated(found []metav1.Condition) []metav1.Condition {
 	if !r.suspended() {
 		return found
 	}
-	wanted := []string{v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady, v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked}
+	wanted := []string{
+		v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
+		v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
+	}
 	for i := range found {
-		if before := meta.FindStatusCondition(r.Cluster.Status.Conditions, found[i].Type); before != nil && slices.Contains(wanted, before.Type) {
+		if before := meta.FindStatusCondition(r.Cluster.Status.Conditions, found[i].Type); before != nil &&
+			slices.Contains(wanted, before.Type) {
 			found[i] = *before
 		}
 	}

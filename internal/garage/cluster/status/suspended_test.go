@@ -18,8 +18,12 @@ func TestSuspendedCluster(t *testing.T) {
 		change func(*Report)
 		want   string
 	}{
-		"healthy":          {func(*Report) {}, "True ClusterReady: All 3 nodes are connected and have their roles." + all},
-		"node unreachable": {func(r *Report) { makeUnreachable(*r, 0); delete(r.Identity.Current, "g-storage-0") }, "False NotAllReplicasReady: 2 of 3 nodes are ready." + all + " Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns)."},
+		"healthy": {func(*Report) {}, "True ClusterReady: All 3 nodes are connected and have their roles." + all},
+		"node unreachable": {
+			func(r *Report) { makeUnreachable(*r, 0); delete(r.Identity.Current, "g-storage-0") },
+			"False NotAllReplicasReady: 2 of 3 nodes are ready." + all +
+				" Not ready: g-storage-0 (see kubectl describe garagenode g-storage-0 -n ns).",
+		},
 		"member is missing a peer": {func(r *Report) {
 			editProcess(*r, 1, func(p *observe.Process) { p.Health.StorageNodesUp = 2 })
 		}, "False LayoutNotReady: At least one member is not connected to every node in the layout." + all},
@@ -34,19 +38,25 @@ func TestSuspendedCluster(t *testing.T) {
 			c.change(&r)
 			cluster, nodes := r.all()
 			for kind, want := range map[string]string{
-				v1beta2.ConditionReady:     c.want,
-				v1beta2.ConditionSuspended: "True MaintenanceSuspended: Reconciliation is paused until spec.maintenance.suspended is unset.",
+				v1beta2.ConditionReady: c.want,
+				v1beta2.ConditionSuspended: "True MaintenanceSuspended: Reconciliation is paused until " +
+					"spec.maintenance.suspended is unset.",
 			} {
 				if got := formatCondition(cluster.Conditions, kind); got != want {
 					t.Errorf("%s is\n%s, want\n%s", kind, got, want)
 				}
 			}
-			for _, kind := range []string{v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady, v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked} {
-				if previous, is := meta.FindStatusCondition(before.Conditions, kind), meta.FindStatusCondition(cluster.Conditions, kind); *previous != *is {
+			for _, kind := range []string{
+				v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
+				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
+			} {
+				if previous, is := meta.FindStatusCondition(before.Conditions, kind),
+					meta.FindStatusCondition(cluster.Conditions, kind); *previous != *is {
 					t.Errorf("%s is %+v, and was %+v", kind, is, previous)
 				}
 			}
-			const want = "True ClusterMaintenanceSuspended: Reconciliation is paused until spec.maintenance.suspended is unset on GarageCluster g."
+			const want = "True ClusterMaintenanceSuspended: Reconciliation is paused until " +
+				"spec.maintenance.suspended is unset on GarageCluster g."
 			if got := formatCondition(nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended); got != want {
 				t.Errorf("node condition is %s, want %s", got, want)
 			}
@@ -65,15 +75,23 @@ func TestSuspendedNode(t *testing.T) {
 	}{
 		{cluster.Conditions, v1beta2.ConditionSuspended, "none"},
 		{cluster.Conditions, v1beta2.ConditionReady, "True ClusterReady: All 3 nodes are connected and have their roles."},
-		{cluster.Conditions, v1beta2.ConditionStorageTopologyReady, "True Converged: Layout version 2 includes every node. Skipped because of spec.maintenance.suspended: g-storage-1"},
+		{
+			cluster.Conditions, v1beta2.ConditionStorageTopologyReady,
+			"True Converged: Layout version 2 includes every node. Skipped because of spec.maintenance.suspended: g-storage-1",
+		},
 		{nodes["g-storage-0"].Conditions, v1beta1.ConditionSuspended, "none"},
-		{nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended, "True MaintenanceSuspended: The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset."},
+		{
+			nodes["g-storage-1"].Conditions, v1beta1.ConditionSuspended,
+			"True MaintenanceSuspended: The node's Pod, volumes and role are left unchanged until " +
+				"spec.maintenance.suspended is unset.",
+		},
 	} {
 		if got := formatCondition(c.of, c.kind); got != c.want {
 			t.Errorf("%s is\n%s, want\n%s", c.kind, got, c.want)
 		}
 	}
-	if want := "Layout version 2 matches the spec. Skipped because of spec.maintenance.suspended: g-storage-1"; cluster.LayoutDiagnosis != want {
+	if want := "Layout version 2 matches the spec. " +
+		"Skipped because of spec.maintenance.suspended: g-storage-1"; cluster.LayoutDiagnosis != want {
 		t.Errorf("the diagnosis is %q, want %q", cluster.LayoutDiagnosis, want)
 	}
 	(*r.Nodes)[1].GarageNode.Status, (*r.Nodes)[1].GarageNode.Spec.Maintenance.Suspended = nodes["g-storage-1"], nil

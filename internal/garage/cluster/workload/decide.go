@@ -88,7 +88,8 @@ func (in Input) needsWorkload(node observe.Node) bool {
 
 func (in Input) configured(node observe.Node) bool {
 	rendered, is := in.Rendered[node.Name()]
-	return is && in.shouldRun(node) && node.Workload != nil && node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == rendered.ConfigHash
+	return is && in.shouldRun(node) && node.Workload != nil &&
+		node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == rendered.ConfigHash
 }
 
 // shouldRun is also true for a deleted node that still has to be drained, except during foreground deletion, when

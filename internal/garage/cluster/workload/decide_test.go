@@ -29,7 +29,9 @@ func running(exist, wanted int) *Input {
 		in.Nodes = append(in.Nodes, observe.Node{
 			GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{
 				Name: name(i), Labels: map[string]string{v1beta2.LabelAutoNodeSlot: fmt.Sprint(i)},
-				OwnerReferences: []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, Name: "g", UID: "u", Controller: new(true)}},
+				OwnerReferences: []metav1.OwnerReference{
+					{Kind: v1beta2.KindGarageCluster, Name: "g", UID: "u", Controller: new(true)},
+				},
 			}, Spec: v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: "g"}}},
 			Workload: statefulset.Workload{Set: &appsv1.StatefulSet{}},
 		})
@@ -42,7 +44,8 @@ func running(exist, wanted int) *Input {
 func deleted(finalizers []string) *Input {
 	in := running(3, 3)
 	in.KeepRunning = map[string]bool{name(1): true}
-	in.Nodes[1].Workload, in.Nodes[1].GarageNode.DeletionTimestamp, in.Nodes[1].GarageNode.Finalizers = nil, &metav1.Time{}, finalizers
+	in.Nodes[1].Workload, in.Nodes[1].GarageNode.DeletionTimestamp, in.Nodes[1].GarageNode.Finalizers = nil,
+		&metav1.Time{}, finalizers
 	return in
 }
 
@@ -108,7 +111,9 @@ func TestDecide(t *testing.T) {
 		"ignores user-created nodes": {
 			given: func() *Input {
 				in := running(3, 4)
-				in.Nodes = append(in.Nodes, observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "mine"}}})
+				in.Nodes = append(in.Nodes, observe.Node{
+					GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "mine"}},
+				})
 				return in
 			},
 			want: Plan{Add: []string{name(3)}},

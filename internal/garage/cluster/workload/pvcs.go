@@ -31,8 +31,11 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			errs = append(errs, fmt.Errorf("reading PVC %s: %w", claim.Name, err))
-		case existing.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name || existing.Labels[v1beta2.LabelNode] != node.Name():
-			errs = append(errs, &apply.ForeignError{Kind: "PersistentVolumeClaim", Namespace: existing.Namespace, Name: existing.Name})
+		case existing.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name ||
+			existing.Labels[v1beta2.LabelNode] != node.Name():
+			errs = append(errs, &apply.ForeignError{
+				Kind: "PersistentVolumeClaim", Namespace: existing.Namespace, Name: existing.Name,
+			})
 		}
 	}
 	return errors.Join(errs...)
@@ -57,7 +60,8 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 	}
 	for _, claim := range claims {
 		if user := userOf(claim.Name, node, others.Items, pods.Items); user != "" {
-			errs = append(errs, fmt.Errorf("PVC %s of GarageNode %s is also used by %s: two processes would corrupt its data; choose another PVC, or delete the other user first", claim.Name, node.Name(), user))
+			errs = append(errs, fmt.Errorf("PVC %s of GarageNode %s is also used by %s: two processes would "+
+				"corrupt its data; choose another PVC, or delete the other user first", claim.Name, node.Name(), user))
 		}
 	}
 	return errors.Join(errs...)
@@ -66,7 +70,8 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 // userOf returns the kind and name of another user of the PVC, or "".
 func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, pods []corev1.Pod) string {
 	for i := range others {
-		if usesPVC(&others[i], claim) && others[i].Name != node.Name() && (node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
+		if usesPVC(&others[i], claim) && others[i].Name != node.Name() &&
+			(node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
 			return "GarageNode " + others[i].Name // a node that has run takes precedence over one that has not
 		}
 	}

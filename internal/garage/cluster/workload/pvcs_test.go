@@ -26,12 +26,19 @@ func TestSharedPVCIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	garageNode := func(name, claim string) *v1beta1.GarageNode {
-		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}, Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}}}
+		node := &v1beta1.GarageNode{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name},
+			Spec:       v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}},
+		}
 		node.Spec.Storage.Metadata.ExistingClaim = claim
 		return node
 	}
 	pod := func(node, claim string, change func(*corev1.Pod)) *corev1.Pod {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{v1beta2.LabelNode: node}, Annotations: map[string]string{}}}
+		pod := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "ns", Name: "p", Labels: map[string]string{v1beta2.LabelNode: node}, Annotations: map[string]string{},
+			},
+		}
 		pod.Spec.Volumes = []corev1.Volume{{Name: "config"}, {Name: "metadata", VolumeSource: corev1.VolumeSource{
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
 		}}}
@@ -48,16 +55,22 @@ func TestSharedPVCIsRejected(t *testing.T) {
 		"used by another node": {[]client.Object{garageNode("b", "disk")}, "GarageNode b"},
 		"other node never ran": {[]client.Object{garageNode("b", "disk")}, ""},
 		"running Pod":          {[]client.Object{pod("b", "disk", as)}, "Pod p"},
-		"completed Pod":        {[]client.Object{pod("b", "disk", func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded })}, ""},
-		"disk-scan Pod":        {[]client.Object{pod("", "disk", func(p *corev1.Pod) { p.Annotations[v1beta2.AnnotationListing] = "t" })}, ""},
+		"completed Pod": {
+			[]client.Object{pod("b", "disk", func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded })}, "",
+		},
+		"disk-scan Pod": {
+			[]client.Object{pod("", "disk", func(p *corev1.Pod) { p.Annotations[v1beta2.AnnotationListing] = "t" })}, "",
+		},
 	} {
 		existing := fake.NewClientBuilder().WithScheme(scheme).WithObjects(c.others...).Build()
 		node := garageNode("a", "disk")
 		if name == "other node never ran" {
 			node.Status.NodeID = "a"
 		}
-		err := rejectSharedPVCs(t.Context(), existing, observe.Node{GarageNode: node}, []render.PVC{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
-		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), "PVC disk of GarageNode a is also used by "+c.want+":") {
+		err := rejectSharedPVCs(t.Context(), existing, observe.Node{GarageNode: node},
+			[]render.PVC{{Name: "data-a-0"}, {Name: "disk", Existing: true}})
+		if (err != nil) != (c.want != "") ||
+			err != nil && !strings.Contains(err.Error(), "PVC disk of GarageNode a is also used by "+c.want+":") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

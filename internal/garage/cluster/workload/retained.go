@@ -19,7 +19,10 @@ import (
 //
 // A recreated GarageCluster adopts the PVCs of its predecessor, and admission cannot compare the two specs. Omitting a
 // disk on every node, or changing the database engine, would lose all replicas at once.
-func CheckRetained(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes, marked []corev1.PersistentVolumeClaim) string {
+func CheckRetained(
+	cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes,
+	marked []corev1.PersistentVolumeClaim,
+) string {
 	if left := ejected(cluster, wanted, nodes); len(left) > 0 {
 		return fmt.Sprintf("GarageNodes %s already exist and are user-managed. Set spec.layoutPolicy to Manual, "+
 			"or delete this GarageCluster, then those GarageNodes, and recreate the GarageCluster.", msgfmt.Names(left))
@@ -34,13 +37,15 @@ func CheckRetained(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode,
 	marked = slices.DeleteFunc(slices.Clone(marked), func(claim corev1.PersistentVolumeClaim) bool {
 		return specs[claim.Labels[v1beta2.LabelNode]] == nil || claim.DeletionTimestamp != nil
 	})
-	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if their data is not needed."
+	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if " +
+		"their data is not needed."
 	if left := unmounted(specs, marked); len(left) > 0 {
 		return "Retained PVCs " + msgfmt.Names(left) + " may contain data, but spec.storage would not mount them" + remedy
 	}
 	engine := render.Engine(cluster)
 	if unreadable := withOtherEngine(engine, marked); len(unreadable) > 0 {
-		return fmt.Sprintf("spec.database.engine is %s, which cannot read the metadata on %s", engine, msgfmt.Names(unreadable)) + remedy
+		return fmt.Sprintf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
+			msgfmt.Names(unreadable)) + remedy
 	}
 	return ""
 }

@@ -18,39 +18,61 @@ func TestCheckRetained(t *testing.T) {
 	disk := v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{Size: one}}
 	node := func(change func(*v1beta1.GarageNode)) *v1beta1.GarageNode {
 		out := &v1beta1.GarageNode{
-			ObjectMeta: metav1.ObjectMeta{Name: "n", OwnerReferences: []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, Controller: new(true)}}},
-			Spec:       v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{Metadata: disk, Data: &disk}},
+			ObjectMeta: metav1.ObjectMeta{
+				Name: "n", OwnerReferences: []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, Controller: new(true)}},
+			},
+			Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{Metadata: disk, Data: &disk}},
 		}
 		change(out)
 		return out
 	}
 	claim := func(name, of, engine string) corev1.PersistentVolumeClaim {
 		return corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-			Name: name, Labels: map[string]string{v1beta2.LabelNode: of}, Annotations: map[string]string{v1beta2.AnnotationDatabaseEngine: engine},
+			Name: name, Labels: map[string]string{v1beta2.LabelNode: of},
+			Annotations: map[string]string{v1beta2.AnnotationDatabaseEngine: engine},
 		}}
 	}
 	same := func(*v1beta1.GarageNode) {}
 	paths := func(n *v1beta1.GarageNode) {
-		n.Spec.Storage.Data, n.Spec.Storage.DataPaths = nil, []v1beta1.NodeDataPath{{Path: "/data/a", Capacity: one, NodeVolumeShape: disk.NodeVolumeShape}}
+		n.Spec.Storage.Data, n.Spec.Storage.DataPaths = nil, []v1beta1.NodeDataPath{
+			{Path: "/data/a", Capacity: one, NodeVolumeShape: disk.NodeVolumeShape},
+		}
 	}
 	brings := func(n *v1beta1.GarageNode) {
 		n.Spec.Storage.Data = &v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: "data-n-0"}}
 	}
 	users := func(n *v1beta1.GarageNode) { n.OwnerReferences = nil }
-	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if their data is not needed."
+	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if " +
+		"their data is not needed."
 	for name, c := range map[string]struct {
 		wanted, there *v1beta1.GarageNode
 		marked        []corev1.PersistentVolumeClaim
 		want          string
 	}{
-		"nothing retained":                 {wanted: node(same)},
-		"PVCs are adopted":                 {node(same), nil, []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "lmdb"), claim("data-n-0", "n", "")}, ""},
-		"desired node omits a PVC":         {node(paths), nil, []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "lmdb"), claim("data-n-0", "n", "lmdb")}, "Retained PVCs data-n-0 may contain data, but spec.storage would not mount them" + remedy},
-		"existing node omits a PVC":        {node(same), node(paths), []corev1.PersistentVolumeClaim{claim("data-n-0", "n", "")}, "Retained PVCs data-n-0 may contain data, but spec.storage would not mount them" + remedy},
-		"mounted with existingClaim":       {nil, node(brings), []corev1.PersistentVolumeClaim{claim("data-n-0", "n", "")}, ""},
-		"PVC of a removed node":            {node(paths), nil, []corev1.PersistentVolumeClaim{claim("data-m-0", "m", "")}, ""},
-		"different engine":                 {node(same), nil, []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "sqlite")}, "spec.database.engine is lmdb, which cannot read the metadata on metadata-n-0 (sqlite)" + remedy},
-		"desired node is user-managed":     {node(same), node(users), nil, "GarageNodes n already exist and are user-managed. Set spec.layoutPolicy to Manual, or delete this GarageCluster, then those GarageNodes, and recreate the GarageCluster."},
+		"nothing retained": {wanted: node(same)},
+		"PVCs are adopted": {
+			node(same), nil, []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "lmdb"), claim("data-n-0", "n", "")}, "",
+		},
+		"desired node omits a PVC": {
+			node(paths), nil, []corev1.PersistentVolumeClaim{
+				claim("metadata-n-0", "n", "lmdb"), claim("data-n-0", "n", "lmdb"),
+			}, "Retained PVCs data-n-0 may contain data, but spec.storage would not mount them" + remedy,
+		},
+		"existing node omits a PVC": {
+			node(same), node(paths), []corev1.PersistentVolumeClaim{claim("data-n-0", "n", "")},
+			"Retained PVCs data-n-0 may contain data, but spec.storage would not mount them" + remedy,
+		},
+		"mounted with existingClaim": {nil, node(brings), []corev1.PersistentVolumeClaim{claim("data-n-0", "n", "")}, ""},
+		"PVC of a removed node":      {node(paths), nil, []corev1.PersistentVolumeClaim{claim("data-m-0", "m", "")}, ""},
+		"different engine": {
+			node(same), nil, []corev1.PersistentVolumeClaim{claim("metadata-n-0", "n", "sqlite")},
+			"spec.database.engine is lmdb, which cannot read the metadata on metadata-n-0 (sqlite)" + remedy,
+		},
+		"desired node is user-managed": {
+			node(same), node(users), nil,
+			"GarageNodes n already exist and are user-managed. Set spec.layoutPolicy to Manual, or delete this " +
+				"GarageCluster, then those GarageNodes, and recreate the GarageCluster.",
+		},
 		"user-managed node is not desired": {nil, node(users), nil, ""},
 	} {
 		var wanted []*v1beta1.GarageNode
@@ -67,12 +89,14 @@ func TestCheckRetained(t *testing.T) {
 	}
 	m, taken := node(same), node(users)
 	m.Name = "m"
-	if got := CheckRetained(cluster, []*v1beta1.GarageNode{m, taken}, observe.Nodes{{GarageNode: m}, {GarageNode: taken}}, nil); got != "" {
+	if got := CheckRetained(cluster, []*v1beta1.GarageNode{m, taken},
+		observe.Nodes{{GarageNode: m}, {GarageNode: taken}}, nil); got != "" {
 		t.Errorf("a user-created node next to owned nodes was rejected: %q", got)
 	}
 	going := claim("data-n-0", "n", "")
 	going.DeletionTimestamp = &metav1.Time{}
-	if got := CheckRetained(cluster, []*v1beta1.GarageNode{node(paths)}, nil, []corev1.PersistentVolumeClaim{going}); got != "" {
+	if got := CheckRetained(cluster, []*v1beta1.GarageNode{node(paths)}, nil,
+		[]corev1.PersistentVolumeClaim{going}); got != "" {
 		t.Errorf("a terminating PVC was rejected: %q", got)
 	}
 }

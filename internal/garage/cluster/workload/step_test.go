@@ -40,7 +40,9 @@ func TestFindRetained(t *testing.T) {
 		claim("runs", "g-storage-0", "u"), claim("asked-for", "g-storage-1", "was"), claim("drained", "g-storage-2", ""),
 		claim("missed", "g-storage-3", "was"), claim("also-missed", "g-storage-3", "was"),
 	).Build()
-	snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "g", UID: "u"}}}
+	snap := observe.Snapshot{
+		Cluster: &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "g", UID: "u"}},
+	}
 	snap.Cluster.Spec.Storage.Replicas = new(int32(3))
 	snap.Nodes = observe.Nodes{{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "g-storage-0"}}}}
 	retained, err := FindRetained(t.Context(), api, snap)

@@ -35,7 +35,9 @@ const (
 // Ensure creates or renews the self-signed route certificate and returns the certificates to mount. It returns an
 // *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if another
 // client wrote the Secret concurrently.
-func Ensure(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time) (Result, error) {
+func Ensure(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time,
+) (Result, error) {
 	for range maxSteps {
 		in := readInput(ctx, applier.Client, applier.Reader, cluster)
 		if in.SelfSigned != nil {
@@ -54,12 +56,16 @@ func Ensure(ctx context.Context, applier *apply.Applier, recorder events.Recorde
 			return plan.Result, err
 		}
 	}
-	return Result{}, fmt.Errorf("the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
+	return Result{}, fmt.Errorf(
+		"the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
 }
 
 // act writes one Secret. The write fails if the Secret changed after it was read.
-func act(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, in Input, action Action, now time.Time) error {
+func act(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, in Input,
+	action Action, now time.Time,
+) error {
 	name, data, err := in.data(rand.Reader, action, now)
 	if err != nil {
 		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
@@ -140,7 +146,9 @@ func (in Input) subjectOf(ca authority) []byte {
 }
 
 // signCA self-signs a CA certificate for key. subject is DER-encoded; nil selects the default subject.
-func (in Input) signCA(random io.Reader, key *ecdsa.PrivateKey, subject []byte, now time.Time) (map[string][]byte, error) {
+func (in Input) signCA(
+	random io.Reader, key *ecdsa.PrivateKey, subject []byte, now time.Time,
+) (map[string][]byte, error) {
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: in.Cluster + " route CA"},
 		RawSubject:            subject,

@@ -52,7 +52,9 @@ func newFixture(t *testing.T) *fixture {
 		return b.beforeWrite(b.writes)
 	}
 	counted := interceptor.NewClient(b.store, interceptor.Funcs{
-		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, options ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, c client.WithWatch, key client.ObjectKey, obj client.Object, options ...client.GetOption,
+		) error {
 			if _, ok := obj.(*corev1.Secret); ok && (len(b.gets) == 0 || b.gets[len(b.gets)-1] != key.Name) {
 				b.gets = append(b.gets, key.Name)
 			}
@@ -70,14 +72,18 @@ func newFixture(t *testing.T) *fixture {
 			}
 			return c.Create(ctx, obj, options...)
 		},
-		Patch: func(ctx context.Context, c client.WithWatch, obj client.Object, patch client.Patch, options ...client.PatchOption) error {
+		Patch: func(
+			ctx context.Context, c client.WithWatch, obj client.Object, patch client.Patch, options ...client.PatchOption,
+		) error {
 			if err := write(); err != nil {
 				return err
 			}
 			return c.Patch(ctx, obj, patch, options...)
 		},
 	})
-	b.applier = &apply.Applier{Client: counted, Reader: counted, Owner: "test", DigestAnnotation: v1beta1.AnnotationSpecDigest}
+	b.applier = &apply.Applier{
+		Client: counted, Reader: counted, Owner: "test", DigestAnnotation: v1beta1.AnnotationSpecDigest,
+	}
 	return b
 }
 
@@ -111,11 +117,13 @@ func TestEnsureCreatesSecretsOnce(t *testing.T) {
 	result := b.mustEnsure()
 	for _, name := range []string{caName, tlsName} {
 		secret := b.secret(name)
-		if !metav1.IsControlledBy(secret, b.cluster) || secret.Labels[v1beta1.LabelCluster] != "demo" || secret.Type != corev1.SecretTypeTLS {
+		if !metav1.IsControlledBy(secret, b.cluster) || secret.Labels[v1beta1.LabelCluster] != "demo" ||
+			secret.Type != corev1.SecretTypeTLS {
 			t.Errorf("%s has metadata %+v and type %s", name, secret.ObjectMeta, secret.Type)
 		}
 	}
-	if result.Routes == nil || result.Routes.Digest != routesCertificate(b.secret(tlsName)).Digest || result.Waiting != nil {
+	if result.Routes == nil || result.Routes.Digest != routesCertificate(b.secret(tlsName)).Digest ||
+		result.Waiting != nil {
 		t.Fatalf("result %+v", result)
 	}
 	if diff := cmp.Diff(result, b.mustEnsure()); diff != "" {
@@ -175,7 +183,9 @@ func TestEnsureReadsOnlyReferencedSecrets(t *testing.T) {
 func TestEnsureRequiresEveryRouteHost(t *testing.T) {
 	b := newFixture(t)
 	b.mustEnsure()
-	mine := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "messaging", Name: "mine"}, Data: b.secret(tlsName).Data}
+	mine := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "messaging", Name: "mine"}, Data: b.secret(tlsName).Data,
+	}
 	if err := b.store.Create(t.Context(), mine); err != nil {
 		t.Fatal(err)
 	}
@@ -258,7 +268,9 @@ func TestEnsureWithTwoLeaders(t *testing.T) {
 func TestEnsureRefusesForeignSecrets(t *testing.T) {
 	b := newFixture(t)
 	for _, name := range []string{caName, tlsName} {
-		theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "messaging", Name: name}, Data: map[string][]byte{"a": []byte("b")}}
+		theirs := &corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "messaging", Name: name}, Data: map[string][]byte{"a": []byte("b")},
+		}
 		if err := b.store.Create(t.Context(), theirs); err != nil {
 			t.Fatal(err)
 		}
@@ -268,7 +280,9 @@ func TestEnsureRefusesForeignSecrets(t *testing.T) {
 	for _, foreign := range apply.Foreign(err) {
 		got = append(got, *foreign)
 	}
-	want := []apply.ForeignError{{Kind: "Secret", Namespace: "messaging", Name: caName}, {Kind: "Secret", Namespace: "messaging", Name: tlsName}}
+	want := []apply.ForeignError{
+		{Kind: "Secret", Namespace: "messaging", Name: caName}, {Kind: "Secret", Namespace: "messaging", Name: tlsName},
+	}
 	if diff := cmp.Diff(want, got); diff != "" || b.writes != 0 {
 		t.Errorf("%d writes, foreign (-want +got):\n%s", b.writes, diff)
 	}

@@ -130,7 +130,8 @@ func (in Input) decideSelfSigned(plan *Plan, now time.Time) {
 	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
 		secret, known := of.Secret.Get()
 		if !known {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady, fmt.Sprintf("Secret %s cannot be read: %s", of.Name, of.Secret.Why()))
+			plan.wait(v1beta1.ReasonRouteCertificateNotReady,
+				fmt.Sprintf("Secret %s cannot be read: %s", of.Name, of.Secret.Why()))
 			return
 		}
 		if secret != nil && !in.controls(secret) {
@@ -210,9 +211,11 @@ func (in Input) bootstrapCA(plan *Plan) {
 	}
 	for _, server := range servers {
 		if runsWithSecret(server, in.SelfSigned.TLS.Name) {
-			plan.wait(v1beta1.ReasonRouteCertificateNotReady, fmt.Sprintf("Secrets %s and %s contain no CA that the running servers "+
-				"trust, and a new CA would isolate each restarted server. Restore either Secret, or delete both and "+
-				"then all Pods of the NatsCluster so that they start together with a new CA.", in.SelfSigned.CA.Name, in.SelfSigned.TLS.Name))
+			plan.wait(v1beta1.ReasonRouteCertificateNotReady,
+				fmt.Sprintf("Secrets %s and %s contain no CA that the running servers "+
+					"trust, and a new CA would isolate each restarted server. Restore either Secret, or delete both and "+
+					"then all Pods of the NatsCluster so that they start together with a new CA.", in.SelfSigned.CA.Name,
+					in.SelfSigned.TLS.Name))
 			return
 		}
 	}
@@ -259,8 +262,9 @@ func (in Input) anyServerUses(current bundle) bool {
 		if server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest {
 			return true
 		}
-		return server.ConfigMap != nil && (server.ConfigMap.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest ||
-			server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] == current.authorities)
+		return server.ConfigMap != nil &&
+			(server.ConfigMap.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest ||
+				server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] == current.authorities)
 	})
 }
 

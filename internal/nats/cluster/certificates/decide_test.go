@@ -182,7 +182,8 @@ func TestSelfSignedCertificate(t *testing.T) {
 			waits: "Restore either Secret",
 		},
 		"both lost, the servers unknown": {
-			given: func(l *lab) { l.ca, l.tls, l.unknown = nil, nil, "no answer" }, waits: "Cannot determine whether running servers use an earlier CA: no answer",
+			given: func(l *lab) { l.ca, l.tls, l.unknown = nil, nil, "no answer" },
+			waits: "Cannot determine whether running servers use an earlier CA: no answer",
 		},
 		"both lost, no server has started": {
 			given: func(l *lab) {
@@ -215,7 +216,12 @@ func TestSelfSignedCertificate(t *testing.T) {
 			if got := l.roots(); got != test.roots {
 				t.Errorf("ca.crt holds %d CAs, want %d", got, test.roots)
 			}
-			want := Result{Routes: &render.Certificate{SecretName: tlsName, Digest: routesCertificate(l.tls).Digest, Authorities: authoritiesOf(l.tls), NotAfter: notAfter(l.tls), CA: true}}
+			want := Result{
+				Routes: &render.Certificate{
+					SecretName: tlsName, Digest: routesCertificate(l.tls).Digest, Authorities: authoritiesOf(l.tls),
+					NotAfter: notAfter(l.tls), CA: true,
+				},
+			}
 			if diff := cmp.Diff(want, plan.Result); diff != "" {
 				t.Errorf("result (-want +got):\n%s", diff)
 			}
@@ -244,9 +250,15 @@ func TestUnreadableOrForeignSecretBlocks(t *testing.T) {
 		waits   string
 		foreign []string
 	}{
-		"the CA unreadable":   {given: func(_ *lab, in *Input) { in.SelfSigned.CA = unreadable(caName) }, waits: "Secret demo-routes-ca cannot be read: forbidden"},
-		"the pair unreadable": {given: func(_ *lab, in *Input) { in.SelfSigned.TLS = unreadable(tlsName) }, waits: "Secret demo-routes-tls cannot be read: forbidden"},
-		"the CA foreign":      {given: func(l *lab, _ *Input) { l.ca.OwnerReferences = nil }, foreign: []string{caName}},
+		"the CA unreadable": {
+			given: func(_ *lab, in *Input) { in.SelfSigned.CA = unreadable(caName) },
+			waits: "Secret demo-routes-ca cannot be read: forbidden",
+		},
+		"the pair unreadable": {
+			given: func(_ *lab, in *Input) { in.SelfSigned.TLS = unreadable(tlsName) },
+			waits: "Secret demo-routes-tls cannot be read: forbidden",
+		},
+		"the CA foreign": {given: func(l *lab, _ *Input) { l.ca.OwnerReferences = nil }, foreign: []string{caName}},
 		"an earlier cluster's": {
 			given: func(l *lab, _ *Input) { l.tls.OwnerReferences[0].UID = "old" }, foreign: []string{tlsName},
 		},
@@ -254,7 +266,8 @@ func TestUnreadableOrForeignSecretBlocks(t *testing.T) {
 			given: func(l *lab, _ *Input) { l.tls.OwnerReferences[0].Controller = new(false) }, foreign: []string{tlsName},
 		},
 		"both foreign": {
-			given: func(l *lab, _ *Input) { l.ca.OwnerReferences, l.tls.OwnerReferences = nil, nil }, foreign: []string{caName, tlsName},
+			given:   func(l *lab, _ *Input) { l.ca.OwnerReferences, l.tls.OwnerReferences = nil, nil },
+			foreign: []string{caName, tlsName},
 		},
 	}
 	for name, test := range cases {

@@ -52,7 +52,10 @@ func caSecretName(cluster string) string { return cluster + "-routes-ca" }
 // readInput reads the Secrets from the API server and the servers from the cache.
 func readInput(ctx context.Context, cached, live client.Reader, cluster *v1beta1.NatsCluster) Input {
 	read := func(name string) Reference {
-		return Reference{Name: name, Secret: fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: cluster.Namespace, Name: name})}
+		return Reference{
+			Name: name, Secret: fact.Object[corev1.Secret](ctx, live,
+				client.ObjectKey{Namespace: cluster.Namespace, Name: name}),
+		}
 	}
 	spec := cluster.Spec
 	in := Input{

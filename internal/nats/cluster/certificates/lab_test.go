@@ -73,7 +73,9 @@ func (l *lab) input() Input {
 		}
 		if s.given != "" {
 			server.ConfigMap = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-				Annotations: map[string]string{v1beta1.AnnotationRouteCertificate: s.given, v1beta1.AnnotationRouteAuthorities: s.trusts},
+				Annotations: map[string]string{
+					v1beta1.AnnotationRouteCertificate: s.given, v1beta1.AnnotationRouteAuthorities: s.trusts,
+				},
 			}}
 		}
 		servers = append(servers, server)
@@ -95,8 +97,10 @@ func (l *lab) input() Input {
 // secret returns a Secret controlled by the NatsCluster.
 func secret(name string, data map[string][]byte) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: name, OwnerReferences: []metav1.OwnerReference{{UID: testUID, Controller: new(true)}}},
-		Data:       data,
+		ObjectMeta: metav1.ObjectMeta{
+			Name: name, OwnerReferences: []metav1.OwnerReference{{UID: testUID, Controller: new(true)}},
+		},
+		Data: data,
 	}
 }
 

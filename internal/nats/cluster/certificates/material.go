@@ -87,7 +87,8 @@ func (p pair) routeProblem(roots []*x509.Certificate, hosts []string, now time.T
 			Roots: pool(roots), Intermediates: p.intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
 		})
 		if err != nil {
-			return fmt.Sprintf("has a certificate that does not verify against ca.crt for both server and client authentication (%v)", err)
+			return fmt.Sprintf("has a certificate that does not verify against ca.crt for both server and client "+
+				"authentication (%v)", err)
 		}
 	}
 	for _, host := range hosts {
@@ -169,7 +170,8 @@ type authority struct {
 // allowsMutualTLS reports whether the CA may sign both server and client certificates.
 func allowsMutualTLS(ca *x509.Certificate) bool {
 	may := func(usage x509.ExtKeyUsage) bool {
-		return len(ca.ExtKeyUsage) == 0 || slices.Contains(ca.ExtKeyUsage, usage) || slices.Contains(ca.ExtKeyUsage, x509.ExtKeyUsageAny)
+		return len(ca.ExtKeyUsage) == 0 || slices.Contains(ca.ExtKeyUsage, usage) ||
+			slices.Contains(ca.ExtKeyUsage, x509.ExtKeyUsageAny)
 	}
 	return may(x509.ExtKeyUsageServerAuth) && may(x509.ExtKeyUsageClientAuth)
 }
@@ -226,7 +228,9 @@ func (in Input) parseBundle(secret *corev1.Secret, now time.Time) bundle {
 	if secret == nil {
 		return bundle{}
 	}
-	s := bundle{roots: rootsOf(secret.Data[render.KeyCA]), digest: routesDigest(secret), authorities: authoritiesOf(secret)}
+	s := bundle{
+		roots: rootsOf(secret.Data[render.KeyCA]), digest: routesDigest(secret), authorities: authoritiesOf(secret),
+	}
 	var problem string
 	if s.pair, problem = pairOf(secret); problem != "" {
 		return s

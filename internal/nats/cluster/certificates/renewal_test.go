@@ -73,7 +73,9 @@ func TestServersAlwaysTrustEachOther(t *testing.T) {
 					t.Skip("one loss at a time")
 				}
 				key := rapid.SampledFrom([]string{"tls.crt", "tls.key", "ca.crt"}).Draw(t, "key")
-				l.tls = secret(tlsName, map[string][]byte{"tls.crt": l.tls.Data["tls.crt"], "tls.key": l.tls.Data["tls.key"], "ca.crt": l.tls.Data["ca.crt"]})
+				l.tls = secret(tlsName, map[string][]byte{
+					"tls.crt": l.tls.Data["tls.crt"], "tls.key": l.tls.Data["tls.key"], "ca.crt": l.tls.Data["ca.crt"],
+				})
 				l.tls.Data[key] = []byte("x")
 			},
 			"time": func(t *rapid.T) {

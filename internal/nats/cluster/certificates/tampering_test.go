@@ -73,7 +73,8 @@ func TestServerOnlyCAConverges(t *testing.T) {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "corporate"}, NotBefore: l.now.Add(-time.Hour), NotAfter: l.now.AddDate(9, 0, 0), IsCA: true, BasicConstraintsValid: true,
+		Subject: pkix.Name{CommonName: "corporate"}, NotBefore: l.now.Add(-time.Hour),
+		NotAfter: l.now.AddDate(9, 0, 0), IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	data, err := sign(rand.Reader, template, template, key, key)
@@ -113,7 +114,8 @@ func TestUserCAKeepsSubjectOnRenewal(t *testing.T) {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "corporate"}, NotBefore: l.now.Add(-time.Hour), NotAfter: l.now.AddDate(2, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		Subject: pkix.Name{CommonName: "corporate"}, NotBefore: l.now.Add(-time.Hour),
+		NotAfter: l.now.AddDate(2, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	data, err := sign(rand.Reader, template, template, key, key)
 	if err != nil {

@@ -19,12 +19,17 @@ import (
 )
 
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.
-var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, EventRules: events.Rules{
-	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionDeleting},
-	Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked, v1beta1.ReasonReplacementBlocked, v1beta1.ReasonQuorumUnavailable,
-		v1beta1.ReasonGateBlocked, v1beta1.ReasonNoGrant, v1beta1.ReasonTrustNotFound, v1beta1.ReasonTrustInvalid,
-		v1beta1.ReasonJetStreamDataRemains},
-}}
+var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
+	Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, EventRules: events.Rules{
+		Types: []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionDeleting},
+		Warnings: []string{
+			v1beta1.ReasonReconcileFailed, v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked,
+			v1beta1.ReasonReplacementBlocked, v1beta1.ReasonQuorumUnavailable,
+			v1beta1.ReasonGateBlocked, v1beta1.ReasonNoGrant, v1beta1.ReasonTrustNotFound, v1beta1.ReasonTrustInvalid,
+			v1beta1.ReasonJetStreamDataRemains,
+		},
+	},
+}
 
 func (rc *reconciliation) block(blocker workload.Blocker) outcome.Outcome {
 	rc.report.Blocker = &blocker
@@ -33,7 +38,8 @@ func (rc *reconciliation) block(blocker workload.Blocker) outcome.Outcome {
 
 // failed records a non-transient error for the status and stops the reconcile.
 func (rc *reconciliation) failed(err error) outcome.Outcome {
-	why, out := apply.ClassifyError(err, *metav1.NewControllerRef(rc.cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster)), unsettledInterval)
+	why, out := apply.ClassifyError(err,
+		*metav1.NewControllerRef(rc.cluster, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsCluster)), unsettledInterval)
 	rc.report.Failure.Text = cmp.Or(why, rc.report.Failure.Text)
 	return out
 }
@@ -45,7 +51,8 @@ func (rc *reconciliation) requeueAfter() time.Duration {
 		return busyInterval
 	case rc.report.Rollout != nil && rc.report.Rollout.Journal != nil:
 		return rc.rolloutInterval()
-	case rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil && rc.report.Deletion.Reason == "":
+	case rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil &&
+		rc.report.Deletion.Reason == "":
 		return cmp.Or(rc.ResyncPeriod, defaultResyncPeriod)
 	}
 	return unsettledInterval

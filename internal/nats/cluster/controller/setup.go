@@ -23,14 +23,17 @@ import (
 
 // Cached returns the manager's cache options for the kinds that the controller watches.
 func Cached() map[client.Object]cache.ByObject {
-	unfiltered := []client.Object{&v1beta1.NatsCluster{}, &natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsReferenceGrant{}}
+	unfiltered := []client.Object{
+		&v1beta1.NatsCluster{}, &natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsReferenceGrant{},
+	}
 	return manager.Cached(v1beta1.LabelCluster, unfiltered, labelled())
 }
 
 // labelled returns the kinds that are selected by the cluster label, regardless of owner.
 func labelled() []client.Object {
 	return []client.Object{
-		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{}, &networkingv1.NetworkPolicy{},
+		&appsv1.StatefulSet{}, &corev1.ConfigMap{}, &corev1.Service{}, &policyv1.PodDisruptionBudget{},
+		&networkingv1.NetworkPolicy{},
 		&corev1.Pod{}, &corev1.PersistentVolumeClaim{},
 	}
 }
@@ -72,7 +75,9 @@ func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (recon
 func (r *Reconciler) byTrust(ctx context.Context, object client.Object) []reconcile.Request {
 	var clusters v1beta1.NatsClusterList
 	if err := r.Client.List(ctx, &clusters); err != nil {
-		log.FromContext(ctx).Error(err, "Cannot list the NatsClusters affected by a trust change; waiting for the next resync", "object", client.ObjectKeyFromObject(object))
+		log.FromContext(ctx).Error(err,
+			"Cannot list the NatsClusters affected by a trust change; waiting for the next resync", "object",
+			client.ObjectKeyFromObject(object))
 		return nil
 	}
 	var found []reconcile.Request

@@ -46,7 +46,10 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 		Reconciler: r, cluster: cluster,
 		report: status.Report{
 			Cluster: cluster,
-			Failure: kitstatus.Failure{Before: kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation, v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed)},
+			Failure: kitstatus.Failure{
+				Before: kitstatus.CurrentMessage(cluster.Status.Conditions, cluster.Generation,
+					v1beta1.ConditionReady, v1beta1.ReasonReconcileFailed),
+			},
 		},
 	}
 }
@@ -85,8 +88,10 @@ func (rc *reconciliation) readDeleting(ctx context.Context) outcome.Outcome {
 // take weeks and certificates may expire meanwhile.
 func (rc *reconciliation) syncFinalizer(ctx context.Context) outcome.Outcome {
 	in := deletion.Input{
-		Cluster: rc.cluster.Name, Namespace: rc.cluster.Namespace, JetStream: rc.cluster.Spec.JetStream != nil, Servers: rc.report.Servers, EverUp: rc.everUp(),
-		HasFinalizer: controllerutil.ContainsFinalizer(rc.cluster, v1beta1.FinalizerJetStreamData), Deleting: !rc.cluster.DeletionTimestamp.IsZero(),
+		Cluster: rc.cluster.Name, Namespace: rc.cluster.Namespace, JetStream: rc.cluster.Spec.JetStream != nil,
+		Servers: rc.report.Servers, EverUp: rc.everUp(),
+		HasFinalizer: controllerutil.ContainsFinalizer(rc.cluster, v1beta1.FinalizerJetStreamData),
+		Deleting:     !rc.cluster.DeletionTimestamp.IsZero(),
 	}
 	_, in.Forced = rc.cluster.Annotations[v1beta1.AnnotationForceDelete]
 	if in.Deleting && in.HasFinalizer && !in.Forced {
@@ -132,8 +137,11 @@ func (rc *reconciliation) deletionOutcome(plan deletion.Plan) outcome.Outcome {
 // dependentsReleased reports whether the garbage collector is deleting or orphaning the cluster's objects.
 func (rc *reconciliation) dependentsReleased() bool {
 	servers, _ := rc.report.Servers.Get()
-	return slices.Contains(rc.cluster.Finalizers, metav1.FinalizerDeleteDependents) || slices.Contains(rc.cluster.Finalizers, metav1.FinalizerOrphanDependents) ||
-		slices.ContainsFunc(servers, func(server observe.Server) bool { return server.Pod != nil && server.StatefulSet == nil })
+	return slices.Contains(rc.cluster.Finalizers, metav1.FinalizerDeleteDependents) ||
+		slices.Contains(rc.cluster.Finalizers, metav1.FinalizerOrphanDependents) ||
+		slices.ContainsFunc(servers, func(server observe.Server) bool {
+			return server.Pod != nil && server.StatefulSet == nil
+		})
 }
 
 // everUp returns the servers that have a version recorded in status.
@@ -152,13 +160,16 @@ func (rc *reconciliation) served(servers fact.Fact[observe.Servers]) map[string]
 	for _, last := range rc.cluster.Status.Servers {
 		server := known.Get(last.Name)
 		madeFor := server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationConfigRevision] == last.ConfigRevision
-		given := server.ConfigMap != nil && server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision] == last.ConfigRevision
+		given := server.ConfigMap != nil &&
+			server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision] == last.ConfigRevision
 		found[last.Name] = last.ConfigRevision != "" && (madeFor || given)
 	}
 	return found
 }
 
-func (rc *reconciliation) readAndObserve(ctx context.Context, reader client.Reader) (fact.Fact[observe.Servers], settled.Verdict) {
+func (rc *reconciliation) readAndObserve(
+	ctx context.Context, reader client.Reader,
+) (fact.Fact[observe.Servers], settled.Verdict) {
 	servers := rc.read(ctx, reader)
 	known, _ := servers.Get()
 	return servers, rc.observe(ctx, known)
@@ -216,7 +227,8 @@ func (rc *reconciliation) plan() workload.Plan { return rc.planOn(rc.report.Serv
 func (rc *reconciliation) planOn(servers fact.Fact[observe.Servers]) workload.Plan {
 	in := workload.Input{
 		Rendered: *rc.report.Rendered, JetStream: rc.cluster.Spec.JetStream != nil,
-		CertificateMissing: len(rc.certs.Waiting) > 0, Servers: servers, Unfinished: rc.unfinished(), Edited: rc.edited(servers),
+		CertificateMissing: len(rc.certs.Waiting) > 0, Servers: servers, Unfinished: rc.unfinished(),
+		Edited:      rc.edited(servers),
 		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{}, Routes: render.RoutesSecret(rc.cluster),
 	}
 	for _, server := range rc.cluster.Status.Servers {
@@ -251,7 +263,9 @@ func (rc *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcom
 	switch {
 	case len(apply.Foreign(err)) > 0: // ensureWorkloads reports all foreign objects together
 		rc.foreign = err
-		certs.Waiting = append(certs.Waiting, certificates.Wait{Reason: v1beta1.ReasonRouteCertificateNotReady, Message: err.Error()})
+		certs.Waiting = append(certs.Waiting, certificates.Wait{
+			Reason: v1beta1.ReasonRouteCertificateNotReady, Message: err.Error(),
+		})
 	case err != nil:
 		return rc.failed(err)
 	}
@@ -287,7 +301,8 @@ func (rc *reconciliation) ensureWorkloads(ctx context.Context) outcome.Outcome {
 		return outcome.Retry(busyInterval, plan.Unknown)
 	}
 	servers, _ := rc.report.Servers.Get() // known, or plan.Unknown would be set
-	err := errors.Join(rc.foreign, workload.Act(ctx, rc.applier(), rc.Events, rc.cluster, *rc.report.Rendered, servers, plan))
+	err := errors.Join(rc.foreign,
+		workload.Act(ctx, rc.applier(), rc.Events, rc.cluster, *rc.report.Rendered, servers, plan))
 	if err != nil {
 		return rc.failed(err)
 	}
@@ -304,7 +319,8 @@ func (rc *reconciliation) unfinished() map[string]bool {
 	servers, _ := rc.report.Servers.Get()
 	found := map[string]bool{}
 	for _, server := range servers.Existing() {
-		interrupted := rc.applier().Unfinished(server.StatefulSet) || server.ConfigMap != nil && rc.applier().Unfinished(server.ConfigMap)
+		interrupted := rc.applier().Unfinished(server.StatefulSet) || server.ConfigMap != nil &&
+			rc.applier().Unfinished(server.ConfigMap)
 		found[server.Name] = interrupted && server.TemplateRevision() == rc.report.Rendered.Revision
 	}
 	return found

@@ -57,11 +57,15 @@ func (rc *reconciliation) streams(ctx context.Context, servers observe.Servers) 
 }
 
 // api returns the monitoring client and the servers to query.
-func (rc *reconciliation) api(ctx context.Context, servers observe.Servers) (settled.MonitorAPI, []settled.Target, error) {
+func (rc *reconciliation) api(
+	ctx context.Context, servers observe.Servers,
+) (settled.MonitorAPI, []settled.Target, error) {
 	var targets []settled.Target
 	if !rc.hasSystemUser() {
 		for _, server := range servers.Running() {
-			targets = append(targets, settled.Target{Name: server.Name, At: address(server, "http", render.PortMonitor), ContainerStart: server.ContainerStart()})
+			targets = append(targets, settled.Target{
+				Name: server.Name, At: address(server, "http", render.PortMonitor), ContainerStart: server.ContainerStart(),
+			})
 		}
 		return rc.Monitor, targets, nil
 	}

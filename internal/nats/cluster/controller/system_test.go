@@ -26,13 +26,17 @@ func TestPerServerSystemFallback(t *testing.T) {
 		others, own, dial error
 		want              error
 	}{
-		"direct connection works":                 {others: refused},
-		"direct query fails":                      {own: refused, want: refused},
-		"dial fails":                              {dial: refused, want: refused},
-		"missing Secret falls back to a peer":     {dial: fmt.Errorf("Secret a %w", errNoSecret)},
-		"missing Secret and no route from a peer": {dial: fmt.Errorf("Secret a %w", errNoSecret), others: refused, want: refused},
+		"direct connection works":             {others: refused},
+		"direct query fails":                  {own: refused, want: refused},
+		"dial fails":                          {dial: refused, want: refused},
+		"missing Secret falls back to a peer": {dial: fmt.Errorf("Secret a %w", errNoSecret)},
+		"missing Secret and no route from a peer": {
+			dial: fmt.Errorf("Secret a %w", errNoSecret), others: refused, want: refused,
+		},
 	} {
-		system := perServerSystem{stubSystem{err: c.others}, func(context.Context, string) (System, error) { return stubSystem{err: c.own}, c.dial }}
+		system := perServerSystem{
+			stubSystem{err: c.others}, func(context.Context, string) (System, error) { return stubSystem{err: c.own}, c.dial },
+		}
 		if got, err := system.Varz(t.Context(), "demo-1"); !errors.Is(err, c.want) || err == nil && got.Name != "demo-1" {
 			t.Errorf("%s: %v, %v", name, got.Name, err)
 		}

@@ -60,7 +60,8 @@ func (rc *reconciliation) advanceRollout(ctx context.Context) outcome.Outcome {
 		rc.report.Failure.KeepPrevious()
 		if plan.Forced {
 			rc.Events.Warning(rc.cluster, nil, "ForceStepFailed", "ForceStep", fmt.Sprintf(
-				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.", plan.Step.Server, v1beta1.AnnotationForceStep))
+				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.",
+				plan.Step.Server, v1beta1.AnnotationForceStep))
 		}
 		return out
 	}
@@ -94,7 +95,9 @@ func (rc *reconciliation) reread(ctx context.Context) rollout.Input {
 
 // confirmPods reads the servers' objects again, because a Pod can be evicted during a slow observation. The result is
 // unknown if an observed Pod was deleted or replaced.
-func (rc *reconciliation) confirmPods(ctx context.Context, observed fact.Fact[observe.Servers]) fact.Fact[observe.Servers] {
+func (rc *reconciliation) confirmPods(
+	ctx context.Context, observed fact.Fact[observe.Servers],
+) fact.Fact[observe.Servers] {
 	before, _ := observed.Get()
 	read := rc.read(ctx, rc.Live)
 	now, known := read.Get()
@@ -126,9 +129,12 @@ func (rc *reconciliation) consumeForceStep(ctx context.Context) outcome.Outcome 
 	if !requested {
 		return outcome.Continue()
 	}
-	without, err := apply.Patch(ctx, rc.Client, rc.cluster, func(cluster *v1beta1.NatsCluster) { delete(cluster.Annotations, v1beta1.AnnotationForceStep) })
+	without, err := apply.Patch(ctx, rc.Client, rc.cluster, func(cluster *v1beta1.NatsCluster) {
+		delete(cluster.Annotations, v1beta1.AnnotationForceStep)
+	})
 	if err != nil {
-		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep, rc.cluster.Name, err))
+		return outcome.Failed(fmt.Errorf("removing annotation %s from %s: %w", v1beta1.AnnotationForceStep,
+			rc.cluster.Name, err))
 	}
 	rc.cluster.ResourceVersion = without.ResourceVersion
 	if rc.report.Rollout == nil || !rc.report.Rollout.Forced {
@@ -138,13 +144,18 @@ func (rc *reconciliation) consumeForceStep(ctx context.Context) outcome.Outcome 
 	return outcome.Continue()
 }
 
-func (rc *reconciliation) rolloutInput(servers fact.Fact[observe.Servers], verdict settled.Verdict, changes reload.Input) rollout.Input {
+func (rc *reconciliation) rolloutInput(
+	servers fact.Fact[observe.Servers], verdict settled.Verdict, changes reload.Input,
+) rollout.Input {
 	in := rollout.Input{
-		Target: rc.report.Rendered.Revision, Version: rc.cluster.Spec.Version, Servers: servers, Settled: verdict, Journal: rc.cluster.Status.Rollout,
+		Target: rc.report.Rendered.Revision, Version: rc.cluster.Spec.Version, Servers: servers, Settled: verdict,
+		Journal:  rc.cluster.Status.Rollout,
 		Restarts: reload.Decide(changes, rc.Clock.Now()).Restarts(),
-		EverUp:   rc.everUp(), Served: rc.served(servers), Ephemeral: rc.cluster.Spec.JetStream != nil && rc.cluster.Spec.JetStream.VolumeClaimTemplate == nil,
+		EverUp:   rc.everUp(), Served: rc.served(servers),
+		Ephemeral:       rc.cluster.Spec.JetStream != nil && rc.cluster.Spec.JetStream.VolumeClaimTemplate == nil,
 		AccountSyncTime: render.AccountSyncTime(rc.cluster),
-		Paused:          ptr.Deref(rc.cluster.Spec.Rollout.Paused, false), Force: rc.cluster.Annotations[v1beta1.AnnotationForceStep],
+		Paused:          ptr.Deref(rc.cluster.Spec.Rollout.Paused, false),
+		Force:           rc.cluster.Annotations[v1beta1.AnnotationForceStep],
 	}
 	for _, wanted := range rc.report.Rendered.Servers {
 		in.Planned = append(in.Planned, wanted.Name)
@@ -196,7 +207,8 @@ func (rc *reconciliation) compareServers(servers fact.Fact[observe.Servers], ver
 			in.Pods[server.Name] = same && err == nil
 		}
 		if server.ConfigMap != nil {
-			same, err := rc.applier().Matches(rc.cluster, reload.WithApplyState(wanted.ConfigMap, server.ConfigMap), server.ConfigMap)
+			same, err := rc.applier().Matches(rc.cluster, reload.WithApplyState(wanted.ConfigMap, server.ConfigMap),
+				server.ConfigMap)
 			in.Configs[server.Name] = same && err == nil
 		}
 	}

@@ -16,7 +16,11 @@ import (
 // An observation is valid only while the observed Pods still exist.
 func TestConfirmPodsDetectsReplacement(t *testing.T) {
 	pod := func(uid types.UID) *corev1.Pod {
-		return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-0-0", UID: uid, Labels: map[string]string{v1beta1.LabelCluster: "demo"}}}
+		return &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: "ns", Name: "demo-0-0", UID: uid, Labels: map[string]string{v1beta1.LabelCluster: "demo"},
+			},
+		}
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo"}}
 	observed := observe.Read(t.Context(), fake.NewClientBuilder().WithObjects(pod("a")).Build(), cluster)
@@ -24,13 +28,18 @@ func TestConfirmPodsDetectsReplacement(t *testing.T) {
 		now   []client.Object
 		known bool
 	}{
-		"same Pod":       {[]client.Object{pod("a")}, true},
-		"replaced Pod":   {[]client.Object{pod("b")}, false},
-		"deleted Pod":    {nil, false},
-		"additional Pod": {[]client.Object{pod("a"), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-1-0", Labels: pod("").Labels}}}, true},
+		"same Pod":     {[]client.Object{pod("a")}, true},
+		"replaced Pod": {[]client.Object{pod("b")}, false},
+		"deleted Pod":  {nil, false},
+		"additional Pod": {
+			[]client.Object{
+				pod("a"), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "demo-1-0", Labels: pod("").Labels}},
+			}, true,
+		},
 	} {
 		rc := newReconciliation(&Reconciler{Live: fake.NewClientBuilder().WithObjects(c.now...).Build()}, cluster)
-		if now, known := rc.confirmPods(t.Context(), observed).Get(); known != c.known || known && now.Get("demo-0").Pod == nil {
+		if now, known := rc.confirmPods(t.Context(), observed).Get(); known != c.known ||
+			known && now.Get("demo-0").Pod == nil {
 			t.Errorf("%s: %v, known: %t", name, now, known)
 		}
 	}

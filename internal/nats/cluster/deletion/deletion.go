@@ -113,22 +113,31 @@ func (in Input) checkStreams() Plan {
 	if len(streams) == 1 {
 		count = "1 stream is"
 	}
-	return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. To delete the cluster anyway, run: %s",
-		count, in.Cluster, msgfmt.Names(streams), in.forceCommand())}
+	return Plan{
+		Reason: v1beta1.ReasonJetStreamDataRemains,
+		Message: fmt.Sprintf("%s on NATS cluster %s: %s. Move or delete the streams. To delete the cluster anyway, run: %s",
+			count, in.Cluster, msgfmt.Names(streams), in.forceCommand()),
+	}
 }
 
 func (in Input) notObserved(why string) Plan {
-	return Plan{Reason: v1beta1.ReasonObservationFailed, Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. To delete the cluster anyway, run: %s",
-		in.Cluster, why, in.forceCommand())}
+	return Plan{
+		Reason: v1beta1.ReasonObservationFailed,
+		Message: fmt.Sprintf("Cannot list the streams on NATS cluster %s: %s. To delete the cluster anyway, run: %s",
+			in.Cluster, why, in.forceCommand()),
+	}
 }
 
 func (in Input) forceCommand() string {
-	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=", in.Cluster, in.Namespace, v1beta1.AnnotationForceDelete)
+	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=", in.Cluster, in.Namespace,
+		v1beta1.AnnotationForceDelete)
 }
 
 // neverUp reports whether no server is running or has ever run.
 func (in Input) neverUp(servers observe.Servers) bool {
-	return !slices.ContainsFunc(servers, func(server observe.Server) bool { return in.EverUp[server.Name] || !server.Stopped() })
+	return !slices.ContainsFunc(servers, func(server observe.Server) bool {
+		return in.EverUp[server.Name] || !server.Stopped()
+	})
 }
 
 // Act adds or removes the finalizer with a resourceVersion precondition and updates cluster in place.

@@ -14,16 +14,20 @@ import (
 
 // server returns a running server.
 func server(name string) observe.Server {
-	return observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}, Pod: &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
-		{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
-	}}}}
+	return observe.Server{
+		Name: name, StatefulSet: &appsv1.StatefulSet{},
+		Pod: &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
+			{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+		}}},
+	}
 }
 
 // deleted returns the input for a terminating NatsCluster without streams.
 func deleted(changes ...func(*Input)) Input {
 	in := Input{
 		Cluster: "demo", Namespace: "apps", JetStream: true, HasFinalizer: true, Deleting: true,
-		Servers: fact.Known(observe.Servers{server("demo-0"), server("demo-1")}), EverUp: map[string]bool{"demo-0": true, "demo-1": true},
+		Servers: fact.Known(observe.Servers{server("demo-0"), server("demo-1")}),
+		EverUp:  map[string]bool{"demo-0": true, "demo-1": true},
 		Streams: fact.Known([]string{}),
 	}
 	for _, change := range changes {
@@ -51,7 +55,10 @@ func TestDecide(t *testing.T) {
 	forced := func(in *Input) { in.Forced = true }
 	stays := func(in *Input) { in.Deleting = false }
 	release, remains := Plan{Action: RemoveFinalizer}, func(message string) Plan {
-		return Plan{Reason: v1beta1.ReasonJetStreamDataRemains, Message: message + ". Move or delete the streams. To delete the cluster anyway, run: " + order}
+		return Plan{
+			Reason:  v1beta1.ReasonJetStreamDataRemains,
+			Message: message + ". Move or delete the streams. To delete the cluster anyway, run: " + order,
+		}
 	}
 	unknown := func(why string) Plan {
 		return Plan{Reason: v1beta1.ReasonObservationFailed, Message: "Cannot list the streams on NATS cluster demo: " + why +
@@ -61,30 +68,57 @@ func TestDecide(t *testing.T) {
 		world Input
 		want  Plan
 	}{
-		"new":                                 {deleted(stays, func(in *Input) { in.HasFinalizer = false }), Plan{Action: AddFinalizer}},
-		"new, without JetStream":              {deleted(stays, func(in *Input) { in.HasFinalizer, in.JetStream = false, false }), Plan{}},
+		"new": {deleted(stays, func(in *Input) { in.HasFinalizer = false }), Plan{Action: AddFinalizer}},
+		"new, without JetStream": {
+			deleted(stays, func(in *Input) { in.HasFinalizer, in.JetStream = false, false }), Plan{},
+		},
 		"not being deleted":                   {deleted(stays, streams("a/b")), Plan{}},
 		"forced but not being deleted":        {deleted(stays, forced), Plan{}},
 		"being deleted without the finalizer": {deleted(func(in *Input) { in.HasFinalizer = false }, streams("a/b")), Plan{}},
 
-		"no stream":                             {deleted(), release},
-		"one stream":                            {deleted(streams("orders/ORDERS")), remains("1 stream is on NATS cluster demo: orders/ORDERS")},
-		"many streams":                          {deleted(streams("a", "b", "c", "d", "e", "f", "g")), remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more")},
-		"a silent server":                       {deleted(silent), unknown("demo-1 does not answer")},
-		"unknown servers":                       {deleted(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list")},
-		"unknown, forced":                       {deleted(silent, forced), release},
-		"streams, forced":                       {deleted(streams("a"), forced), release},
-		"no server left":                        {deleted(silent, servers(observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}})), release},
-		"a Pod is left":                         {deleted(silent, servers(observe.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")), unknown("demo-1 does not answer")},
-		"never up":                              {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release},
-		"one was up":                            {deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")), unknown("demo-1 does not answer")},
-		"running server not recorded in status": {deleted(silent, servers(server("demo-0")), up()), unknown("demo-1 does not answer")},
+		"no stream":  {deleted(), release},
+		"one stream": {deleted(streams("orders/ORDERS")), remains("1 stream is on NATS cluster demo: orders/ORDERS")},
+		"many streams": {
+			deleted(streams("a", "b", "c", "d", "e", "f", "g")),
+			remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more"),
+		},
+		"a silent server": {deleted(silent), unknown("demo-1 does not answer")},
+		"unknown servers": {
+			deleted(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list"),
+		},
+		"unknown, forced": {deleted(silent, forced), release},
+		"streams, forced": {deleted(streams("a"), forced), release},
+		"no server left": {
+			deleted(silent, servers(observe.Server{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}})), release,
+		},
+		"a Pod is left": {
+			deleted(silent, servers(observe.Server{Name: "demo-0", Pod: &corev1.Pod{}}), up("demo-0")),
+			unknown("demo-1 does not answer"),
+		},
+		"never up": {
+			deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release,
+		},
+		"one was up": {
+			deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")),
+			unknown("demo-1 does not answer"),
+		},
+		"running server not recorded in status": {
+			deleted(silent, servers(server("demo-0")), up()), unknown("demo-1 does not answer"),
+		},
 
-		"no stream, one server has only its PVC":           {deleted(servers(server("demo-0"), claim), up("demo-0", "demo-1")), unknown("demo-1 cannot answer without a Pod")},
-		"no stream, two servers are missing":               {deleted(servers(server("demo-0")), up("demo-2", "demo-1")), unknown("demo-1, demo-2 cannot answer without a Pod")},
-		"no stream, the missing server never ran":          {deleted(servers(server("demo-0"), claim), up("demo-0")), release},
-		"no stream, and one has a StatefulSet without Pod": {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", StatefulSet: &appsv1.StatefulSet{}})), release},
-		"no stream, one Pod is orphaned":                   {deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", Pod: &corev1.Pod{}})), release},
+		"no stream, one server has only its PVC": {
+			deleted(servers(server("demo-0"), claim), up("demo-0", "demo-1")), unknown("demo-1 cannot answer without a Pod"),
+		},
+		"no stream, two servers are missing": {
+			deleted(servers(server("demo-0")), up("demo-2", "demo-1")), unknown("demo-1, demo-2 cannot answer without a Pod"),
+		},
+		"no stream, the missing server never ran": {deleted(servers(server("demo-0"), claim), up("demo-0")), release},
+		"no stream, and one has a StatefulSet without Pod": {
+			deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", StatefulSet: &appsv1.StatefulSet{}})), release,
+		},
+		"no stream, one Pod is orphaned": {
+			deleted(servers(server("demo-0"), observe.Server{Name: "demo-1", Pod: &corev1.Pod{}})), release,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tc.want, Decide(tc.world)); diff != "" {

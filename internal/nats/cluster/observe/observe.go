@@ -70,7 +70,9 @@ func (s Servers) Get(name string) Server {
 
 // Running returns the servers that may have a process: those with a StatefulSet or an orphaned Pod.
 func (s Servers) Running() Servers {
-	return slices.DeleteFunc(slices.Clone(s), func(server Server) bool { return server.StatefulSet == nil && server.Pod == nil })
+	return slices.DeleteFunc(slices.Clone(s), func(server Server) bool {
+		return server.StatefulSet == nil && server.Pod == nil
+	})
 }
 
 // Existing returns the servers that have a StatefulSet.
@@ -139,7 +141,8 @@ func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
 			if volume.Secret == nil || ptr.Deref(volume.Secret.Optional, false) {
 				continue
 			}
-			err := live.Get(ctx, client.ObjectKey{Namespace: server.Pod.Namespace, Name: volume.Secret.SecretName}, &corev1.Secret{})
+			err := live.Get(ctx, client.ObjectKey{Namespace: server.Pod.Namespace, Name: volume.Secret.SecretName},
+				&corev1.Secret{})
 			if apierrors.IsNotFound(err) {
 				s[i].MissingSecret = volume.Secret.SecretName
 			}
@@ -149,7 +152,9 @@ func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
 
 // ReadNamed is like Read, but also finds StatefulSets and Pods that lost their labels. It sends two extra requests for
 // each named server that appears to have neither.
-func ReadNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, names []string) fact.Fact[Servers] {
+func ReadNamed(
+	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, names []string,
+) fact.Fact[Servers] {
 	listed := Read(ctx, reader, cluster)
 	servers, known := listed.Get()
 	if !known {
@@ -173,7 +178,9 @@ func ReadNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsC
 
 // FindPVCs adds unlabelled PVCs to the named servers that have no StatefulSet yet, because a new StatefulSet reuses any
 // PVC with the right name. It treats a PVC without the controller's annotations as pre-provisioned and skips it.
-func FindPVCs(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers Servers, names []string) fact.Fact[Servers] {
+func FindPVCs(
+	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers Servers, names []string,
+) fact.Fact[Servers] {
 	found := slices.Clone(servers)
 	for _, name := range names {
 		server := servers.Get(name)
@@ -274,7 +281,8 @@ func (s Server) NotReady() string {
 		return "the StatefulSet controller has not observed the template of " + s.Name
 	case pod != nil && pod.DeletionTimestamp == nil && !metav1.IsControlledBy(pod, set):
 		return fmt.Sprintf("Pod %s is not controlled by the current StatefulSet", pod.Name)
-	case pod != nil && pod.DeletionTimestamp == nil && pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
+	case pod != nil && pod.DeletionTimestamp == nil &&
+		pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
 		return fmt.Sprintf("Pod %s has an outdated template", pod.Name) + partitionHint(set)
 	}
 	return s.NotServing()
@@ -286,7 +294,8 @@ func partitionHint(set *appsv1.StatefulSet) string {
 	if rolling == nil || ptr.Deref(rolling.Partition, 0) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`, and a partition blocks its update: kubectl patch statefulset %s -n %s --type merge -p '{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'`, set.Name, set.Namespace)
+	return fmt.Sprintf(`, and a partition blocks its update: kubectl patch statefulset %s -n %s --type merge -p `+
+		`'{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'`, set.Name, set.Namespace)
 }
 
 // NotServing returns why the Pod is not ready, or "". Unlike NotReady, it accepts an outdated template.
@@ -306,10 +315,14 @@ func (s Server) NotServing() string {
 
 // Orphaned reports whether the Pod runs without a StatefulSet and would be restarted by a new one at revision.
 func (s Server) Orphaned(revision string) bool {
-	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil || s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded {
+	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil ||
+		s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded {
 		return false
 	}
-	marked := slices.ContainsFunc(restartAnnotations, func(mark string) bool { _, has := s.Pod.Annotations[mark]; return has })
+	marked := slices.ContainsFunc(restartAnnotations, func(mark string) bool {
+		_, has := s.Pod.Annotations[mark]
+		return has
+	})
 	return marked || s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
 }
 
@@ -359,7 +372,8 @@ func (s Server) ContainerStart() time.Time {
 // HasRun reports whether nats-server has ever started in the current Pod, whose volumes may therefore contain data.
 func (s Server) HasRun() bool {
 	status := s.container()
-	return status != nil && (status.RestartCount > 0 || status.State.Running != nil || status.State.Terminated != nil || status.LastTerminationState.Terminated != nil)
+	return status != nil && (status.RestartCount > 0 || status.State.Running != nil ||
+		status.State.Terminated != nil || status.LastTerminationState.Terminated != nil)
 }
 
 // container returns the status of the nats container, or nil.

@@ -25,7 +25,12 @@ var demo = &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", N
 func meta(name, uid string) metav1.ObjectMeta {
 	m := metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{v1beta1.LabelCluster: "demo"}}
 	if uid != "" {
-		m.OwnerReferences = []metav1.OwnerReference{{APIVersion: v1beta1.GroupVersion.String(), Kind: "NatsCluster", Name: "demo", UID: types.UID(uid), Controller: new(true)}}
+		m.OwnerReferences = []metav1.OwnerReference{
+			{
+				APIVersion: v1beta1.GroupVersion.String(), Kind: "NatsCluster", Name: "demo", UID: types.UID(uid),
+				Controller: new(true),
+			},
+		}
 	}
 	return m
 }
@@ -62,11 +67,15 @@ func TestRead(t *testing.T) {
 	for _, s := range servers {
 		got = append(got, shape{s.Name, s.Ordinal, s.StatefulSet != nil, s.ConfigMap != nil, s.Pod != nil, s.PVC != nil})
 	}
-	want := []shape{{"demo-2", 2, true, true, true, true}, {"demo-3", 3, false, false, false, true}, {"demo-10", 10, true, false, false, false}}
+	want := []shape{
+		{"demo-2", 2, true, true, true, true}, {"demo-3", 3, false, false, false, true},
+		{"demo-10", 10, true, false, false, false},
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("servers (-want +got):\n%s", diff)
 	}
-	if existing := servers.Existing(); len(existing) != 2 || existing[0].Name != "demo-2" || existing[1].Name != "demo-10" {
+	if existing := servers.Existing(); len(existing) != 2 || existing[0].Name != "demo-2" ||
+		existing[1].Name != "demo-10" {
 		t.Errorf("existing: %v", existing)
 	}
 }
@@ -84,7 +93,9 @@ func TestReadNamed(t *testing.T) {
 	).Build()
 	var gets []string
 	counted := interceptor.NewClient(api, interceptor.Funcs{
-		Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, into client.Object, opts ...client.GetOption) error {
+		Get: func(
+			ctx context.Context, c client.WithWatch, key client.ObjectKey, into client.Object, opts ...client.GetOption,
+		) error {
 			gets = append(gets, key.Name)
 			return c.Get(ctx, key, into, opts...)
 		},
@@ -92,18 +103,26 @@ func TestReadNamed(t *testing.T) {
 	servers, _ := ReadNamed(t.Context(), counted, demo, []string{"demo-10", "demo-3", "demo-2", "demo-1", "demo-0"}).Get()
 	var got []string
 	for _, s := range servers {
-		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil, s.Pod != nil, s.PVC != nil))
+		got = append(got, fmt.Sprintf("%s %d set=%t pod=%t PVC=%t", s.Name, s.Ordinal, s.StatefulSet != nil,
+			s.Pod != nil, s.PVC != nil))
 	}
-	want := []string{"demo-2 2 set=true pod=false PVC=false", "demo-3 3 set=false pod=true PVC=true", "demo-10 10 set=true pod=false PVC=false"}
+	want := []string{
+		"demo-2 2 set=true pod=false PVC=false", "demo-3 3 set=false pod=true PVC=true",
+		"demo-10 10 set=true pod=false PVC=false",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("servers (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"demo-3", "demo-3-0", "demo-2", "demo-2-0", "demo-1", "demo-1-0", "demo-0", "demo-0-0"}, gets); diff != "" {
+	if diff := cmp.Diff([]string{
+		"demo-3", "demo-3-0", "demo-2", "demo-2-0", "demo-1", "demo-1-0", "demo-0", "demo-0-0",
+	}, gets); diff != "" {
 		t.Errorf("asked by name (-want +got):\n%s", diff)
 	}
 	for _, silent := range []string{"demo-2", "demo-2-0"} {
 		fails := interceptor.NewClient(api, interceptor.Funcs{
-			Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, into client.Object, opts ...client.GetOption) error {
+			Get: func(
+				ctx context.Context, c client.WithWatch, key client.ObjectKey, into client.Object, opts ...client.GetOption,
+			) error {
 				if key.Name == silent {
 					return errors.New("no answer")
 				}
@@ -125,19 +144,24 @@ func TestFindPVCs(t *testing.T) {
 	api := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(bare, made).Build()
 	there := Servers{{Name: "demo-0", PVC: &corev1.PersistentVolumeClaim{}}, {Name: "demo-3", Ordinal: 3}}
 	servers, known := FindPVCs(t.Context(), api, demo, there, []string{"demo-0", "demo-1", "demo-2", "demo-3"}).Get()
-	if !known || len(servers) != 3 || servers[1].Name != "demo-1" || servers[1].Ordinal != 1 || servers[1].PVC == nil || servers[2].PVC != nil {
+	if !known || len(servers) != 3 || servers[1].Name != "demo-1" || servers[1].Ordinal != 1 ||
+		servers[1].PVC == nil || servers[2].PVC != nil {
 		t.Errorf("%+v, known: %t", servers, known)
 	}
-	fails := interceptor.NewClient(api, interceptor.Funcs{Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
-		return errors.New("no answer")
-	}})
+	fails := interceptor.NewClient(api, interceptor.Funcs{
+		Get: func(context.Context, client.WithWatch, client.ObjectKey, client.Object, ...client.GetOption) error {
+			return errors.New("no answer")
+		},
+	})
 	if _, known := FindPVCs(t.Context(), fails, demo, there, []string{"demo-1"}).Get(); known {
 		t.Error("without an answer the PVCs are known")
 	}
 }
 
 func TestReadFailsAsUnknown(t *testing.T) {
-	for _, kind := range []client.ObjectList{&appsv1.StatefulSetList{}, &corev1.ConfigMapList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{}} {
+	for _, kind := range []client.ObjectList{
+		&appsv1.StatefulSetList{}, &corev1.ConfigMapList{}, &corev1.PodList{}, &corev1.PersistentVolumeClaimList{},
+	} {
 		api := interceptor.NewClient(fake.NewClientBuilder().WithScheme(scheme(t)).Build(), interceptor.Funcs{
 			List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
 				if cmp.Equal(list, kind) {
@@ -164,9 +188,12 @@ func scheme(t *testing.T) *runtime.Scheme {
 // healthy returns a server whose Pod is ready and up to date.
 func healthy() Server {
 	return Server{
-		Name:        "demo-1",
-		ConfigMap:   &corev1.ConfigMap{},
-		StatefulSet: &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Generation: 2}, Status: appsv1.StatefulSetStatus{ObservedGeneration: 2, UpdateRevision: "h2"}},
+		Name:      "demo-1",
+		ConfigMap: &corev1.ConfigMap{},
+		StatefulSet: &appsv1.StatefulSet{
+			ObjectMeta: metav1.ObjectMeta{Generation: 2},
+			Status:     appsv1.StatefulSetStatus{ObservedGeneration: 2, UpdateRevision: "h2"},
+		},
 		Pod: &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{
 				Name: "demo-1-0", Labels: map[string]string{appsv1.ControllerRevisionHashLabelKey: "h2"},
@@ -180,7 +207,9 @@ func healthy() Server {
 }
 
 func waiting(container, reason string) corev1.ContainerStatus {
-	return corev1.ContainerStatus{Name: container, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}}
+	return corev1.ContainerStatus{
+		Name: container, State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}},
+	}
 }
 
 func TestNotReady(t *testing.T) {
@@ -194,19 +223,32 @@ func TestNotReady(t *testing.T) {
 		"no StatefulSet": {func(s *Server) { s.StatefulSet = nil }, ""},
 		"no StatefulSet, Pod terminating": {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} },
 			"Pod demo-1-0 is shutting down"},
-		"Pod of an earlier StatefulSet": {func(s *Server) { s.StatefulSet.UID = "new" }, "Pod demo-1-0 is not controlled by the current StatefulSet"},
-		"Pod without an owner":          {func(s *Server) { s.Pod.OwnerReferences = nil }, "Pod demo-1-0 is not controlled by the current StatefulSet"},
-		"terminating Pod of an earlier StatefulSet": {func(s *Server) { s.StatefulSet.UID, s.Pod.DeletionTimestamp = "new", &metav1.Time{} },
-			"Pod demo-1-0 is shutting down"},
-		"template not observed": {func(s *Server) { s.StatefulSet.Generation = 3 }, "the StatefulSet controller has not observed the template of demo-1"},
-		"no Pod":                {func(s *Server) { s.Pod = nil }, "Pod demo-1-0 does not exist yet"},
-		"shutting down":         {func(s *Server) { s.Pod.DeletionTimestamp = &metav1.Time{} }, "Pod demo-1-0 is shutting down"},
-		"outdated template":     {func(s *Server) { s.Pod.Labels = nil }, "Pod demo-1-0 has an outdated template"},
-		"not Ready":             {unready, "Pod demo-1-0 is not Ready"},
-		"no condition at all":   {func(s *Server) { s.Pod.Status.Conditions = nil }, "Pod demo-1-0 is not Ready"},
+		"Pod of an earlier StatefulSet": {
+			func(s *Server) { s.StatefulSet.UID = "new" }, "Pod demo-1-0 is not controlled by the current StatefulSet",
+		},
+		"Pod without an owner": {
+			func(s *Server) { s.Pod.OwnerReferences = nil }, "Pod demo-1-0 is not controlled by the current StatefulSet",
+		},
+		"terminating Pod of an earlier StatefulSet": {
+			func(s *Server) { s.StatefulSet.UID, s.Pod.DeletionTimestamp = "new", &metav1.Time{} },
+			"Pod demo-1-0 is shutting down",
+		},
+		"template not observed": {
+			func(s *Server) { s.StatefulSet.Generation = 3 },
+			"the StatefulSet controller has not observed the template of demo-1",
+		},
+		"no Pod": {func(s *Server) { s.Pod = nil }, "Pod demo-1-0 does not exist yet"},
+		"shutting down": {
+			func(s *Server) { s.Pod.DeletionTimestamp = &metav1.Time{} }, "Pod demo-1-0 is shutting down",
+		},
+		"outdated template":   {func(s *Server) { s.Pod.Labels = nil }, "Pod demo-1-0 has an outdated template"},
+		"not Ready":           {unready, "Pod demo-1-0 is not Ready"},
+		"no condition at all": {func(s *Server) { s.Pod.Status.Conditions = nil }, "Pod demo-1-0 is not Ready"},
 		"no node": {func(s *Server) {
 			unready(s)
-			s.Pod.Status.Conditions[0] = corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable"}
+			s.Pod.Status.Conditions[0] = corev1.PodCondition{
+				Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",
+			}
 		}, "Pod demo-1-0 is not Ready: not scheduled (Unschedulable)"},
 		"creating says nothing": {func(s *Server) {
 			unready(s)
@@ -236,7 +278,9 @@ func TestStoppedAndStuck(t *testing.T) {
 	container := func(state corev1.ContainerState) func(*Server) {
 		return func(s *Server) {
 			s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
-				{Name: "exporter", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}},
+				{
+					Name: "exporter", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ImagePullBackOff"}},
+				},
 				{Name: Container, State: state},
 			}
 		}
@@ -249,31 +293,43 @@ func TestStoppedAndStuck(t *testing.T) {
 		change         func(*Server)
 		stopped, stuck bool
 	}{
-		"it runs":                         {running, false, false},
-		"no container status":             {func(*Server) {}, true, false},
-		"no Pod":                          {func(s *Server) { s.Pod = nil }, true, false},
-		"container creating":              {waits("ContainerCreating"), true, false},
-		"the image is missing":            {waits("ImagePullBackOff"), true, true},
-		"image pull failed":               {waits("ErrImagePull"), true, true},
-		"it crashes":                      {waits("CrashLoopBackOff"), true, true},
-		"a Secret is missing":             {waits("CreateContainerConfigError"), true, true},
-		"it has just crashed":             {container(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), true, false},
-		"its ConfigMap is gone":           {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
-		"a Secret is gone":                {func(s *Server) { waits("ContainerCreating")(s); s.MissingSecret = "certificate" }, true, true},
+		"it runs":              {running, false, false},
+		"no container status":  {func(*Server) {}, true, false},
+		"no Pod":               {func(s *Server) { s.Pod = nil }, true, false},
+		"container creating":   {waits("ContainerCreating"), true, false},
+		"the image is missing": {waits("ImagePullBackOff"), true, true},
+		"image pull failed":    {waits("ErrImagePull"), true, true},
+		"it crashes":           {waits("CrashLoopBackOff"), true, true},
+		"a Secret is missing":  {waits("CreateContainerConfigError"), true, true},
+		"it has just crashed": {
+			container(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), true, false,
+		},
+		"its ConfigMap is gone": {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
+		"a Secret is gone": {
+			func(s *Server) { waits("ContainerCreating")(s); s.MissingSecret = "certificate" }, true, true,
+		},
 		"ConfigMap deleted while running": {func(s *Server) { running(s); s.ConfigMap = nil }, false, false},
 		"ConfigMap and Pod deleted":       {func(s *Server) { s.Pod, s.ConfigMap = nil, nil }, true, false},
-		"crashing and terminating":        {func(s *Server) { waits("CrashLoopBackOff")(s); s.Pod.DeletionTimestamp = &metav1.Time{} }, true, false},
+		"crashing and terminating": {
+			func(s *Server) { waits("CrashLoopBackOff")(s); s.Pod.DeletionTimestamp = &metav1.Time{} }, true, false,
+		},
 		"unschedulable": {func(s *Server) {
-			s.Pod.Status.Conditions[0] = corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable"}
+			s.Pod.Status.Conditions[0] = corev1.PodCondition{
+				Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",
+			}
 		}, true, true},
 		"scheduling gate": {func(s *Server) {
-			s.Pod.Status.Conditions[0] = corev1.PodCondition{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "SchedulingGated"}
+			s.Pod.Status.Conditions[0] = corev1.PodCondition{
+				Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "SchedulingGated",
+			}
 		}, true, false},
-		"scaled to zero":                {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0)) }, true, true},
-		"scaled to zero, still running": {func(s *Server) { running(s); s.StatefulSet.Spec.Replicas = new(int32(0)) }, false, false},
-		"one replica, no Pod":           {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(1)) }, true, false},
-		"neither set nor Pod":           {func(s *Server) { s.Pod, s.StatefulSet = nil, nil }, true, false},
-		"no set, and it crashes":        {func(s *Server) { waits("CrashLoopBackOff")(s); s.StatefulSet = nil }, true, true},
+		"scaled to zero": {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(0)) }, true, true},
+		"scaled to zero, still running": {
+			func(s *Server) { running(s); s.StatefulSet.Spec.Replicas = new(int32(0)) }, false, false,
+		},
+		"one replica, no Pod":    {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(1)) }, true, false},
+		"neither set nor Pod":    {func(s *Server) { s.Pod, s.StatefulSet = nil, nil }, true, false},
+		"no set, and it crashes": {func(s *Server) { waits("CrashLoopBackOff")(s); s.StatefulSet = nil }, true, true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -287,13 +343,16 @@ func TestStoppedAndStuck(t *testing.T) {
 }
 
 func TestHasRun(t *testing.T) {
-	waits, ended := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}, corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}
+	waits, ended := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
+		corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}
 	for name, tc := range map[string]struct {
 		status corev1.ContainerStatus
 		want   bool
 	}{
-		"it never ran":                {corev1.ContainerStatus{State: waits}, false},
-		"it runs":                     {corev1.ContainerStatus{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}, true},
+		"it never ran": {corev1.ContainerStatus{State: waits}, false},
+		"it runs": {
+			corev1.ContainerStatus{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}, true,
+		},
 		"terminated":                  {corev1.ContainerStatus{State: ended}, true},
 		"waiting after a termination": {corev1.ContainerStatus{State: waits, LastTerminationState: ended}, true},
 		"restart count only":          {corev1.ContainerStatus{State: waits, RestartCount: 1}, true},
@@ -322,14 +381,20 @@ func TestOrphaned(t *testing.T) {
 		}, false},
 		"restarted by kubectl": {func(s *Server) {
 			s.StatefulSet = nil
-			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new", "kubectl.kubernetes.io/restartedAt": "x"}
+			s.Pod.Annotations = map[string]string{
+				v1beta1.AnnotationConfigRevision: "new", "kubectl.kubernetes.io/restartedAt": "x",
+			}
 		}, true},
 		"restarted by the controller": {func(s *Server) {
 			s.StatefulSet = nil
 			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new", v1beta1.AnnotationFence: "1"}
 		}, true},
-		"a Pod that was evicted":          {func(s *Server) { s.StatefulSet, s.Pod.Status.Phase = nil, corev1.PodFailed }, false},
-		"terminating Pod":                 {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} }, false},
+		"a Pod that was evicted": {
+			func(s *Server) { s.StatefulSet, s.Pod.Status.Phase = nil, corev1.PodFailed }, false,
+		},
+		"terminating Pod": {
+			func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} }, false,
+		},
 		"neither a StatefulSet nor a Pod": {func(s *Server) { s.StatefulSet, s.Pod = nil, nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -43,7 +43,9 @@ func (a Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, 
 	return errors.Join(errs...)
 }
 
-func (a Actor) applyChange(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, change Change, now time.Time) error {
+func (a Actor) applyChange(
+	ctx context.Context, cluster *v1beta1.NatsCluster, in Input, change Change, now time.Time,
+) error {
 	server := in.Servers.Get(change.Server)
 	wanted, _ := in.Rendered.Server(change.Server) // changes exist only for planned servers
 	config := wanted.ConfigMap
@@ -70,7 +72,9 @@ func (a Actor) applyChange(ctx context.Context, cluster *v1beta1.NatsCluster, in
 	return nil
 }
 
-func (a Actor) put(ctx context.Context, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server) error {
+func (a Actor) put(
+	ctx context.Context, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server,
+) error {
 	at := apply.Precondition{}
 	if server.ConfigMap != nil {
 		at = apply.At(server.ConfigMap)
@@ -92,7 +96,9 @@ func (a Actor) requestReload(ctx context.Context, in Input, server string) error
 
 // confirm requests a pending reload. An unanswered request is retried on the next reconcile until the window ends. A
 // rejection is recorded on the ConfigMap, which schedules a restart.
-func (a Actor) confirm(ctx context.Context, cluster *v1beta1.NatsCluster, in Input, wanted render.Server, server observe.Server) error {
+func (a Actor) confirm(
+	ctx context.Context, cluster *v1beta1.NatsCluster, in Input, wanted render.Server, server observe.Server,
+) error {
 	process := in.Processes[server.Name]
 	upToDate := process.ConfigRevision == in.Rendered.Revision && in.certificatesCurrent(process)
 	rejection := a.requestReload(ctx, in, server.Name)
@@ -112,10 +118,13 @@ func (a Actor) confirm(ctx context.Context, cluster *v1beta1.NatsCluster, in Inp
 // the same revision.
 func WithApplyState(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
-	if present == nil || present.Annotations[v1beta1.AnnotationConfigRevision] != rendered.Annotations[v1beta1.AnnotationConfigRevision] {
+	if present == nil ||
+		present.Annotations[v1beta1.AnnotationConfigRevision] != rendered.Annotations[v1beta1.AnnotationConfigRevision] {
 		return out
 	}
-	for _, key := range []string{v1beta1.AnnotationConfigApply, v1beta1.AnnotationReloadSince, v1beta1.AnnotationRestartReason} {
+	for _, key := range []string{
+		v1beta1.AnnotationConfigApply, v1beta1.AnnotationReloadSince, v1beta1.AnnotationRestartReason,
+	} {
 		if value, has := present.Annotations[key]; has {
 			annotate(out, key, value)
 		}

@@ -35,7 +35,8 @@ func withClientTLS(t *testing.T, changes ...func(*render.Input)) Input {
 		server := &in.Servers[i]
 		server.StatefulSet, server.ConfigMap = before.Servers[i].StatefulSet, before.Servers[i].ConfigMap
 		process := in.Processes[server.Name]
-		process.ConfigRevision, process.ConfigDigest, process.ClientCertNotAfter = before.Revision, Digest(string(before.Servers[i].Config)), expiry
+		process.ConfigRevision, process.ConfigDigest, process.ClientCertNotAfter = before.Revision,
+			Digest(string(before.Servers[i].Config)), expiry
 		in.Processes[server.Name] = process
 	}
 	return in
@@ -62,23 +63,52 @@ func TestDecideOnCertificates(t *testing.T) {
 		want   Need
 		reason string
 	}{
-		"nothing new":                                    {world: withClientTLS(t), want: Nothing},
-		"route certificate renewed":                      {world: newInput(t, renewed), want: Reload},
-		"client certificate renewed":                     {world: withClientTLS(t, clientRenewed), want: Reload},
-		"both renewed":                                   {world: withClientTLS(t, renewed, clientRenewed), want: Reload},
-		"renewed with new tags":                          {world: newInput(t, renewed, tags), want: Reload},
-		"renewed with a lowered limit":                   {world: newInput(t, renewed, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
-		"no credentials":                                 {world: func() Input { in := newInput(t, renewed); in.Credentials = false; return in }(), want: Restart, reason: "a certificate is restart-only without auth.systemCredentials"},
-		"a version that is not known":                    {world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.Version = "2.16.0" }), want: Restart, reason: "a certificate is restart-only"},
-		"with another CA":                                {world: newInput(t, renewed, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only"},
-		"another CA alone":                               {world: newInput(t, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only"},
-		"unchanged expiry":                               {world: newInput(t, renewed, sameExpiry), want: Restart, reason: "a certificate with an unchanged expiry time is restart-only"},
-		"already loaded":                                 {world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.RouteCertNotAfter = expiry.Add(time.Hour) }), want: Reload},
-		"a server that is silent":                        {world: func() Input { in := newInput(t, renewed); delete(in.Processes, "demo-0"); return in }(), want: Reload},
-		"reload just requested":                          {world: newInput(t, renewed).reloadRequested(time.Second).loaded().process(old), want: Confirm},
-		"not loaded at the end of the window":            {world: newInput(t, renewed).reloadRequested(window).loaded().process(old), want: Confirm},
-		"not loaded after the window":                    {world: newInput(t, renewed).reloadRequested(window + time.Second).loaded().process(old), want: Restart, reason: late},
-		"client certificate not loaded after the window": {world: withClientTLS(t, clientRenewed).reloadRequested(window + time.Second).loaded().process(oldClient), want: Restart, reason: late},
+		"nothing new":                {world: withClientTLS(t), want: Nothing},
+		"route certificate renewed":  {world: newInput(t, renewed), want: Reload},
+		"client certificate renewed": {world: withClientTLS(t, clientRenewed), want: Reload},
+		"both renewed":               {world: withClientTLS(t, renewed, clientRenewed), want: Reload},
+		"renewed with new tags":      {world: newInput(t, renewed, tags), want: Reload},
+		"renewed with a lowered limit": {
+			world: newInput(t, renewed, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only",
+		},
+		"no credentials": {
+			world: func() Input { in := newInput(t, renewed); in.Credentials = false; return in }(), want: Restart,
+			reason: "a certificate is restart-only without auth.systemCredentials",
+		},
+		"a version that is not known": {
+			world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.Version = "2.16.0" }),
+			want:  Restart, reason: "a certificate is restart-only",
+		},
+		"with another CA": {
+			world: newInput(t, renewed, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only",
+		},
+		"another CA alone": {
+			world: newInput(t, otherAuthority), want: Restart, reason: "the CA of the routes is restart-only",
+		},
+		"unchanged expiry": {
+			world: newInput(t, renewed, sameExpiry), want: Restart,
+			reason: "a certificate with an unchanged expiry time is restart-only",
+		},
+		"already loaded": {
+			world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.RouteCertNotAfter = expiry.Add(time.Hour) }),
+			want:  Reload,
+		},
+		"a server that is silent": {
+			world: func() Input { in := newInput(t, renewed); delete(in.Processes, "demo-0"); return in }(), want: Reload,
+		},
+		"reload just requested": {
+			world: newInput(t, renewed).reloadRequested(time.Second).loaded().process(old), want: Confirm,
+		},
+		"not loaded at the end of the window": {
+			world: newInput(t, renewed).reloadRequested(window).loaded().process(old), want: Confirm,
+		},
+		"not loaded after the window": {
+			world: newInput(t, renewed).reloadRequested(window + time.Second).loaded().process(old), want: Restart, reason: late,
+		},
+		"client certificate not loaded after the window": {
+			world: withClientTLS(t, clientRenewed).reloadRequested(window + time.Second).loaded().process(oldClient),
+			want:  Restart, reason: late,
+		},
 		"loaded":      {world: newInput(t, renewed).reloadRequested(time.Hour).loaded(), want: Nothing},
 		"both loaded": {world: withClientTLS(t, renewed, clientRenewed).reloadRequested(time.Hour).loaded(), want: Nothing},
 		"credentials removed, window expired": {world: func() Input {
@@ -86,7 +116,11 @@ func TestDecideOnCertificates(t *testing.T) {
 			in.Credentials = false
 			return in
 		}(), want: Restart, reason: late},
-		"certificate loaded, configuration not loaded": {world: newInput(t, renewed).reloadRequested(time.Second).loaded().process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), want: Confirm},
+		"certificate loaded, configuration not loaded": {
+			world: newInput(t, renewed).reloadRequested(time.Second).loaded().process(func(p *settled.ServerFacts) {
+				p.ConfigDigest = "other"
+			}), want: Confirm,
+		},
 		"a template for another certificate": {world: edit(newInput(t), func(s *observe.Server) {
 			s.StatefulSet = s.StatefulSet.DeepCopy()
 			s.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationRouteCertificate] = "edited"
@@ -124,8 +158,14 @@ func TestRenewedWhileARestartWaits(t *testing.T) {
 		"without a system user": {newInput(t, newer, renewed), func(in *Input) { in.Credentials = false }, false},
 		"in another Secret":     {newInput(t, newer, renewed), mounts("other"), false},
 		"silent":                {newInput(t, newer, renewed), func(in *Input) { in.Processes = nil }, false},
-		"ConfigMap differs from the running configuration": {newInput(t, newer, renewed).process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }), func(*Input) {}, false},
-		"already loaded": {newInput(t, newer, renewed).process(func(p *settled.ServerFacts) { p.RouteCertNotAfter = expiry.Add(time.Hour) }), func(*Input) {}, false},
+		"ConfigMap differs from the running configuration": {
+			newInput(t, newer, renewed).process(func(p *settled.ServerFacts) { p.ConfigDigest = "other" }),
+			func(*Input) {}, false,
+		},
+		"already loaded": {
+			newInput(t, newer, renewed).process(func(p *settled.ServerFacts) { p.RouteCertNotAfter = expiry.Add(time.Hour) }),
+			func(*Input) {}, false,
+		},
 	} {
 		mounts("demo-routes-tls")(&tc.world)
 		tc.change(&tc.world)

@@ -27,7 +27,9 @@ func Decide(in Input, now time.Time) Plan {
 			continue
 		}
 		need, reason := in.need(wanted, server, now)
-		plan.Changes = append(plan.Changes, Change{Server: wanted.Name, Need: need, Reason: reason, Renew: need == Restart && in.canRenewEarly(wanted, server)})
+		plan.Changes = append(plan.Changes, Change{
+			Server: wanted.Name, Need: need, Reason: reason, Renew: need == Restart && in.canRenewEarly(wanted, server),
+		})
 	}
 	return plan
 }
@@ -36,12 +38,15 @@ func Decide(in Input, now time.Time) Plan {
 // The restart may be blocked until after the old certificate expires.
 func (in Input) canRenewEarly(wanted render.Server, server observe.Server) bool {
 	process, answers := in.Processes[server.Name]
-	if !in.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil || process.ConfigDigest != Digest(server.ConfigMap.Data[render.ConfigKey]) ||
-		wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] != server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] {
+	if !in.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil ||
+		process.ConfigDigest != Digest(server.ConfigMap.Data[render.ConfigKey]) ||
+		wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] !=
+			server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] {
 		return false
 	}
 	return slices.ContainsFunc(in.listeners(process), func(l listener) bool {
-		return l.secret == l.mounted(server.Pod) && !l.presented.IsZero() && !l.isCurrent() && CanReload(in.version(server), l.path, nil, nil)
+		return l.secret == l.mounted(server.Pod) && !l.presented.IsZero() && !l.isCurrent() &&
+			CanReload(in.version(server), l.path, nil, nil)
 	})
 }
 
@@ -93,7 +98,8 @@ func (in Input) needWithoutConfigMap(wanted render.Server, server observe.Server
 	case !in.Pods[server.Name]:
 	case templateMatches(server, wanted.ConfigMap):
 		return Rewrite, ""
-	case answers && process.ConfigDigest == Digest(wanted.ConfigMap.Data[render.ConfigKey]) && in.certificatesCurrent(process):
+	case answers && process.ConfigDigest == Digest(wanted.ConfigMap.Data[render.ConfigKey]) &&
+		in.certificatesCurrent(process):
 		return Reload, ""
 	}
 	return Restart, fmt.Sprintf("ConfigMap %s does not exist", wanted.ConfigMap.Name)
@@ -141,7 +147,9 @@ func (in Input) certificateReason(wanted render.Server, server observe.Server) s
 			return "a certificate is restart-only"
 		case !in.Credentials:
 			return "a certificate is restart-only without auth.systemCredentials"
-		case answers && of.isCurrent() && (has[of.expiryAnnotation] == "" || has[of.expiryAnnotation] == next[of.expiryAnnotation]): // otherwise already reloaded
+		// otherwise already reloaded
+		case answers && of.isCurrent() &&
+			(has[of.expiryAnnotation] == "" || has[of.expiryAnnotation] == next[of.expiryAnnotation]):
 			return "a certificate with an unchanged expiry time is restart-only"
 		}
 	}
@@ -165,10 +173,16 @@ func (l listener) isCurrent() bool { return l.presented.Equal(l.wanted) }
 func (in Input) listeners(process settled.ServerFacts) []listener {
 	var found []listener
 	if to := in.Rendered.ClientTLS; to != nil {
-		found = append(found, listener{ClientCertificate, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationClientCertificateEnds, to.SecretName, render.ClientCertificate, to.NotAfter, process.ClientCertNotAfter})
+		found = append(found, listener{
+			ClientCertificate, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationClientCertificateEnds,
+			to.SecretName, render.ClientCertificate, to.NotAfter, process.ClientCertNotAfter,
+		})
 	}
 	if to := in.Rendered.RoutesTLS; to != nil {
-		found = append(found, listener{RouteCertificate, v1beta1.AnnotationRouteCertificate, v1beta1.AnnotationRouteCertificateEnds, to.SecretName, render.RouteCertificate, to.NotAfter, process.RouteCertNotAfter})
+		found = append(found, listener{
+			RouteCertificate, v1beta1.AnnotationRouteCertificate, v1beta1.AnnotationRouteCertificateEnds,
+			to.SecretName, render.RouteCertificate, to.NotAfter, process.RouteCertNotAfter,
+		})
 	}
 	return found
 }

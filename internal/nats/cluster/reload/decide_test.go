@@ -34,9 +34,11 @@ func renderInput(changes ...func(*render.Input)) render.Input {
 				ServerTags: map[string]string{"zone": "a"}, Auth: &v1beta1.Auth{},
 			},
 		},
-		Exporter:  render.ExporterDefaults{Repository: "exporter", Tag: "1"},
-		RoutesTLS: &render.Certificate{SecretName: "demo-routes-tls", Digest: "first", Authorities: "ca", NotAfter: expiry, CA: true},
-		Trust:     &render.Trust{OperatorJWT: "operator", SystemAccount: "ASYS", SystemAccountJWT: "first"},
+		Exporter: render.ExporterDefaults{Repository: "exporter", Tag: "1"},
+		RoutesTLS: &render.Certificate{
+			SecretName: "demo-routes-tls", Digest: "first", Authorities: "ca", NotAfter: expiry, CA: true,
+		},
+		Trust: &render.Trust{OperatorJWT: "operator", SystemAccount: "ASYS", SystemAccountJWT: "first"},
 	}
 	for _, change := range changes {
 		change(&in)
@@ -66,9 +68,12 @@ func newInput(t *testing.T, changes ...func(*render.Input)) Input {
 		Pods: map[string]bool{}, Configs: map[string]bool{},
 	}
 	for i, server := range before.Servers {
-		in.Servers = append(in.Servers, observe.Server{Name: server.Name, Ordinal: i, StatefulSet: server.StatefulSet, ConfigMap: server.ConfigMap})
+		in.Servers = append(in.Servers, observe.Server{
+			Name: server.Name, Ordinal: i, StatefulSet: server.StatefulSet, ConfigMap: server.ConfigMap,
+		})
 		in.Processes[server.Name] = settled.ServerFacts{
-			ID: "N" + server.Name, Version: "2.15.2", ConfigRevision: before.Revision, ConfigDigest: Digest(string(server.Config)),
+			ID: "N" + server.Name, Version: "2.15.2", ConfigRevision: before.Revision,
+			ConfigDigest:      Digest(string(server.Config)),
 			RouteCertNotAfter: expiry,
 		}
 		if i < len(after.Servers) {
@@ -103,7 +108,9 @@ func (in Input) loaded() Input {
 // drifted makes the first server report a wrong revision from an up-to-date Pod.
 func drifted(in Input, ready corev1.ConditionStatus) Input {
 	server := &in.Servers[0]
-	server.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}}}
+	server.Pod = &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}},
+	}
 	server.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}}
 	process := in.Processes[server.Name]
 	process.ConfigRevision = ""
@@ -142,7 +149,10 @@ func TestDecide(t *testing.T) {
 		reason string
 	}{
 		"nothing differs": {world: newInput(t), want: Nothing},
-		"drifted process": {world: drifted(newInput(t), corev1.ConditionTrue), want: Restart, reason: "the process started with a manually edited configuration"},
+		"drifted process": {
+			world: drifted(newInput(t), corev1.ConditionTrue), want: Restart,
+			reason: "the process started with a manually edited configuration",
+		},
 		"drifted and unresponsive": {world: func() Input {
 			in := drifted(newInput(t), corev1.ConditionTrue)
 			delete(in.Processes, "demo-0")
@@ -150,33 +160,63 @@ func TestDecide(t *testing.T) {
 		}(), want: Nothing},
 		"drifted and not ready": {world: drifted(newInput(t), corev1.ConditionFalse), want: Nothing},
 
-		"tags":                       {world: newInput(t, tags), want: Reload},
-		"tags removed":               {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), want: Reload},
-		"routes to one more server":  {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Replicas = 3 })), want: Reload},
-		"a raised memory store":      {world: newInput(t, memory("2Gi")), want: Reload},
-		"a raised file store":        {world: newInput(t, file("20Gi")), want: Reload},
-		"a lowered memory store":     {world: newInput(t, memory("512Mi")), want: Restart, reason: "jetstream.max_memory_store is restart-only"},
-		"a lowered file store":       {world: newInput(t, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
-		"both lowered":               {world: newInput(t, memory("512Mi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store, jetstream.max_memory_store are restart-only"},
-		"one raised and one lowered": {world: newInput(t, memory("2Gi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only"},
-		"memory limit unset":         {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxMemoryStore = nil })), want: Restart, reason: "jetstream.max_memory_store is restart-only"},
-		"another operator JWT":       {world: newInput(t, func(in *render.Input) { in.Trust.OperatorJWT = "again" }), want: Restart, reason: "operator is restart-only"},
-		"another resolver":           {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Auth.Resolver = v1beta1.ResolverCache })), want: Restart, reason: "resolver.allow_delete, resolver.interval, resolver.type are restart-only"},
+		"tags":         {world: newInput(t, tags), want: Reload},
+		"tags removed": {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), want: Reload},
+		"routes to one more server": {
+			world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Replicas = 3 })), want: Reload,
+		},
+		"a raised memory store": {world: newInput(t, memory("2Gi")), want: Reload},
+		"a raised file store":   {world: newInput(t, file("20Gi")), want: Reload},
+		"a lowered memory store": {
+			world: newInput(t, memory("512Mi")), want: Restart, reason: "jetstream.max_memory_store is restart-only",
+		},
+		"a lowered file store": {
+			world: newInput(t, file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only",
+		},
+		"both lowered": {
+			world: newInput(t, memory("512Mi"), file("5Gi")), want: Restart,
+			reason: "jetstream.max_file_store, jetstream.max_memory_store are restart-only",
+		},
+		"one raised and one lowered": {
+			world: newInput(t, memory("2Gi"), file("5Gi")), want: Restart, reason: "jetstream.max_file_store is restart-only",
+		},
+		"memory limit unset": {
+			world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.JetStream.Limits.MaxMemoryStore = nil })),
+			want:  Restart, reason: "jetstream.max_memory_store is restart-only",
+		},
+		"another operator JWT": {
+			world: newInput(t, func(in *render.Input) { in.Trust.OperatorJWT = "again" }), want: Restart,
+			reason: "operator is restart-only",
+		},
+		"another resolver": {
+			world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Auth.Resolver = v1beta1.ResolverCache })),
+			want:  Restart, reason: "resolver.allow_delete, resolver.interval, resolver.type are restart-only",
+		},
 		"TLS for clients": {world: newInput(t, func(in *render.Input) {
 			in.Cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "cert"}}
 			in.ClientTLS = &render.Certificate{SecretName: "cert", Digest: "first", NotAfter: expiry}
 		}), want: Restart, reason: "the StatefulSet spec is restart-only"},
 
-		"another version": {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })), want: Restart, reason: "version 2.15.2 -> 2.15.3 is restart-only"},
+		"another version": {
+			world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })), want: Restart,
+			reason: "version 2.15.2 -> 2.15.3 is restart-only",
+		},
 		"another Pod": {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) {
 			s.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1")}
 		})), want: Restart, reason: "the StatefulSet spec is restart-only"},
-		"another Pod and tags": {world: newInput(t, tags, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })), want: Restart, reason: "version 2.15.2 -> 2.15.3 is restart-only"},
-		"a StatefulSet that a user edited": {world: func() Input { in := newInput(t); in.Pods["demo-0"] = false; return in }(), want: Restart,
-			reason: "the StatefulSet spec is restart-only"},
+		"another Pod and tags": {
+			world: newInput(t, tags, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })), want: Restart,
+			reason: "version 2.15.2 -> 2.15.3 is restart-only",
+		},
+		"a StatefulSet that a user edited": {
+			world: func() Input { in := newInput(t); in.Pods["demo-0"] = false; return in }(), want: Restart,
+			reason: "the StatefulSet spec is restart-only",
+		},
 
-		"tags without credentials": {world: func() Input { in := newInput(t, tags); in.Credentials = false; return in }(), want: Restart,
-			reason: "server_tags is restart-only without auth.systemCredentials"},
+		"tags without credentials": {
+			world: func() Input { in := newInput(t, tags); in.Credentials = false; return in }(), want: Restart,
+			reason: "server_tags is restart-only without auth.systemCredentials",
+		},
 		"tags on a minor version that is not known": {world: func() Input {
 			in := newInput(t, tags)
 			process := in.Processes["demo-0"]
@@ -184,23 +224,47 @@ func TestDecide(t *testing.T) {
 			in.Processes["demo-0"] = process
 			return in
 		}(), want: Restart, reason: "server_tags is restart-only"},
-		"tags on a server that does not answer": {world: func() Input { in := newInput(t, tags); delete(in.Processes, "demo-0"); return in }(), want: Reload},
+		"tags on a server that does not answer": {
+			world: func() Input { in := newInput(t, tags); delete(in.Processes, "demo-0"); return in }(), want: Reload,
+		},
 		"tags on a silent server of a minor version that is not known": {world: func() Input {
 			in := newInput(t, tags)
 			delete(in.Processes, "demo-0")
 			return edit(in, func(s *observe.Server) { s.StatefulSet.Spec.Template.Spec.Containers[0].Image = "nats:2.14.9" })
 		}(), want: Restart, reason: "server_tags is restart-only"},
 
-		"a new JWT of the system account":            {world: newInput(t, preload), want: Rewrite},
-		"new system account JWT without credentials": {world: func() Input { in := newInput(t, preload); in.Credentials = false; return in }(), want: Rewrite},
-		"a new JWT of the system account, and tags":  {world: newInput(t, preload, tags), want: Reload},
-		"a ConfigMap whose labels a user edited":     {world: func() Input { in := newInput(t); in.Configs["demo-0"] = false; return in }(), want: Rewrite},
-		"a configuration that a user edited":         {world: edit(func() Input { in := newInput(t); in.Configs["demo-0"] = false; return in }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `"pid_file": "`, `"pid_file": "/tmp`) }), want: Restart, reason: "pid_file is restart-only"},
-		"tags that a user edited": {world: edit(func() Input { in := newInput(t); in.Configs["demo-0"] = false; return in }(), func(s *observe.Server) {
-			s.ConfigMap = with(s.ConfigMap, `"zone:`, `"zoned:`)
-		}), want: Reload},
-		"a configuration that a user broke":   {world: edit(func() Input { in := newInput(t); in.Configs["demo-0"] = false; return in }(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `{`, `[`) }), want: Restart, reason: "the configuration file is restart-only"},
-		"a configuration that a user deleted": {world: edit(newInput(t), func(s *observe.Server) { s.ConfigMap = nil }), want: Rewrite},
+		"a new JWT of the system account": {world: newInput(t, preload), want: Rewrite},
+		"new system account JWT without credentials": {
+			world: func() Input { in := newInput(t, preload); in.Credentials = false; return in }(), want: Rewrite,
+		},
+		"a new JWT of the system account, and tags": {world: newInput(t, preload, tags), want: Reload},
+		"a ConfigMap whose labels a user edited": {
+			world: func() Input { in := newInput(t); in.Configs["demo-0"] = false; return in }(), want: Rewrite,
+		},
+		"a configuration that a user edited": {
+			world: edit(func() Input {
+				in := newInput(t)
+				in.Configs["demo-0"] = false
+				return in
+			}(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `"pid_file": "`, `"pid_file": "/tmp`) }),
+			want: Restart, reason: "pid_file is restart-only",
+		},
+		"tags that a user edited": {
+			world: edit(func() Input { in := newInput(t); in.Configs["demo-0"] = false; return in }(), func(s *observe.Server) {
+				s.ConfigMap = with(s.ConfigMap, `"zone:`, `"zoned:`)
+			}), want: Reload,
+		},
+		"a configuration that a user broke": {
+			world: edit(func() Input {
+				in := newInput(t)
+				in.Configs["demo-0"] = false
+				return in
+			}(), func(s *observe.Server) { s.ConfigMap = with(s.ConfigMap, `{`, `[`) }), want: Restart,
+			reason: "the configuration file is restart-only",
+		},
+		"a configuration that a user deleted": {
+			world: edit(newInput(t), func(s *observe.Server) { s.ConfigMap = nil }), want: Rewrite,
+		},
 		"ConfigMap deleted after a reload": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour).loaded()
 			in.Servers[0].ConfigMap = nil
@@ -211,10 +275,17 @@ func TestDecide(t *testing.T) {
 			in.Servers[0].ConfigMap = nil
 			return in
 		}(), want: Restart, reason: "ConfigMap demo-0-config does not exist"},
-		"ConfigMap deleted and spec changed": {world: edit(newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"a": "b"} })), func(s *observe.Server) {
-			s.ConfigMap = nil
-		}), want: Restart, reason: "ConfigMap demo-0-config does not exist"},
-		"restart interrupted after the ConfigMap write": {world: edit(newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })), func(s *observe.Server) { s.ConfigMap = rendered(t, tags).Servers[0].ConfigMap }), want: Restart, reason: "the StatefulSet spec is restart-only"},
+		"ConfigMap deleted and spec changed": {
+			world: edit(newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = map[string]string{"a": "b"} })),
+				func(s *observe.Server) {
+					s.ConfigMap = nil
+				}), want: Restart, reason: "ConfigMap demo-0-config does not exist",
+		},
+		"restart interrupted after the ConfigMap write": {
+			world: edit(newInput(t, spec(func(s *v1beta1.NatsClusterSpec) { s.ServerTags = nil })),
+				func(s *observe.Server) { s.ConfigMap = rendered(t, tags).Servers[0].ConfigMap }), want: Restart,
+			reason: "the StatefulSet spec is restart-only",
+		},
 		"interrupted restart keeps its reason": {world: edit(newInput(t, tags), func(s *observe.Server) {
 			s.ConfigMap = toRestart(rendered(t, tags).Servers[0].ConfigMap, "reload failed: no")
 		}), want: Restart, reason: "reload failed: no"},
@@ -222,17 +293,33 @@ func TestDecide(t *testing.T) {
 		"reload complete":                 {world: newInput(t, tags).reloadRequested(time.Second).loaded(), want: Nothing},
 		"reload completed long ago":       {world: newInput(t, tags).reloadRequested(time.Hour).loaded(), want: Nothing},
 		"reload at the end of the window": {world: newInput(t, tags).reloadRequested(window), want: Confirm},
-		"reload timed out":                {world: newInput(t, tags).reloadRequested(window + time.Second), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
+		"reload timed out": {
+			world: newInput(t, tags).reloadRequested(window + time.Second), want: Restart,
+			reason: "reload failed: the server did not load its new configuration within three minutes",
+		},
 		"a reload of a server that does not answer any more": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour)
 			delete(in.Processes, "demo-0")
 			return in
 		}(), want: Confirm},
-		"no server reachable after the window":   {world: unreachable(t, window+time.Second, corev1.ConditionTrue), want: Restart, reason: "reload failed: the controller cannot reach any server"},
-		"no server reachable within the window":  {world: unreachable(t, window, corev1.ConditionTrue), want: Confirm},
-		"no server reachable and Pod not ready":  {world: unreachable(t, time.Hour, corev1.ConditionFalse), want: Confirm},
-		"a reload, and the credentials are gone": {world: func() Input { in := newInput(t, tags).reloadRequested(time.Second); in.Credentials = false; return in }(), want: Nothing},
-		"invalid reload timestamp":               {world: edit(newInput(t, tags).reloadRequested(0), func(s *observe.Server) { s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x" }), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes"},
+		"no server reachable after the window": {
+			world: unreachable(t, window+time.Second, corev1.ConditionTrue), want: Restart,
+			reason: "reload failed: the controller cannot reach any server",
+		},
+		"no server reachable within the window": {world: unreachable(t, window, corev1.ConditionTrue), want: Confirm},
+		"no server reachable and Pod not ready": {world: unreachable(t, time.Hour, corev1.ConditionFalse), want: Confirm},
+		"a reload, and the credentials are gone": {
+			world: func() Input {
+				in := newInput(t, tags).reloadRequested(time.Second)
+				in.Credentials = false
+				return in
+			}(), want: Nothing,
+		},
+		"invalid reload timestamp": {
+			world: edit(newInput(t, tags).reloadRequested(0), func(s *observe.Server) {
+				s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x"
+			}), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes",
+		},
 		"reloaded, and then a new JWT of the system account": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour).loaded()
 			in.Rendered = rendered(t, tags, preload)
@@ -282,7 +369,12 @@ func TestOnlyPlannedServersThatExist(t *testing.T) {
 }
 
 func TestPlan(t *testing.T) {
-	plan := Plan{Changes: []Change{{Server: "a", Need: Nothing}, {Server: "b", Need: Rewrite}, {Server: "c", Need: Reload}, {Server: "d", Need: Confirm}, {Server: "e", Need: Restart, Reason: "r"}}}
+	plan := Plan{
+		Changes: []Change{
+			{Server: "a", Need: Nothing}, {Server: "b", Need: Rewrite}, {Server: "c", Need: Reload},
+			{Server: "d", Need: Confirm}, {Server: "e", Need: Restart, Reason: "r"},
+		},
+	}
 	if diff := cmp.Diff([]string{"c", "d"}, plan.Pending()); diff != "" {
 		t.Errorf("pending (-want +got):\n%s", diff)
 	}

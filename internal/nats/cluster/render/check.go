@@ -53,8 +53,10 @@ func check(cluster *v1beta1.NatsCluster) error {
 func checkNames(cluster *v1beta1.NatsCluster) error {
 	// A Service's name had to begin with a letter until Kubernetes 1.36.
 	if len(cluster.Name) > maxNameLength || len(validation.IsDNS1035Label(cluster.Name)) > 0 {
-		return &UnsupportedError{Path: "metadata.name", Message: fmt.Sprintf("must be at most %d of the characters a-z 0-9 -, "+
-			"begin with a letter and end with a letter or digit: a Service is named after it", maxNameLength)}
+		return &UnsupportedError{
+			Path: "metadata.name", Message: fmt.Sprintf("must be at most %d of the characters a-z 0-9 -, "+
+				"begin with a letter and end with a letter or digit: a Service is named after it", maxNameLength),
+		}
 	}
 	if replicas := cluster.Spec.Replicas; replicas < 1 || replicas > maxReplicas {
 		return &UnsupportedError{Path: "spec.replicas", Message: fmt.Sprintf("must be 1 to %d", maxReplicas)}
@@ -98,8 +100,10 @@ func serverImage(spec v1beta1.NatsClusterSpec) string {
 func checkTags(tags map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		if !tagKey.MatchString(key) || !tagValue.MatchString(tags[key]) {
-			return &UnsupportedError{Path: fmt.Sprintf("spec.serverTags[%s]", key), Message: "keys and values are at most 63 of " +
-				"the characters A-Z a-z 0-9 _ . -, and a key has at least one"}
+			return &UnsupportedError{
+				Path: fmt.Sprintf("spec.serverTags[%s]", key), Message: "keys and values are at most 63 of " +
+					"the characters A-Z a-z 0-9 _ . -, and a key has at least one",
+			}
 		}
 	}
 	return nil
@@ -113,7 +117,8 @@ func checkResources(path string, resources corev1.ResourceRequirements) error {
 }
 
 func checkMetadata(path string, metadata v1beta1.EmbeddedObjectMetadata) error {
-	if at, why := podspec.CheckMetadata(path+".labels", path+".annotations", metadata.Labels, metadata.Annotations); why != "" {
+	if at, why := podspec.CheckMetadata(path+".labels", path+".annotations", metadata.Labels,
+		metadata.Annotations); why != "" {
 		return &UnsupportedError{Path: at, Message: why}
 	}
 	return nil
@@ -144,7 +149,9 @@ func checkPeer(path string, peer networkingv1.NetworkPolicyPeer) error {
 		return &UnsupportedError{Path: path, Message: "ipBlock cannot be combined with a selector"}
 	}
 	if _, err := netip.ParsePrefix(peer.IPBlock.CIDR); err != nil {
-		return &UnsupportedError{Path: path + ".ipBlock.cidr", Message: fmt.Sprintf("%q is not a valid CIDR", peer.IPBlock.CIDR)}
+		return &UnsupportedError{
+			Path: path + ".ipBlock.cidr", Message: fmt.Sprintf("%q is not a valid CIDR", peer.IPBlock.CIDR),
+		}
 	}
 	return nil
 }
@@ -160,7 +167,9 @@ func checkPVCTemplate(jetstream *v1beta1.JetStream) error {
 	if err := checkMetadata(path+".metadata", template.Metadata); err != nil {
 		return err
 	}
-	resources := corev1.ResourceRequirements{Requests: template.Spec.Resources.Requests, Limits: template.Spec.Resources.Limits}
+	resources := corev1.ResourceRequirements{
+		Requests: template.Spec.Resources.Requests, Limits: template.Spec.Resources.Limits,
+	}
 	if err := checkResources(path+".spec.resources", resources); err != nil {
 		return err
 	}
@@ -168,7 +177,9 @@ func checkPVCTemplate(jetstream *v1beta1.JetStream) error {
 		return &UnsupportedError{Path: pathStorage, Message: "is required and must be greater than zero"}
 	}
 	if mode := template.Spec.VolumeMode; mode != nil && *mode == corev1.PersistentVolumeBlock {
-		return &UnsupportedError{Path: path + ".spec.volumeMode", Message: "must be Filesystem: JetStream cannot use a raw block device"}
+		return &UnsupportedError{
+			Path: path + ".spec.volumeMode", Message: "must be Filesystem: JetStream cannot use a raw block device",
+		}
 	}
 	return nil
 }

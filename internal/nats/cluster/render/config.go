@@ -121,7 +121,8 @@ const accountInterval = 10 * time.Second
 // if no sync is needed or possible, for example with a PVC or a single server.
 func AccountSyncTime(cluster *v1beta1.NatsCluster) time.Duration {
 	spec := cluster.Spec
-	if spec.Auth == nil || spec.Auth.Resolver == v1beta1.ResolverCache || spec.Replicas == 1 || spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
+	if spec.Auth == nil || spec.Auth.Resolver == v1beta1.ResolverCache || spec.Replicas == 1 ||
+		spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
 		return 0
 	}
 	return 2 * accountInterval

@@ -31,8 +31,10 @@ func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, err
 	image.Repository = cmp.Or(image.Repository, defaults.Repository)
 	image.Tag = cmp.Or(image.Tag, defaults.Tag)
 	if image.Repository == "" {
-		return exporter{}, &UnsupportedError{Path: "spec.exporter.image.repository", Message: "is required: the installation " +
-			"has no default exporter image; set this field, or set exporter.enabled to false"}
+		return exporter{}, &UnsupportedError{
+			Path: "spec.exporter.image.repository", Message: "is required: the installation " +
+				"has no default exporter image; set this field, or set exporter.enabled to false",
+		}
 	}
 	out := exporter{
 		enabled: true,

@@ -96,7 +96,9 @@ type Server struct {
 
 // StartedWith lists the Pod template annotations that record the revision and certificates at startup. The ConfigMap
 // has the same annotations, and a reload updates only those.
-var StartedWith = []string{v1beta1.AnnotationConfigRevision, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationRouteCertificate}
+var StartedWith = []string{
+	v1beta1.AnnotationConfigRevision, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationRouteCertificate,
+}
 
 // StatefulSetLike returns the rendered StatefulSet with the StartedWith annotations of other. Comparing the result with
 // other ignores changes that a reload can apply.
@@ -107,7 +109,8 @@ func (s Server) StatefulSetLike(other *appsv1.StatefulSet) *appsv1.StatefulSet {
 			metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, key, value)
 		}
 	}
-	metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationConfigRevision, annotations[v1beta1.AnnotationConfigRevision])
+	metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationConfigRevision,
+		annotations[v1beta1.AnnotationConfigRevision])
 	return set
 }
 

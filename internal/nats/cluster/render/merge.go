@@ -66,7 +66,9 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
 	}
 	if err := unmarshalStrict(plain, &corev1.PodSpec{}); err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a valid partial Pod spec: %v", err)}
+		return nil, nil, &UnsupportedError{
+			Path: pathPodSpec, Message: fmt.Sprintf("is not a valid partial Pod spec: %v", err),
+		}
 	}
 	return raw, fields, nil
 }

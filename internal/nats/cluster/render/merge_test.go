@@ -38,7 +38,8 @@ func TestPodTemplateMerge(t *testing.T) {
 		"placement": {
 			`{"nodeSelector":{"disk":"fast"},"tolerations":[{"key":"nats"}],"priorityClassName":"high"}`,
 			func(s *corev1.PodSpec) {
-				s.NodeSelector, s.Tolerations, s.PriorityClassName = map[string]string{"disk": "fast"}, []corev1.Toleration{{Key: "nats"}}, "high"
+				s.NodeSelector, s.Tolerations, s.PriorityClassName = map[string]string{"disk": "fast"},
+					[]corev1.Toleration{{Key: "nats"}}, "high"
 			},
 		},
 		"an affinity takes the default's place": {
@@ -123,8 +124,10 @@ func TestPodTemplateRefused(t *testing.T) {
 		path     string // below spec.podTemplate.spec
 		wantText string
 	}{
-		"no object":                {`[]`, "", "not a JSON object"},
-		"an unknown field":         {`{"containers":[{"name":"nats","imagePullPolicies":"Always"}]}`, "", `"containers[0].imagePullPolicies"`},
+		"no object": {`[]`, "", "not a JSON object"},
+		"an unknown field": {
+			`{"containers":[{"name":"nats","imagePullPolicies":"Always"}]}`, "", `"containers[0].imagePullPolicies"`,
+		},
 		"a field's wrong case":     {`{"NodeSelector":{}}`, "", `"NodeSelector"`},
 		"a field's wrong type":     {`{"priority":"high"}`, "", "not a valid partial Pod spec"},
 		"a field twice":            {`{"priority":1,"priority":2}`, "", "duplicate"},
@@ -139,26 +142,51 @@ func TestPodTemplateRefused(t *testing.T) {
 		"no grace":                 {`{"terminationGracePeriodSeconds":null}`, ".terminationGracePeriodSeconds", "150"},
 		"the host's DNS":           {`{"dnsPolicy":"Default"}`, ".dnsPolicy", "Service names"},
 		"the host's network":       {`{"hostNetwork":true}`, ".dnsPolicy", "ClusterFirstWithHostNet"},
-		"host network with explicit ClusterFirst": {`{"hostNetwork":true,"dnsPolicy":"ClusterFirst"}`, ".dnsPolicy", "ClusterFirstWithHostNet"},
-		"nats removed":             {nats(`"$patch":"delete"`), ".containers[nats]", "removed"},
-		"exporter removed":         {`{"containers":[{"name":"exporter","$patch":"delete"}]}`, ".containers[exporter]", "removed"},
-		"all containers removed":   {`{"containers":null}`, ".containers[nats]", "removed"},
-		"image":                    {nats(`"image":"nats:2.14.0"`), ".containers[nats].image", "spec.version"},
-		"command":                  {nats(`"command":["nats-server","--config","/x"]`), ".containers[nats].command", "configuration"},
-		"args":                     {nats(`"args":["--jetstream=false"]`), ".containers[nats].args", "flags"},
-		"resources":                {nats(`"resources":{"limits":{"memory":"1Gi"}}`), ".containers[nats].resources", "spec.resources"},
-		"no lame duck":             {nats(`"lifecycle":null`), ".containers[nats].lifecycle", "stopped"},
-		"another preStop":          {nats(`"lifecycle":{"preStop":{"exec":{"command":["true"]}}}`), ".containers[nats].lifecycle", "stopped"},
-		"a stop signal":            {nats(`"lifecycle":{"stopSignal":"SIGKILL"}`), ".containers[nats].lifecycle", "stopped"},
-		"nats never restarted":     {nats(`"restartPolicy":"Never"`), ".containers[nats].restartPolicy", "Always"},
-		"a port renamed":           {nats(`"ports":[{"containerPort":8222,"name":"http"}]`), ".containers[nats].ports", "8222 as monitor"},
-		"a port over UDP":          {nats(`"ports":[{"containerPort":6222,"protocol":"UDP"}]`), ".containers[nats].ports", "6222 as route"},
-		"a mount removed":          {nats(`"volumeMounts":[{"mountPath":"/etc/nats-config","$patch":"delete"}]`), ".containers[nats].volumeMounts", "/etc/nats-config"},
-		"a mount elsewhere":        {nats(`"volumeMounts":[{"mountPath":"/data","name":"pid"}]`), ".containers[nats].volumeMounts", "/data"},
-		"a mount over the streams": {nats(`"volumeMounts":[{"mountPath":"/data/jetstream/","name":"mine"}]`), ".containers[nats].volumeMounts", "hide"},
-		"a volume replaced":        {`{"volumes":[{"name":"config","configMap":{"name":"mine"}}]}`, ".volumes[config]", "replaced"},
-		"a volume of another kind": {`{"volumes":[{"name":"pid","emptyDir":null,"hostPath":{"path":"/x"}}]}`, ".volumes[pid]", "replaced"},
-		"the PVC's volume":         {`{"volumes":[{"name":"data","emptyDir":{}}]}`, ".volumes[data]", "PVC"},
+		"host network with explicit ClusterFirst": {
+			`{"hostNetwork":true,"dnsPolicy":"ClusterFirst"}`, ".dnsPolicy", "ClusterFirstWithHostNet",
+		},
+		"nats removed": {nats(`"$patch":"delete"`), ".containers[nats]", "removed"},
+		"exporter removed": {
+			`{"containers":[{"name":"exporter","$patch":"delete"}]}`, ".containers[exporter]", "removed",
+		},
+		"all containers removed": {`{"containers":null}`, ".containers[nats]", "removed"},
+		"image":                  {nats(`"image":"nats:2.14.0"`), ".containers[nats].image", "spec.version"},
+		"command": {
+			nats(`"command":["nats-server","--config","/x"]`), ".containers[nats].command", "configuration",
+		},
+		"args": {nats(`"args":["--jetstream=false"]`), ".containers[nats].args", "flags"},
+		"resources": {
+			nats(`"resources":{"limits":{"memory":"1Gi"}}`), ".containers[nats].resources", "spec.resources",
+		},
+		"no lame duck": {nats(`"lifecycle":null`), ".containers[nats].lifecycle", "stopped"},
+		"another preStop": {
+			nats(`"lifecycle":{"preStop":{"exec":{"command":["true"]}}}`), ".containers[nats].lifecycle", "stopped",
+		},
+		"a stop signal":        {nats(`"lifecycle":{"stopSignal":"SIGKILL"}`), ".containers[nats].lifecycle", "stopped"},
+		"nats never restarted": {nats(`"restartPolicy":"Never"`), ".containers[nats].restartPolicy", "Always"},
+		"a port renamed": {
+			nats(`"ports":[{"containerPort":8222,"name":"http"}]`), ".containers[nats].ports", "8222 as monitor",
+		},
+		"a port over UDP": {
+			nats(`"ports":[{"containerPort":6222,"protocol":"UDP"}]`), ".containers[nats].ports", "6222 as route",
+		},
+		"a mount removed": {
+			nats(`"volumeMounts":[{"mountPath":"/etc/nats-config","$patch":"delete"}]`),
+			".containers[nats].volumeMounts", "/etc/nats-config",
+		},
+		"a mount elsewhere": {
+			nats(`"volumeMounts":[{"mountPath":"/data","name":"pid"}]`), ".containers[nats].volumeMounts", "/data",
+		},
+		"a mount over the streams": {
+			nats(`"volumeMounts":[{"mountPath":"/data/jetstream/","name":"mine"}]`), ".containers[nats].volumeMounts", "hide",
+		},
+		"a volume replaced": {
+			`{"volumes":[{"name":"config","configMap":{"name":"mine"}}]}`, ".volumes[config]", "replaced",
+		},
+		"a volume of another kind": {
+			`{"volumes":[{"name":"pid","emptyDir":null,"hostPath":{"path":"/x"}}]}`, ".volumes[pid]", "replaced",
+		},
+		"the PVC's volume": {`{"volumes":[{"name":"data","emptyDir":{}}]}`, ".volumes[data]", "PVC"},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -167,7 +195,8 @@ func TestPodTemplateRefused(t *testing.T) {
 			if !errors.As(err, &unsupported) {
 				t.Fatalf("error %v, want an UnsupportedError", err)
 			}
-			if want := "spec.podTemplate.spec" + test.path; unsupported.Path != want || !strings.Contains(unsupported.Message, test.wantText) {
+			if want := "spec.podTemplate.spec" + test.path; unsupported.Path != want ||
+				!strings.Contains(unsupported.Message, test.wantText) {
 				t.Errorf("says %q, want %s and %q", unsupported, want, test.wantText)
 			}
 		})

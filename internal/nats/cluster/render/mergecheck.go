@@ -42,7 +42,8 @@ func podRules(merged corev1.PodSpec) []rule {
 		{"ephemeralContainers", len(merged.EphemeralContainers) > 0, "cannot be part of a template; remove it"},
 		{
 			"terminationGracePeriodSeconds", grace == nil || *grace < minGracePeriod,
-			fmt.Sprintf("must be at least %d: a server has two minutes to move its clients, and then shuts down", minGracePeriod),
+			fmt.Sprintf("must be at least %d: a server has two minutes to move its clients, and then shuts down",
+				minGracePeriod),
 		},
 		{
 			"dnsPolicy", !resolvesServices(merged),
@@ -84,7 +85,10 @@ func containerRules(base, merged corev1.PodSpec) []rule {
 			at("resources"), !apiequality.Semantic.DeepEqual(got.Resources, want.Resources),
 			"is set by spec.resources, which also determines GOMEMLIMIT and the JetStream memory limit; remove it",
 		},
-		{at("lifecycle"), !sameStop(want.Lifecycle, got.Lifecycle), "may not change how a server is stopped, only add postStart"},
+		{
+			at("lifecycle"), !sameStop(want.Lifecycle, got.Lifecycle),
+			"may not change how a server is stopped, only add postStart",
+		},
 		{
 			at("restartPolicy"), got.RestartPolicy != nil && *got.RestartPolicy != corev1.ContainerRestartPolicyAlways,
 			"must be Always",
@@ -99,13 +103,17 @@ func containerRules(base, merged corev1.PodSpec) []rule {
 	for _, mount := range want.VolumeMounts {
 		rules = append(rules, rule{
 			at("volumeMounts"),
-			!slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool { return apiequality.Semantic.DeepEqual(m, mount) }),
+			!slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool {
+				return apiequality.Semantic.DeepEqual(m, mount)
+			}),
 			"must keep " + mount.MountPath + " as it is",
 		})
 	}
 	return append(rules, rule{
 		at("volumeMounts"),
-		slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(path.Clean(m.MountPath), dirData+"/") }),
+		slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool {
+			return strings.HasPrefix(path.Clean(m.MountPath), dirData+"/")
+		}),
 		"may not mount below " + dirData + ": that could hide stream data",
 	})
 }

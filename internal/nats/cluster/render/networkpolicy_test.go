@@ -84,7 +84,11 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 	peers := []peer{outside, prometheus, controller, server, neighbour, impostor}
 	names := []string{"outside", "prometheus", "controller", "server", "neighbour", "impostor"}
 	scrape := []networkingv1.NetworkPolicyPeer{
-		{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": "monitoring"}}},
+		{
+			NamespaceSelector: &metav1.LabelSelector{
+				MatchLabels: map[string]string{"kubernetes.io/metadata.name": "monitoring"},
+			},
+		},
 		{IPBlock: &networkingv1.IPBlock{CIDR: "192.0.2.0/24"}},
 	}
 	all, none := "yyyyyy", "------"

@@ -60,20 +60,34 @@ func keyChanges(b rootFS) map[string][]keyChange {
 			{what: "changed", to: []string{"zone:c"}, reload: true, seen: []string{"tags"}},
 			{what: "removed", to: nil, reload: true, seen: []string{"tags"}},
 		},
-		"server_metadata":        {{what: "changed", to: map[string]string{"config_revision": "other"}, reload: true, seen: []string{"metadata"}}},
-		"tls.cert_file":          {{what: "changed", to: b.path("/etc/nats-client-tls/ca.crt")}},
-		"tls.key_file":           {{what: "changed", to: b.path("/etc/nats-routes-tls/tls.key")}},
-		reload.ClientCertificate: {{what: "renewed", to: renewal{"/etc/nats-client-tls"}, reload: true, seen: []string{"tls_cert_not_after"}}},
-		reload.RouteCertificate:  {{what: "renewed", to: renewal{"/etc/nats-routes-tls"}, reload: true, seen: []string{"cluster", "tls_cert_not_after"}}},
-		"tls.ca_file":            {{what: "set", to: b.path("/etc/nats-client-tls/ca.crt")}},
-		"cluster.name":           {{what: "changed", to: "other", seen: []string{"cluster", "name"}}},
-		"cluster.listen":         {{what: "changed", to: "127.0.0.1:1", seen: []string{"cluster", "cluster_port"}}},
+		"server_metadata": {
+			{what: "changed", to: map[string]string{"config_revision": "other"}, reload: true, seen: []string{"metadata"}},
+		},
+		"tls.cert_file": {{what: "changed", to: b.path("/etc/nats-client-tls/ca.crt")}},
+		"tls.key_file":  {{what: "changed", to: b.path("/etc/nats-routes-tls/tls.key")}},
+		reload.ClientCertificate: {
+			{what: "renewed", to: renewal{"/etc/nats-client-tls"}, reload: true, seen: []string{"tls_cert_not_after"}},
+		},
+		reload.RouteCertificate: {
+			{
+				what: "renewed", to: renewal{"/etc/nats-routes-tls"}, reload: true, seen: []string{"cluster", "tls_cert_not_after"},
+			},
+		},
+		"tls.ca_file":    {{what: "set", to: b.path("/etc/nats-client-tls/ca.crt")}},
+		"cluster.name":   {{what: "changed", to: "other", seen: []string{"cluster", "name"}}},
+		"cluster.listen": {{what: "changed", to: "127.0.0.1:1", seen: []string{"cluster", "cluster_port"}}},
 		"cluster.routes": {
-			{what: "one more", to: []string{"nats-route://127.0.0.1:2", "nats-route://127.0.0.1:3", "nats-route://127.0.0.1:4"}, reload: true, seen: []string{"cluster", "urls"}},
+			{
+				what: "one more", to: []string{
+					"nats-route://127.0.0.1:2", "nats-route://127.0.0.1:3", "nats-route://127.0.0.1:4",
+				}, reload: true, seen: []string{"cluster", "urls"},
+			},
 			{what: "one less", to: []string{"nats-route://127.0.0.1:2"}, reload: true, seen: []string{"cluster", "urls"}},
 		},
-		"cluster.tls":         {{what: "removed", to: nil, seen: []string{"cluster", "tls_required"}}},
-		"jetstream.store_dir": {{what: "changed", to: b.path("/data/other"), seen: []string{"jetstream", "config", "store_dir"}}},
+		"cluster.tls": {{what: "removed", to: nil, seen: []string{"cluster", "tls_required"}}},
+		"jetstream.store_dir": {
+			{what: "changed", to: b.path("/data/other"), seen: []string{"jetstream", "config", "store_dir"}},
+		},
 		"jetstream.max_memory_store": {
 			{what: "raised", to: 8 << 30, reload: true, seen: memory},
 			{what: "lowered", to: 1 << 20, seen: memory},
@@ -159,7 +173,8 @@ func tryReload(t *testing.T, b rootFS, version, program, key string, change keyC
 	text := encode(t, config)
 	listed := reload.CanReload(version, key, old, at(decode(t, text), strings.SplitN(key, ".", 2)))
 	seen := change.seen != nil && fmt.Sprint(at(before, change.seen)) != fmt.Sprint(at(varz(t, url), change.seen))
-	fmt.Printf("%-7s %-30s %-10s listed %-5t  %s\n", version, key, change.what, listed, verdict(err, change.seen != nil, seen))
+	fmt.Printf("%-7s %-30s %-10s listed %-5t  %s\n", version, key, change.what, listed,
+		verdict(err, change.seen != nil, seen))
 	if listed != change.reload || listed && (err != nil || !seen) {
 		t.Errorf("listed: %t, want %t; the reload: %s", listed, change.reload, verdict(err, change.seen != nil, seen))
 	}
@@ -171,7 +186,8 @@ func tryReload(t *testing.T, b rootFS, version, program, key string, change keyC
 		digest = process.ConfigDigest
 	}
 	if after.ID != process.ID || after.ConfigDigest != digest {
-		t.Errorf("afterwards the server is %s with digest %s, want %s with %s", after.ID, after.ConfigDigest, process.ID, digest)
+		t.Errorf("afterwards the server is %s with digest %s, want %s with %s", after.ID, after.ConfigDigest,
+			process.ID, digest)
 	}
 }
 

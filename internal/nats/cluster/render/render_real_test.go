@@ -83,7 +83,9 @@ func trusting(resolver v1beta1.ResolverKind) render.Input {
 }
 
 func trust(operator *testjwt.Operator) *render.Trust {
-	return &render.Trust{OperatorJWT: operator.JWT, SystemAccount: operator.System.Key, SystemAccountJWT: operator.System.JWT}
+	return &render.Trust{
+		OperatorJWT: operator.JWT, SystemAccount: operator.System.Key, SystemAccountJWT: operator.System.JWT,
+	}
 }
 
 func TestRealServerReadsConfig(t *testing.T) {
@@ -314,5 +316,6 @@ func selfSigned(t *testing.T, life time.Duration) (certificate, key []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8})
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8})
 }

@@ -140,14 +140,19 @@ func TestLimits(t *testing.T) {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.JetStream.VolumeClaimTemplate = nil
 				s.Resources.Limits[corev1.ResourceEphemeralStorage] = resource.MustParse("8Gi")
-				s.PodTemplate.Spec = &runtime.RawExtension{Raw: []byte(`{"volumes":[{"name":"data","emptyDir":{"sizeLimit":"4Gi"}}]}`)}
+				s.PodTemplate.Spec = &runtime.RawExtension{
+					Raw: []byte(`{"volumes":[{"name":"data","emptyDir":{"sizeLimit":"4Gi"}}]}`),
+				}
 			},
 			result{"3Gi", "3Gi", "3865470566"},
 		},
 		"no PVC, emptyDir limit only": {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.JetStream.VolumeClaimTemplate = nil
-				s.PodTemplate.Spec = &runtime.RawExtension{Raw: []byte(`{"volumes":[{"name":"other","emptyDir":{"sizeLimit":"1Gi"}},{"name":"data","emptyDir":{"sizeLimit":"4Gi"}}]}`)}
+				s.PodTemplate.Spec = &runtime.RawExtension{
+					Raw: []byte(`{"volumes":[{"name":"other","emptyDir":{"sizeLimit":"1Gi"}},{"name":"data",` +
+						`"emptyDir":{"sizeLimit":"4Gi"}}]}`),
+				}
 			},
 			result{"3Gi", "3Gi", "3865470566"},
 		},
@@ -233,14 +238,17 @@ func TestImages(t *testing.T) {
 	}{
 		"defaults": {want: "nats:2.15.3", exporterWant: "example.org/exporter:1.0@" + digest},
 		"own repository": {
-			image: v1beta1.ServerImage{Repository: "mirror.local:5000/nats"}, exporter: v1beta1.ExporterImage{Repository: "mine"},
-			want: "mirror.local:5000/nats:2.15.3", exporterWant: "mine:1.0",
+			image:    v1beta1.ServerImage{Repository: "mirror.local:5000/nats"},
+			exporter: v1beta1.ExporterImage{Repository: "mine"},
+			want:     "mirror.local:5000/nats:2.15.3", exporterWant: "mine:1.0",
 		},
 		"own digest": {
 			image: v1beta1.ServerImage{Digest: digest}, exporter: v1beta1.ExporterImage{Digest: digest},
 			want: "nats:2.15.3@" + digest, exporterWant: "example.org/exporter:1.0@" + digest,
 		},
-		"own tag": {exporter: v1beta1.ExporterImage{Tag: "2.0"}, want: "nats:2.15.3", exporterWant: "example.org/exporter:2.0"},
+		"own tag": {
+			exporter: v1beta1.ExporterImage{Tag: "2.0"}, want: "nats:2.15.3", exporterWant: "example.org/exporter:2.0",
+		},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -274,10 +282,13 @@ func TestTLSIsRenderedWithoutCertificate(t *testing.T) {
 			secrets[volume.Name] = volume.Secret.SecretName
 		}
 	}
-	if diff := cmp.Diff(map[string]string{"client-tls": "demo-cert", "routes-tls": "demo-routes-tls"}, secrets); diff != "" {
+	if diff := cmp.Diff(map[string]string{"client-tls": "demo-cert", "routes-tls": "demo-routes-tls"},
+		secrets); diff != "" {
 		t.Errorf("mounted Secrets (-want +got):\n%s", diff)
 	}
-	plain := mustRender(t, with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Routes.TLS.Enabled = new(false) }))
+	plain := mustRender(t, with(func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
+		spec.Routes.TLS.Enabled = new(false)
+	}))
 	if config := parse(t, plain.Servers[0].Config); config.Cluster.TLS != nil {
 		t.Errorf("routes have TLS that is turned off:\n%s", plain.Servers[0].Config)
 	}
@@ -312,11 +323,15 @@ func TestTemplateMetadata(t *testing.T) {
 			t.Errorf("label team is lost: %v", labels)
 		}
 	}
-	want := map[string]string{v1beta1.AnnotationConfigRevision: out.Revision, v1beta1.AnnotationStandalone: "false", "note": "kept"}
+	want := map[string]string{
+		v1beta1.AnnotationConfigRevision: out.Revision, v1beta1.AnnotationStandalone: "false", "note": "kept",
+	}
 	if diff := cmp.Diff(want, pod.Annotations); diff != "" {
 		t.Errorf("Pod annotations (-want +got):\n%s", diff)
 	}
-	want = map[string]string{v1beta1.AnnotationConfigRevision: "other", v1beta1.AnnotationStandalone: "true", "note": "kept"}
+	want = map[string]string{
+		v1beta1.AnnotationConfigRevision: "other", v1beta1.AnnotationStandalone: "true", "note": "kept",
+	}
 	if diff := cmp.Diff(want, claim.Annotations); diff != "" {
 		t.Errorf("PVC annotations (-want +got):\n%s", diff)
 	}
@@ -364,20 +379,25 @@ func TestUnsupported(t *testing.T) {
 			"spec.resources.limits.memory",
 		},
 		"request beyond the limit": {
-			func(_ *render.Input, s *spec) { s.Resources.Requests = quantities("memory", "5Gi") }, "spec.resources.requests.memory",
+			func(_ *render.Input, s *spec) { s.Resources.Requests = quantities("memory", "5Gi") },
+			"spec.resources.requests.memory",
 		},
 		"memory beyond 8Ei": {
-			func(_ *render.Input, s *spec) { s.Resources.Limits = corev1.ResourceList{"memory": huge} }, "spec.resources.limits.memory",
+			func(_ *render.Input, s *spec) { s.Resources.Limits = corev1.ResourceList{"memory": huge} },
+			"spec.resources.limits.memory",
 		},
 		"negative size of the volume": {
 			func(_ *render.Input, s *spec) {
 				s.JetStream.VolumeClaimTemplate = nil
-				s.PodTemplate.Spec = &runtime.RawExtension{Raw: []byte(`{"volumes":[{"name":"data","emptyDir":{"sizeLimit":"-4Gi"}}]}`)}
+				s.PodTemplate.Spec = &runtime.RawExtension{
+					Raw: []byte(`{"volumes":[{"name":"data","emptyDir":{"sizeLimit":"-4Gi"}}]}`),
+				}
 			},
 			"spec.podTemplate.spec.volumes[data].emptyDir.sizeLimit",
 		},
 		"negative memory store": {
-			func(_ *render.Input, s *spec) { s.JetStream.Limits.MaxMemoryStore = &negative }, "spec.jetstream.limits.maxMemoryStore",
+			func(_ *render.Input, s *spec) { s.JetStream.Limits.MaxMemoryStore = &negative },
+			"spec.jetstream.limits.maxMemoryStore",
 		},
 		"memory store beyond the limit": {
 			func(_ *render.Input, s *spec) {

@@ -37,7 +37,10 @@ func revisionOf(p plan, servers []Server) string {
 // stamp annotates the server's objects with the revision. Applying a template with a new revision restarts the Pod.
 func stamp(server *Server, revision string) {
 	set := server.StatefulSet
-	for _, object := range []*metav1.ObjectMeta{&set.ObjectMeta, &set.Spec.Template.ObjectMeta, &server.ConfigMap.ObjectMeta} {
-		object.Annotations = podspec.Overlay(object.Annotations, map[string]string{v1beta1.AnnotationConfigRevision: revision})
+	for _, object := range []*metav1.ObjectMeta{
+		&set.ObjectMeta, &set.Spec.Template.ObjectMeta, &server.ConfigMap.ObjectMeta,
+	} {
+		object.Annotations = podspec.Overlay(object.Annotations,
+			map[string]string{v1beta1.AnnotationConfigRevision: revision})
 	}
 }

@@ -30,7 +30,8 @@ func drawInput(t *rapid.T) render.Input {
 	spec.Resources.Limits = quantities("memory", rapid.SampledFrom([]string{"4Gi", "8Gi"}).Draw(t, "memory"))
 	spec.ServerTags = rapid.MapOfN(
 		rapid.SampledFrom([]string{"zone", "rack"}), rapid.SampledFrom([]string{"", "a", "b"}), 0, 2).Draw(t, "tags")
-	spec.JetStream.Limits.MaxMemoryStore = new(resource.MustParse(rapid.SampledFrom([]string{"1Gi", "2Gi"}).Draw(t, "store")))
+	spec.JetStream.Limits.MaxMemoryStore = new(
+		resource.MustParse(rapid.SampledFrom([]string{"1Gi", "2Gi"}).Draw(t, "store")))
 	spec.Exporter.Enabled = new(rapid.Bool().Draw(t, "exporter"))
 	spec.Routes.TLS.Enabled = new(rapid.Bool().Draw(t, "route TLS"))
 	in.RoutesTLS.Digest = rapid.SampledFrom([]string{"r1", "r2"}).Draw(t, "route certificate")
@@ -191,7 +192,8 @@ func FuzzRender(f *testing.F) {
 	f.Add("1", "", int32(65), "9Ei", "1m", `"`, `{"containers":[{"name":"nats","$patch":"delete"}]}`)
 	f.Add("demo", "2.15.3", int32(2), "1", "1", "a", `{"$patch":"replace","containers":[null]}`)
 	f.Add("demo", "2.15.3", int32(2), "1Ki", "1", "a", `{"volumes":[{"name":"data","$retainKeys":["name"]}]}`)
-	f.Add("demo", "2.15.3", int32(2), "1Ki", "1", "a", `{"$setElementOrder/containers":[{"name":"exporter"},{"name":"nats"}]}`)
+	f.Add("demo", "2.15.3", int32(2), "1Ki", "1", "a",
+		`{"$setElementOrder/containers":[{"name":"exporter"},{"name":"nats"}]}`)
 	f.Add("demo", "2.15.3", int32(2), "1Ki", "1", "a", `{"$deleteFromPrimitiveList/x":[1],"affinity":{"$patch":"delete"}}`)
 	f.Fuzz(func(t *testing.T, name, version string, replicas int32, memory, storage, tag, template string) {
 		in := quickstart()
@@ -234,7 +236,8 @@ func checkPod(t *testing.T, pod corev1.PodSpec) {
 	nats := pod.Containers[0]
 	stop := []string{"nats-server", "--signal", "ldm=/var/run/nats/nats.pid"}
 	command := []string{"nats-server", "--config", "/etc/nats-config/nats.conf"}
-	if nats.Name != "nats" || !slices.Equal(nats.Command, command) || !slices.Equal(nats.Lifecycle.PreStop.Exec.Command, stop) {
+	if nats.Name != "nats" || !slices.Equal(nats.Command, command) ||
+		!slices.Equal(nats.Lifecycle.PreStop.Exec.Command, stop) {
 		t.Errorf("the nats container is %v", nats)
 	}
 	if *pod.TerminationGracePeriodSeconds < 150 {

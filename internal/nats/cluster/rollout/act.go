@@ -28,7 +28,9 @@ type Actor struct {
 
 // Act re-reads the state and performs step if Decide still chooses it. Otherwise it returns an outcome that requeues.
 // The caller must journal the step first. The error reports a failed write other than a conflict.
-func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, step Step) (outcome.Outcome, error) {
+func (a *Actor) Act(
+	ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, step Step,
+) (outcome.Outcome, error) {
 	in := a.Reread(ctx)
 	again := Decide(in, metav1.Time{})
 	if again.Step == nil || *again.Step != step {
@@ -53,7 +55,9 @@ func (a *Actor) Act(ctx context.Context, cluster *v1beta1.NatsCluster, out rende
 
 // restart writes the ConfigMap before the Pod template, so that the new Pod starts with the new configuration. If the
 // template is already correct but the process has drifted, an annotation forces the restart.
-func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, in Input, server observe.Server) error {
+func (a *Actor) restart(
+	ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, in Input, server observe.Server,
+) error {
 	wanted, planned := out.Server(server.Name)
 	if !planned {
 		return fmt.Errorf("%s is not rendered", server.Name)
@@ -75,7 +79,8 @@ func (a *Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, out r
 	if server.StatefulSet != nil {
 		if same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet); same || err != nil {
 			drifted := in.drifted(server, wanted) && server.NotReady() == ""
-			return errors.Join(err, a.annotateFence(ctx, cluster, server, drifted)) // a no-op apply would not fence earlier writes
+			// a no-op apply would not fence earlier writes
+			return errors.Join(err, a.annotateFence(ctx, cluster, server, drifted))
 		}
 	}
 	return a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set)
@@ -114,7 +119,9 @@ func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server 
 
 // annotateFence sets the fence annotation on the StatefulSet, and on its Pod template if restart is true. It uses a
 // separate field owner because the annotation is not rendered.
-func (a *Actor) annotateFence(ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool) error {
+func (a *Actor) annotateFence(
+	ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool,
+) error {
 	if _, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {
 		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
 		if restart {

@@ -143,14 +143,16 @@ func (v view) historyReliable() bool {
 func (v view) otherUpdateUnconfirmed(name string) bool {
 	return slices.ContainsFunc(v.Planned, func(other string) bool {
 		server := v.servers.Get(other)
-		return other != name && server.StatefulSet != nil && !v.needsRestart(server) && v.Settled.Servers[other].ConfigRevision != v.Target
+		return other != name && server.StatefulSet != nil && !v.needsRestart(server) &&
+			v.Settled.Servers[other].ConfigRevision != v.Target
 	})
 }
 
 // fence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
 // updated StatefulSet needs no fence, because its resourceVersion has already changed.
 func fence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) string {
-	if in.current() == "" || next != nil && next.Current == in.current() && next.TargetRevision == in.Journal.TargetRevision {
+	if in.current() == "" || next != nil && next.Current == in.current() &&
+		next.TargetRevision == in.Journal.TargetRevision {
 		return ""
 	}
 	server := servers.Get(in.current())
@@ -272,11 +274,13 @@ func notEvacuated(v view) (string, bool) {
 	case !answers && !v.EverUp[v.next] && !server.HasRun():
 		return "", false // it has never stored data
 	case !answers || slices.Contains(v.Settled.Down, v.next):
-		return fmt.Sprintf("%s may have the only replica of a stream %s: the server is unresponsive or still recovering", v.next, on), true
+		return fmt.Sprintf("%s may have the only replica of a stream %s: the server is unresponsive or still recovering",
+			v.next, on), true
 	case len(sole) == 0:
 		return "", false
 	}
-	return fmt.Sprintf("%s has the only replica of %s %s, so a restart would lose data", v.next, msgfmt.Names(sole), on), true
+	return fmt.Sprintf("%s has the only replica of %s %s, so a restart would lose data", v.next,
+		msgfmt.Names(sole), on), true
 }
 
 // notSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding
@@ -311,7 +315,8 @@ func notReady(v view) (string, bool) {
 		}
 	}
 	for _, server := range v.servers {
-		if server.Pod != nil && server.Name != v.next && !slices.Contains(v.Planned, server.Name) && server.StatefulSet == nil {
+		if server.Pod != nil && server.Name != v.next && !slices.Contains(v.Planned, server.Name) &&
+			server.StatefulSet == nil {
 			why = append(why, fmt.Sprintf("Pod %s still exists", server.Pod.Name))
 		}
 	}
@@ -335,7 +340,8 @@ func (v view) unready(name string) string {
 // Restarting the next server could then lose them. Other gates cover unresponsive servers.
 func (v view) syncingAccounts(name string) string {
 	if process, answers := v.Settled.Servers[name]; answers && process.Uptime < v.AccountSyncTime {
-		return fmt.Sprintf("%s has run for less than %s and may still be syncing accounts from its peers", name, v.AccountSyncTime)
+		return fmt.Sprintf("%s has run for less than %s and may still be syncing accounts from its peers", name,
+			v.AccountSyncTime)
 	}
 	return ""
 }

@@ -40,8 +40,10 @@ func server(ordinal int, revision string, changes ...func(*observe.Server)) obse
 				OwnerReferences: []metav1.OwnerReference{{Kind: "StatefulSet", Name: name, Controller: new(true)}},
 			},
 			Status: corev1.PodStatus{
-				ContainerStatuses: []corev1.ContainerStatus{{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}},
-				Conditions:        []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+				ContainerStatuses: []corev1.ContainerStatus{
+					{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+				},
+				Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 			},
 		},
 	}
@@ -92,7 +94,8 @@ func newInput(changes ...func(*Input)) Input {
 		Target: revisionNew, Planned: []string{"demo-0", "demo-1", "demo-2"},
 		Servers: fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld)}),
 		Settled: settled.Verdict{Known: true, Settled: true, MetaLeader: "demo-1", Servers: map[string]settled.ServerFacts{
-			"demo-0": {ConfigRevision: revisionOld, Remotes: 2}, "demo-1": {ConfigRevision: revisionOld, Remotes: 2}, "demo-2": {ConfigRevision: revisionOld, Remotes: 2},
+			"demo-0": {ConfigRevision: revisionOld, Remotes: 2}, "demo-1": {ConfigRevision: revisionOld, Remotes: 2},
+			"demo-2": {ConfigRevision: revisionOld, Remotes: 2},
 		}},
 	}
 	for _, change := range changes {
@@ -155,7 +158,8 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
 		},
 		"nothing to do, and unsettled: no rollout begins": {
-			world: newInput(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)), unsettled("m", []string{"demo-0"})),
+			world: newInput(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)),
+				unsettled("m", []string{"demo-0"})),
 		},
 		"the highest ordinal first, the meta leader last": {
 			world: newInput(),
@@ -175,7 +179,9 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("demo-2 does not answer", []string{"demo-2"})),
 			want: want{next: restart("demo-0"),
-				gates: []gates.Gate{{Name: "Settled", Why: "demo-2 does not answer"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gates.Gate{
+					{Name: "Settled", Why: "demo-2 does not answer"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -183,7 +189,10 @@ func TestDecide(t *testing.T) {
 		},
 		"gate age survives a change of reason": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: earlier}})),
+				journalled(v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2",
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: earlier},
+				})),
 			want: want{next: restart("demo-0"),
 				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
@@ -193,7 +202,10 @@ func TestDecide(t *testing.T) {
 		},
 		"a new target drops the age of a gate": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld, down), server(2, revisionOld)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2", Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: earlier}})),
+				journalled(v1beta1.RolloutStatus{
+					TargetRevision: "cccccccccc", Current: "demo-2",
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: earlier},
+				})),
 			want: want{next: restart("demo-2"), fence: "demo-2", // a write for the old target may be in flight
 				gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
@@ -224,22 +236,29 @@ func TestDecide(t *testing.T) {
 		},
 		"health unknown": {
 			world: newInput(func(in *Input) { in.Settled = settled.Verdict{Message: "no server answers"} }),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "no server answers"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-1", "demo-0"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "no server answers"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-1", "demo-0"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"objects unknown": {
 			world: newInput(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") },
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"})),
-			want: want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}, journal: &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"}},
+			want: want{
+				gates:   []gates.Gate{{Name: "Ready", Why: "no list"}},
+				journal: &v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-1"},
+			},
 		},
 		"change reverted before the first step": {
 			world: newInput(with(server(0, revisionNew, down), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Pending: []string{"demo-2"}})),
 		},
 		"last server not yet confirmed": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
+				unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 			want: want{gates: []gates.Gate{{Name: "Settled", Why: "behind"}}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
@@ -268,31 +287,38 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2", "demo-0"}})),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a journalled server that is down waits while a group has no leader": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-2"}})),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a journalled server that is down waits while another is silent": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "cccccccccc", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"an unexpectedly down server blocks": {
-			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)), unsettled("m", []string{"demo-2"})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)),
+				unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
 				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
@@ -301,29 +327,40 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"failing sidecars do not block their own fix": {
-			world: newInput(with(server(0, revisionOld, sidecarDown), server(1, revisionOld, sidecarDown), server(2, revisionOld, sidecarDown))),
+			world: newInput(with(server(0, revisionOld, sidecarDown), server(1, revisionOld, sidecarDown),
+				server(2, revisionOld, sidecarDown))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"a failing sidecar on the new template blocks": {
-			world: newInput(with(server(0, revisionOld, sidecarDown), server(1, revisionOld, sidecarDown), server(2, revisionNew, sidecarDown)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"}})),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			world: newInput(with(server(0, revisionOld, sidecarDown), server(1, revisionOld, sidecarDown),
+				server(2, revisionNew, sidecarDown)),
+				journalled(v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+				})),
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"container status of an unresponsive server is not trusted": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld, sidecarDown), server(2, revisionOld)),
 				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"a restarting server blocks": {
-			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)), unsettled("m", []string{"demo-2"})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)),
+				unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
 				gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
 				journal: &v1beta1.RolloutStatus{
@@ -332,7 +369,8 @@ func TestDecide(t *testing.T) {
 				}},
 		},
 		"a stuck server goes first if no step is in progress": {
-			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
+				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
@@ -340,7 +378,9 @@ func TestDecide(t *testing.T) {
 		"a stuck, journalled server proceeds regardless of the others": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
-				unsettled("m", nil, settled.Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-0", "demo-1"}})),
+				unsettled("m", nil, settled.Unsettled{
+					Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-0", "demo-1"},
+				})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
@@ -348,101 +388,147 @@ func TestDecide(t *testing.T) {
 		"a step that is under way waits for the others, and not for its own server": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "bad", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}),
-				unsettled("m", nil, settled.Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2", "demo-1"}})),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+				unsettled("m", nil, settled.Unsettled{
+					Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2", "demo-1"},
+				})),
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a restarting server keeps its template while another step is in progress": {
 			world: newInput(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, revisionNew, crashes)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
-				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
+				unsettled("m", []string{"demo-0", "demo-2"})),
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{
+					{
+						Name: "Settled", Why: "m",
+					}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
+					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-				}},
+				},
+			},
 		},
 		"a crashing server keeps its template while the current server crashes": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
-				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
+				unsettled("m", []string{"demo-0", "demo-2"})),
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{
+					{
+						Name: "Settled", Why: "m",
+					}, {
+						Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; " +
+							"Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff",
+					},
+					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-				}},
+				},
+			},
 		},
 		"a crashing server keeps its template while the current server runs briefly": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, down)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"}),
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
+				unsettled("m", []string{"demo-0", "demo-2"}),
 				func(in *Input) { delete(in.Settled.Servers, "demo-2") }),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready"},
-				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{
+					{
+						Name: "Settled", Why: "m",
+					}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready"},
+					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-				}},
+				},
+			},
 		},
 		"a crashing server keeps its template even if journalled on stale data": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionNew, crashes)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), unsettled("m", []string{"demo-0", "demo-2"})),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
-				{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew}},
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
+				unsettled("m", []string{"demo-0", "demo-2"})),
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{
+					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
+					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-				}},
+				},
+			},
 		},
 		"a crashing server goes before the journalled one": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), unsettled("m", []string{"demo-2"})),
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
+				unsettled("m", []string{"demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), fence: "demo-0", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"one that crashes, while another does not exist yet": {
-			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld)), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"}),
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld)),
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"}),
 				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-1", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-1"},
 			}},
 		},
 		"a removed server's PVC does not block": {
-			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), observe.Server{Name: "demo-3", PVC: &corev1.PersistentVolumeClaim{}})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld),
+				observe.Server{Name: "demo-3", PVC: &corev1.PersistentVolumeClaim{}})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"all crash, and the target cures the first": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld, crashes), server(2, revisionNew, down)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-1"})),
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
+				unsettled("m", []string{"demo-0", "demo-1"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
 		"the crashing current server is corrected regardless of the others": {
 			world: newInput(with(server(0, revisionOld, evicted), server(1, revisionOld), server(2, "bad", crashes)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}), unsettled("m", []string{"demo-0", "demo-2"})),
+				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}),
+				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
 		"a responding process overrides a crashed container status": {
-			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)), func(in *Input) {
-				in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
-			}, unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless})),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
+				func(in *Input) {
+					in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2}
+				}, unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless})),
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{
+					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff"},
+				}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a single server that crashes": {
 			world: newInput(with(server(0, "bad", crashes)), func(in *Input) {
 				in.Planned, in.Settled = []string{"demo-0"}, settled.Verdict{Message: "no server answers"}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-0"})),
-			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}},
+			want: want{
+				step: restart("demo-0"), next: restart("demo-0"),
+				journal: &v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"},
+			},
 		},
 		"StatefulSet scaled to zero": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) {
@@ -453,7 +539,8 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"the next server's outdated Pod does not block it": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, func(s *observe.Server) { s.Pod.Labels = nil })),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew),
+				server(2, revisionNew, func(s *observe.Server) { s.Pod.Labels = nil })),
 				func(in *Input) { in.Restarts = map[string]string{"demo-2": "edited"} }),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
@@ -475,7 +562,8 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"all have lost their StatefulSets": {
-			world: newInput(with(server(0, revisionNew, orphaned), server(1, revisionNew, orphaned), server(2, revisionNew, orphaned))),
+			world: newInput(with(server(0, revisionNew, orphaned), server(1, revisionNew, orphaned),
+				server(2, revisionNew, orphaned))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
@@ -484,10 +572,13 @@ func TestDecide(t *testing.T) {
 			world: newInput(func(in *Input) {
 				in.Settled.Servers["demo-0"] = settled.ServerFacts{ConfigRevision: revisionOld}
 			}),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-0 has routes to 0 of 1 other servers"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-0 has routes to 0 of 1 other servers"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"account sync blocks": {
 			world: newInput(func(in *Input) {
@@ -496,13 +587,19 @@ func TestDecide(t *testing.T) {
 					in.Settled.Servers[name] = settled.ServerFacts{ConfigRevision: revisionOld, Remotes: 2, Uptime: up}
 				}
 				in.Planned = append(in.Planned, "demo-3") // another gate reports this unresponsive server
-				in.Servers = fact.Known(observe.Servers{server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew)})
+				in.Servers = fact.Known(observe.Servers{
+					server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionNew),
+				})
 			}),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Ready", Why: "demo-1 has run for less than 1m0s and may still be syncing accounts from its peers"},
-				{Name: "TargetRevision", Why: "demo-3 does not report revision " + revisionNew}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Updated: []string{"demo-3"}, Pending: []string{"demo-2", "demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{
+					{Name: "Ready", Why: "demo-1 has run for less than 1m0s and may still be syncing accounts from its peers"},
+					{Name: "TargetRevision", Why: "demo-3 does not report revision " + revisionNew},
+				}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Updated: []string{"demo-3"}, Pending: []string{"demo-2", "demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"a change that isolated the current server is reverted": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, "bad")), func(in *Input) {
@@ -510,7 +607,9 @@ func TestDecide(t *testing.T) {
 				in.Settled.Servers["demo-1"] = settled.ServerFacts{ConfigRevision: revisionNew, Remotes: 1}
 				in.Settled.Servers["demo-2"] = settled.ServerFacts{ConfigRevision: "bad"}
 			}, journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}),
-				unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-2"}})),
+				unsettled("m", nil, settled.Unsettled{
+					Group: "meta", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-2"},
+				})),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
@@ -522,14 +621,18 @@ func TestDecide(t *testing.T) {
 					s.Pod.DeletionTimestamp = &metav1.Time{}
 				})),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-4"})),
-			want: want{next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-4-0 still exists"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-4", Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			want: want{
+				next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-4-0 still exists"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-4", Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"a reverted step is fenced": {
-			world: newInput(journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}), func(in *Input) { in.Target = revisionOld }),
-			want:  want{fence: "demo-0"},
+			world: newInput(journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
+				func(in *Input) { in.Target = revisionOld }),
+			want: want{fence: "demo-0"},
 		},
 		"a reverted removal is fenced": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew)),
@@ -539,21 +642,24 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"a server that never started gets its template whatever the others do": {
-			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld, neverStarted), server(2, revisionNew, neverStarted)),
+			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld, neverStarted),
+				server(2, revisionNew, neverStarted)),
 				unsettled("m", []string{"demo-0", "demo-1", "demo-2"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
 		"a server that never started goes first": {
-			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-0"})),
+			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
+				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
 		"a server that never started goes before the journalled one, which is fenced": {
 			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
-				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}), unsettled("m", []string{"demo-0"})),
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
+				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), fence: "demo-2", journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
@@ -561,7 +667,9 @@ func TestDecide(t *testing.T) {
 		"a server outside the meta group": {
 			world: newInput(func(in *Input) { in.Settled.OutsideMeta = []string{"demo-0"} }),
 			want: want{
-				next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "demo-0: not in the meta leader's list of members"}},
+				next: restart("demo-2"), gates: []gates.Gate{
+					{Name: "Settled", Why: "demo-0: not in the meta leader's list of members"},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -569,47 +677,63 @@ func TestDecide(t *testing.T) {
 			},
 		},
 		"an edited template is restored": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), func(in *Input) { in.Restarts = map[string]string{"demo-0": "edited"} }),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
+				func(in *Input) { in.Restarts = map[string]string{"demo-0": "edited"} }),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-1", "demo-2"},
 			}},
 		},
 		"a new server must become ready first": {
-			world: newInput(with(server(0, revisionOld), server(1, revisionNew, down), server(2, revisionNew)), func(in *Input) { in.Settled.MetaLeader = "demo-2" }),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Updated: []string{"demo-1", "demo-2"}, Pending: []string{"demo-0"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			world: newInput(with(server(0, revisionOld), server(1, revisionNew, down), server(2, revisionNew)),
+				func(in *Input) { in.Settled.MetaLeader = "demo-2" }),
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Updated: []string{"demo-1", "demo-2"}, Pending: []string{"demo-0"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"a server that does not exist yet is not restarted, and blocks": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld))),
-			want: want{next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "demo-2 does not exist yet"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			want: want{
+				next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "demo-2 does not exist yet"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"surplus servers go first regardless of their health": {
-			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, down)), unsettled("m", []string{"demo-3"})),
+			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld),
+				server(3, revisionOld, down)), unsettled("m", []string{"demo-3"})),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Pending: []string{"demo-2", "demo-0", "demo-1"},
 			}},
 		},
 		"failed surplus servers do not block each other": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, down), server(4, revisionOld, down)),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew),
+				server(3, revisionOld, down), server(4, revisionOld, down)),
 				unsettled("m", []string{"demo-3", "demo-4"})),
 			want: want{step: &Step{Remove, "demo-4"}, next: &Step{Remove, "demo-4"}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-4", Updated: []string{"demo-0", "demo-1", "demo-2"}, Pending: []string{"demo-3"},
+				TargetRevision: revisionNew, Current: "demo-4", Updated: []string{"demo-0", "demo-1", "demo-2"},
+				Pending: []string{"demo-3"},
 			}},
 		},
 		"a removal waits for the others": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew, down), server(2, revisionNew), server(3, revisionOld))),
-			want: want{next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Updated: []string{"demo-0", "demo-1", "demo-2"}, Pending: []string{"demo-3"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew, down), server(2, revisionNew),
+				server(3, revisionOld))),
+			want: want{
+				next: &Step{Remove, "demo-3"}, gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-1-0 is not Ready"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Updated: []string{"demo-0", "demo-1", "demo-2"}, Pending: []string{"demo-3"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"a removed server's ConfigMap is deleted": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew),
+				server(3, revisionOld, gone))),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Updated: []string{"demo-0", "demo-1", "demo-2"},
 			}},
@@ -623,10 +747,13 @@ func TestDecide(t *testing.T) {
 		"paused, and the gate is closed too": {
 			world: newInput(paused, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
-			want: want{paused: true, next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
-			}},
+			want: want{
+				paused: true, next: restart("demo-0"), gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateReady, Since: now},
+				},
+			},
 		},
 		"pause does not block completion": {
 			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
@@ -636,7 +763,8 @@ func TestDecide(t *testing.T) {
 			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
 		},
 		"paused in the middle of a removal, which goes on": {
-			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), server(3, revisionOld, gone))),
+			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew),
+				server(3, revisionOld, gone))),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-3", Updated: []string{"demo-0", "demo-1", "demo-2"},
 			}},
@@ -648,34 +776,50 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"history is not trusted while a ready server is unreachable": {
-			world: newInput(with(server(0, revisionOld, neverStarted, evicted), server(1, revisionOld), server(2, revisionOld)), unsettled("m", []string{"demo-1"}),
+			world: newInput(with(server(0, revisionOld, neverStarted, evicted), server(1, revisionOld),
+				server(2, revisionOld)), unsettled("m", []string{"demo-1"}),
 				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
-			want: want{next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"}, Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				next: restart("demo-2"), gates: []gates.Gate{
+					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"},
+				}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a forced step goes through a closed gate": {
 			world: newInput(force("demo-0"), unsettled("m", []string{"demo-1"})),
-			want: want{forced: true, step: restart("demo-0"), next: restart("demo-0"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				forced: true, step: restart("demo-0"), next: restart("demo-0"),
+				gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a forced step of the server that is first in turn": {
 			world: newInput(force("demo-2"), unsettled("m", []string{"demo-1"})),
-			want: want{forced: true, step: restart("demo-2"), next: restart("demo-2"), gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{
+				forced: true, step: restart("demo-2"), next: restart("demo-2"),
+				gates: []gates.Gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				},
+			},
 		},
 		"a forced step overrides the pause, the order and the journal": {
-			world: newInput(paused, force("demo-1"), journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
-			want: want{forced: true, fence: "demo-2", step: restart("demo-1"), next: restart("demo-1"), journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-1", Pending: []string{"demo-2", "demo-0"},
-			}},
+			world: newInput(paused, force("demo-1"),
+				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})),
+			want: want{
+				forced: true, fence: "demo-2", step: restart("demo-1"), next: restart("demo-1"), journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-1", Pending: []string{"demo-2", "demo-0"},
+				},
+			},
 		},
 		"force-step for an up-to-date server is ignored": {
-			world: newInput(paused, force("demo-2"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew))),
+			world: newInput(paused, force("demo-2"),
+				with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew))),
 			want: want{paused: true, next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Updated: []string{"demo-2"}, Pending: []string{"demo-0", "demo-1"},
 			}},
@@ -687,7 +831,8 @@ func TestDecide(t *testing.T) {
 			}},
 		},
 		"force-step never removes a server": {
-			world: newInput(paused, force("demo-3"), with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld))),
+			world: newInput(paused, force("demo-3"),
+				with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld))),
 			want: want{paused: true, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Pending: []string{"demo-3", "demo-2", "demo-0", "demo-1"},
 			}},
@@ -697,7 +842,8 @@ func TestDecide(t *testing.T) {
 			want:  want{gates: []gates.Gate{{Name: "Ready", Why: "no list"}}},
 		},
 		"a PVC alone is not a server": {
-			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew), observe.Server{Name: "demo-3", PVC: &corev1.PersistentVolumeClaim{}})),
+			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew),
+				observe.Server{Name: "demo-3", PVC: &corev1.PersistentVolumeClaim{}})),
 		},
 	}
 	for name, tc := range cases {
@@ -740,17 +886,23 @@ func TestMinors(t *testing.T) {
 			}
 		}
 	}
-	old := with(server(0, revisionOld, runs("2.16.0")), server(1, revisionOld, runs("2.16.0")), server(2, revisionOld, runs("2.16.0")))
+	old := with(server(0, revisionOld, runs("2.16.0")), server(1, revisionOld, runs("2.16.0")),
+		server(2, revisionOld, runs("2.16.0")))
 	for name, tc := range map[string]struct {
 		world Input
 		want  []string
 	}{
-		"minor upgrade":            {newInput(old, to("2.17.1")), []string{"2.16", "2.17"}},
-		"patch upgrade":            {newInput(old, to("2.16.1")), []string{"2.16"}},
-		"rollback":                 {newInput(old, to("2.16.1", "2.16", "2.17")), []string{"2.16", "2.17"}},
-		"a removal":                {newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld), server(3, revisionOld, runs("2.16.0"))), to("2.17.1")), nil},
-		"a step that has to wait":  {newInput(old, to("2.17.1"), func(in *Input) { in.Paused = true }), nil},
-		"waiting for the last one": {newInput(old, to("2.17.1", "2.16"), func(in *Input) { in.Paused = true }), []string{"2.16"}},
+		"minor upgrade": {newInput(old, to("2.17.1")), []string{"2.16", "2.17"}},
+		"patch upgrade": {newInput(old, to("2.16.1")), []string{"2.16"}},
+		"rollback":      {newInput(old, to("2.16.1", "2.16", "2.17")), []string{"2.16", "2.17"}},
+		"a removal": {
+			newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld),
+				server(3, revisionOld, runs("2.16.0"))), to("2.17.1")), nil,
+		},
+		"a step that has to wait": {newInput(old, to("2.17.1"), func(in *Input) { in.Paused = true }), nil},
+		"waiting for the last one": {
+			newInput(old, to("2.17.1", "2.16"), func(in *Input) { in.Paused = true }), []string{"2.16"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tc.want, Decide(tc.world, now).Journal.Minors); diff != "" {
@@ -758,7 +910,8 @@ func TestMinors(t *testing.T) {
 			}
 		})
 	}
-	if over := Decide(newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)), to("2.16.1", "2.16", "2.17")), now); over.Journal != nil {
+	if over := Decide(newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
+		to("2.16.1", "2.16", "2.17")), now); over.Journal != nil {
 		t.Errorf("journal after completion: %+v", over.Journal)
 	}
 }
@@ -769,11 +922,16 @@ func TestMissingSecretKeepsEphemeralData(t *testing.T) {
 		evicted(s)
 		s.MissingSecret, s.Pod.Status.ContainerStatuses[0].RestartCount = "certificate", 1
 	}
-	lost := []func(*Input){with(server(0, revisionOld), server(1, revisionOld, lacking), server(2, revisionNew)), unsettled("m", []string{"demo-1"})}
+	lost := []func(*Input){
+		with(server(0, revisionOld), server(1, revisionOld, lacking), server(2, revisionNew)),
+		unsettled("m", []string{"demo-1"}),
+	}
 	if plan := Decide(newInput(lost...), now); plan.Step == nil || *plan.Step != (Step{Restart, "demo-1"}) {
 		t.Errorf("on a PVC: step %v, gates %v", plan.Step, plan.Gates)
 	}
-	plan := Decide(newInput(append(lost, func(in *Input) { in.Ephemeral, in.Served = true, map[string]bool{"demo-1": true} })...), now)
+	plan := Decide(newInput(append(lost, func(in *Input) {
+		in.Ephemeral, in.Served = true, map[string]bool{"demo-1": true}
+	})...), now)
 	if plan.Step != nil || !slices.ContainsFunc(plan.Gates, func(gate gates.Gate) bool {
 		return strings.Contains(gate.Why, "Pod demo-1-0 is not Ready: Secret certificate does not exist")
 	}) {
@@ -798,33 +956,68 @@ func TestEvacuated(t *testing.T) {
 		in.Settled.Settled, in.Settled.Silent = false, []string{"demo-2"}
 	}
 	reads := func(in *Input) { in.Settled.Settled, in.Settled.Down = false, []string{"demo-2"} }
-	crashed := with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes, func(s *observe.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
-	unknown := []gates.Gate{{Name: "Evacuated", Why: "demo-2 may have the only replica of a stream on ephemeral storage: the server is unresponsive or still recovering"}}
+	crashed := with(server(0, revisionOld), server(1, revisionOld),
+		server(2, revisionOld, crashes, func(s *observe.Server) { s.Pod.Status.ContainerStatuses[0].RestartCount = 2 }))
+	unknown := []gates.Gate{
+		{
+			Name: "Evacuated", Why: "demo-2 may have the only replica of a stream on ephemeral storage: the server " +
+				"is unresponsive or still recovering",
+		},
+	}
 	for name, tc := range map[string]struct {
 		world Input
 		gates []gates.Gate
 		step  bool
 	}{
 		"unreplicated stream on the next server": {newInput(ephemeral, keeps("demo-2")),
-			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a restart would lose data"}}, false},
+			[]gates.Gate{
+				{
+					Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a " +
+						"restart would lose data",
+				},
+			}, false},
 		"unreplicated stream on another server": {newInput(ephemeral, keeps("demo-0")), nil, true},
 		"unreplicated stream on a PVC":          {newInput(keeps("demo-2")), nil, true},
 		"step in progress, unresponsive":        {newInput(ephemeral, underWay, silent), unknown, false},
 		"step in progress, recovering":          {newInput(ephemeral, underWay, reads), unknown, false},
-		"unreplicated stream on a terminating PVC": {newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
-			s.PVC = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
-		})), keeps("demo-2")), []gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on a PVC that is being deleted, so a restart would lose data"}}, false},
-		"unresponsive with a PVC":             {newInput(underWay, silent), nil, true},
-		"crashing with ephemeral data":        {newInput(ephemeral, crashed), append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
+		"unreplicated stream on a terminating PVC": {
+			newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, func(s *observe.Server) {
+				s.PVC = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &now}}
+			})), keeps("demo-2")), []gates.Gate{
+				{
+					Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on a PVC that is being " +
+						"deleted, so a restart would lose data",
+				},
+			}, false,
+		},
+		"unresponsive with a PVC": {newInput(underWay, silent), nil, true},
+		"crashing with ephemeral data": {
+			newInput(ephemeral, crashed),
+			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
+				unknown...), false,
+		},
 		"crashing with a PVC":                 {newInput(crashed), nil, true},
 		"crashing since the template changed": {newInput(unserved, crashed), nil, true},
-		"crashing with unknown history": {newInput(unserved, crashed, func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
-			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}}, unknown...), false},
-		"restarting": {newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
-			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, unknown...), false},
-		"it never ran": {newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, stopped("ImagePullBackOff")))), nil, true},
+		"crashing with unknown history": {
+			newInput(unserved, crashed, func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
+			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"}},
+				unknown...), false,
+		},
+		"restarting": {
+			newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted))),
+			append([]gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready"}}, unknown...), false,
+		},
+		"it never ran": {
+			newInput(ephemeral, with(server(0, revisionOld), server(1, revisionOld),
+				server(2, revisionOld, stopped("ImagePullBackOff")))), nil, true,
+		},
 		"forced": {newInput(ephemeral, keeps("demo-2"), func(in *Input) { in.Force = "demo-2" }),
-			[]gates.Gate{{Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a restart would lose data"}}, true},
+			[]gates.Gate{
+				{
+					Name: "Evacuated", Why: "demo-2 has the only replica of $G/KEEP on ephemeral storage, so a " +
+						"restart would lose data",
+				},
+			}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := Decide(tc.world, now)

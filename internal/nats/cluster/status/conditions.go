@@ -38,8 +38,10 @@ func settledCondition(r Report) metav1.Condition {
 	switch {
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
-	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.MissingRoutes("")) > 0: // no Raft group reveals the partition
-		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline, msgfmt.Reasons(r.Settled.MissingRoutes(""))+": messages do not reach clients on the disconnected servers")
+	// no Raft group reveals the partition
+	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.MissingRoutes("")) > 0:
+		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline,
+			msgfmt.Reasons(r.Settled.MissingRoutes(""))+": messages do not reach clients on the disconnected servers")
 	case r.Settled.Settled:
 		value = metav1.ConditionTrue
 	}
@@ -55,7 +57,8 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 	case r.Failure.Text != "":
 		return is(metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, r.Failure.Text)
 	case r.Deletion.Reason != "" && r.Rendered == nil && r.Blocker == nil:
-		return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "Reconciliation has stopped: Kubernetes is deleting or has orphaned the servers.")
+		return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate,
+			"Reconciliation has stopped: Kubernetes is deleting or has orphaned the servers.")
 	case r.Blocker != nil:
 		return is(metav1.ConditionFalse, r.Blocker.Reason, r.Blocker.Message)
 	case r.Workload.Unknown != "":
@@ -88,7 +91,8 @@ func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Co
 	}
 	if pending := r.Reload.Pending(); len(pending) > 0 {
 		return is(metav1.ConditionTrue, v1beta1.ReasonReloadPending, fmt.Sprintf(
-			"Waiting for %s to reload the configuration. No action is needed. The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
+			"Waiting for %s to reload the configuration. No action is needed. "+
+				"The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
 			msgfmt.Names(pending)))
 	}
 	return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "All servers match the spec.")
@@ -201,13 +205,15 @@ func blockedAdvice(r Report) string {
 		return resumes
 	}
 	if server := soleUnhealthyServer(r); server != "" {
-		return fmt.Sprintf("%s If the pending change fixes %s, restart it now without affecting other servers: %s", resumes, server, forceStep(r, server))
+		return fmt.Sprintf("%s If the pending change fixes %s, restart it now without affecting other servers: %s",
+			resumes, server, forceStep(r, server))
 	}
 	costs := "takes another server offline"
 	if mayLoseData(r, next.Server) {
 		costs = "loses any data stored only on that server"
 	}
-	return fmt.Sprintf("%s To restart %s anyway, which %s, run: %s", resumes, next.Server, costs, forceStep(r, next.Server))
+	return fmt.Sprintf("%s To restart %s anyway, which %s, run: %s", resumes, next.Server, costs,
+		forceStep(r, next.Server))
 }
 
 // soleUnhealthyServer returns the only unhealthy server if it awaits a restart that loses no data, or "".
@@ -228,12 +234,14 @@ func soleUnhealthyServer(r Report) string {
 func mayLoseData(r Report, server string) bool {
 	process, answers := r.Settled.Servers[server]
 	servers, _ := r.Servers.Get()
-	ephemeral := r.Cluster.Spec.JetStream != nil && r.Cluster.Spec.JetStream.VolumeClaimTemplate == nil || servers.Get(server).PVCTerminating()
+	ephemeral := r.Cluster.Spec.JetStream != nil && r.Cluster.Spec.JetStream.VolumeClaimTemplate == nil ||
+		servers.Get(server).PVCTerminating()
 	return ephemeral && (!answers || slices.Contains(r.Settled.Down, server) || len(process.Unreplicated) > 0)
 }
 
 func forceStep(r Report, server string) string {
-	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=%s", r.Cluster.Name, r.Cluster.Namespace, v1beta1.AnnotationForceStep, server)
+	return fmt.Sprintf("kubectl annotate natscluster %s -n %s %s=%s", r.Cluster.Name, r.Cluster.Namespace,
+		v1beta1.AnnotationForceStep, server)
 }
 
 // blockedByDataLoss reports whether known data loss is all that blocks the next step. Waiting does not resolve that.
@@ -245,7 +253,8 @@ func blockedByDataLoss(r Report) bool {
 }
 
 func dataLossAdvice(r Report) string {
-	return "Add replicas to these streams, or back them up and delete them. To restart anyway and lose them, run: " + forceStep(r, r.Rollout.Next.Server)
+	return "Add replicas to these streams, or back them up and delete them. To restart anyway and lose them, run: " +
+		forceStep(r, r.Rollout.Next.Server)
 }
 
 // stepInProgress reports whether a step has begun and its server has not recovered yet.
@@ -273,7 +282,8 @@ func describeStep(r Report) string {
 
 func hasRecovered(r Report, server string) bool {
 	servers, _ := r.Servers.Get()
-	return servers.Get(server).NotReady() == "" && r.Settled.Servers[server].ConfigRevision == r.Rollout.Journal.TargetRevision
+	return servers.Get(server).NotReady() == "" &&
+		r.Settled.Servers[server].ConfigRevision == r.Rollout.Journal.TargetRevision
 }
 
 // stuckAdvice returns advice for a Pod that cannot start, or "". It includes the cause unless a gate already does.
@@ -281,16 +291,21 @@ func stuckAdvice(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, server := range servers {
 		why := server.NotServing()
-		if why == "" || server.Pod == nil || server.Pod.DeletionTimestamp != nil || server.MissingSecret == "" && !pods.Stuck(server.Pod) {
+		if why == "" || server.Pod == nil || server.Pod.DeletionTimestamp != nil || server.MissingSecret == "" &&
+			!pods.Stuck(server.Pod) {
 			continue
 		}
-		next := fmt.Sprintf("Run kubectl describe pod -n %s and fix the spec, the Secret or the node. The rollout then resumes.", r.Cluster.Namespace)
+		next := fmt.Sprintf("Run kubectl describe pod -n %s and fix the spec, the Secret or the node. "+
+			"The rollout then resumes.", r.Cluster.Namespace)
 		if blocksFirstElection(r, server) {
-			next = fmt.Sprintf("A new NATS cluster elects its first leader only after all its original servers have started. Run kubectl describe pod -n %s "+
-				"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it.", r.Cluster.Namespace)
+			next = fmt.Sprintf("A new NATS cluster elects its first leader only after all its original servers "+
+				"have started. Run kubectl describe pod -n %s "+
+				"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it.",
+				r.Cluster.Namespace)
 		}
 		if server.HasRun() && waitsForRestart(r, server) && mayLoseData(r, server.Name) {
-			next = fmt.Sprintf("Replacing the Pod may lose data stored only there; see kubectl describe pod -n %s. To replace it anyway, run: %s",
+			next = fmt.Sprintf("Replacing the Pod may lose data stored only there; see kubectl describe pod -n %s. "+
+				"To replace it anyway, run: %s",
 				r.Cluster.Namespace, forceStep(r, server.Name))
 		}
 		if slices.ContainsFunc(r.Rollout.Gates, func(gate gates.Gate) bool { return strings.Contains(gate.Why, why) }) {
@@ -309,13 +324,16 @@ func blocksFirstElection(r Report, server observe.Server) bool {
 		return s.PVC != nil && s.PVC.CreationTimestamp.Time.Before(r.Cluster.CreationTimestamp.Time)
 	})
 	return r.Cluster.Spec.JetStream != nil && !known && !retained && r.Settled.MetaLeader == "" && !server.HasRun() &&
-		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server.Name && s.Version != "" })
+		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool {
+			return s.Name == server.Name && s.Version != ""
+		})
 }
 
 // waitsForRestart reports whether the server still lacks the target template.
 func waitsForRestart(r Report, server observe.Server) bool {
 	journal := r.Rollout.Journal
-	return slices.Contains(journal.Pending, server.Name) || server.Name == journal.Current && server.TemplateRevision() != journal.TargetRevision
+	return slices.Contains(journal.Pending, server.Name) || server.Name == journal.Current &&
+		server.TemplateRevision() != journal.TargetRevision
 }
 
 // advice returns the user's next action during a normal rollout.
@@ -330,6 +348,7 @@ func advice(r Report) string {
 	if server == "" {
 		server = r.Rollout.Next.Server
 	}
-	return fmt.Sprintf("No action is needed: a server can take two minutes to move its clients. If this lasts ten minutes, run: kubectl describe pod %s-0 -n %s",
+	return fmt.Sprintf("No action is needed: a server can take two minutes to move its clients. "+
+		"If this lasts ten minutes, run: kubectl describe pod %s-0 -n %s",
 		server, r.Cluster.Namespace)
 }

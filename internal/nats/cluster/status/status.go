@@ -72,9 +72,12 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		}
 	}
 	next.JetStream = jetstreamStatus(r)
-	wanted := []metav1.Condition{ready(r, known, int(ptr.Deref(next.ReadyReplicas, 0))), settledCondition(r), progressing(r, next, now)}
+	wanted := []metav1.Condition{
+		ready(r, known, int(ptr.Deref(next.ReadyReplicas, 0))), settledCondition(r), progressing(r, next, now),
+	}
 	if r.Deletion.Reason != "" {
-		wanted = append(wanted, condition(v1beta1.ConditionDeleting, metav1.ConditionTrue, r.Deletion.Reason, r.Deletion.Message))
+		wanted = append(wanted, condition(v1beta1.ConditionDeleting, metav1.ConditionTrue, r.Deletion.Reason,
+			r.Deletion.Message))
 	}
 	next.Conditions = kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, wanted...)
 	return next
@@ -95,12 +98,14 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	entries := make([]v1beta1.ServerStatus, 0, len(names))
 	for _, name := range names {
 		entry := v1beta1.ServerStatus{Name: name}
-		if i := slices.IndexFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == name }); i >= 0 {
+		if i := slices.IndexFunc(r.Cluster.Status.Servers,
+			func(s v1beta1.ServerStatus) bool { return s.Name == name }); i >= 0 {
 			entry = r.Cluster.Status.Servers[i]
 		}
 		entry.Ready = new(servers.Get(name).NotReady() == "")
 		if reported, ok := r.Settled.Servers[name]; ok {
-			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64), msgfmt.Truncate(reported.ConfigRevision, 63)
+			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64),
+				msgfmt.Truncate(reported.ConfigRevision, 63)
 		}
 		entries = append(entries, entry)
 	}

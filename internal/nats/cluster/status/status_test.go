@@ -50,10 +50,13 @@ func healthy(changes ...func(*Report)) Report {
 			Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("19Gi"))},
 		},
 		Servers: fact.Known(observe.Servers{server("demo-0", true), server("demo-1", true), server("demo-2", true)}),
-		Settled: settled.Verdict{Known: true, Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "all", MetaLeader: "demo-1",
+		Settled: settled.Verdict{
+			Known: true, Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "all", MetaLeader: "demo-1",
 			Servers: map[string]settled.ServerFacts{
-				"demo-0": {Version: "2.15.3", ConfigRevision: "rev2"}, "demo-1": {Version: "2.15.3", ConfigRevision: "rev2"}, "demo-2": {Version: "2.15.3", ConfigRevision: "rev2"},
-			}},
+				"demo-0": {Version: "2.15.3", ConfigRevision: "rev2"}, "demo-1": {Version: "2.15.3", ConfigRevision: "rev2"},
+				"demo-2": {Version: "2.15.3", ConfigRevision: "rev2"},
+			},
+		},
 		Rollout: &rollout.Plan{},
 	}
 	for _, change := range changes {
@@ -64,7 +67,10 @@ func healthy(changes ...func(*Report)) Report {
 
 func TestBuildHealthy(t *testing.T) {
 	condition := func(kind string, value metav1.ConditionStatus, reason, message string) metav1.Condition {
-		return metav1.Condition{Type: kind, Status: value, Reason: reason, Message: message, ObservedGeneration: 7, LastTransitionTime: metav1.NewTime(now)}
+		return metav1.Condition{
+			Type: kind, Status: value, Reason: reason, Message: message, ObservedGeneration: 7,
+			LastTransitionTime: metav1.NewTime(now),
+		}
 	}
 	entry := func(name string) v1beta1.ServerStatus {
 		return v1beta1.ServerStatus{Name: name, Version: "2.15.3", ConfigRevision: "rev2", Ready: new(true)}
@@ -73,8 +79,10 @@ func TestBuildHealthy(t *testing.T) {
 		ObservedGeneration: 7, Version: "2.15.3", Replicas: ptr.To[int32](3), ReadyReplicas: ptr.To[int32](3),
 		Endpoints: v1beta1.Endpoints{Client: "nats://demo", Monitor: "http://demo"},
 		Config:    v1beta1.ConfigStatus{Revision: "rev2", AppliedBy: v1beta1.ApplyRestart},
-		JetStream: &v1beta1.JetStreamStatus{MetaLeader: "demo-1", Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("19Gi"))}},
-		Servers:   []v1beta1.ServerStatus{entry("demo-0"), entry("demo-1"), entry("demo-2")},
+		JetStream: &v1beta1.JetStreamStatus{
+			MetaLeader: "demo-1", Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("19Gi"))},
+		},
+		Servers: []v1beta1.ServerStatus{entry("demo-0"), entry("demo-1"), entry("demo-2")},
 		Conditions: []metav1.Condition{
 			condition("Ready", metav1.ConditionTrue, "AllServersReady", "3 of 3 servers ready"),
 			condition("Settled", metav1.ConditionTrue, "AllGroupsCurrent", "all"),
@@ -127,22 +135,27 @@ func with(name string, change func(*observe.Server)) func(*Report) {
 func recorded(r *Report) {
 	r.Cluster.Status = v1beta1.NatsClusterStatus{Version: "2.15.2"}
 	for _, name := range []string{"demo-0", "demo-1", "demo-2"} {
-		r.Cluster.Status.Servers = append(r.Cluster.Status.Servers, v1beta1.ServerStatus{Name: name, Version: "2.15.2", ConfigRevision: "rev1"})
+		r.Cluster.Status.Servers = append(r.Cluster.Status.Servers,
+			v1beta1.ServerStatus{Name: name, Version: "2.15.2", ConfigRevision: "rev1"})
 	}
 }
 
 func waitAdvice(server string) string {
-	return "No action is needed: a server can take two minutes to move its clients. If this lasts ten minutes, run: kubectl describe pod " + server + "-0 -n apps"
+	return "No action is needed: a server can take two minutes to move its clients. " +
+		"If this lasts ten minutes, run: kubectl describe pod " + server + "-0 -n apps"
 }
 
-const dataLossAdviceDemo2 = "Add replicas to these streams, or back them up and delete them. To restart anyway and lose them, run: " +
+const dataLossAdviceDemo2 = "Add replicas to these streams, or back them up and delete them. " +
+	"To restart anyway and lose them, run: " +
 	"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"
 
 // closed returns a plan whose first step has been blocked for the given time.
 func closed(since time.Duration, waiting ...gates.Gate) rollout.Plan {
 	return rollout.Plan{
 		Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: waiting,
-		Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}, Gate: &v1beta1.GateStatus{Since: metav1.NewTime(now.Add(-since))}},
+		Journal: &v1beta1.RolloutStatus{
+			Pending: []string{"demo-2", "demo-1", "demo-0"}, Gate: &v1beta1.GateStatus{Since: metav1.NewTime(now.Add(-since))},
+		},
 	}
 }
 
@@ -157,7 +170,8 @@ func TestBounds(t *testing.T) {
 		text string
 		most int
 	}{
-		"restartReason": {got.Config.RestartReason, 1024}, "version": {got.Servers[0].Version, 64}, "configRevision": {got.Servers[0].ConfigRevision, 63},
+		"restartReason": {got.Config.RestartReason, 1024}, "version": {got.Servers[0].Version, 64},
+		"configRevision": {got.Servers[0].ConfigRevision, 63},
 	} {
 		if len(text.text) == 0 || len(text.text) > text.most || !utf8.ValidString(text.text) {
 			t.Errorf("%s: %d bytes, at most %d: %q", what, len(text.text), text.most, text.text)
@@ -202,158 +216,323 @@ func TestConditions(t *testing.T) {
 		kind   string
 		want   brief
 	}{
-		"two of three ready": {healthy(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false))), "Ready",
-			brief{"True", "QuorumAvailable", "2 of 3 servers ready"}},
-		"one of three ready": {healthy(servers(server("demo-0", true), server("demo-1", false), server("demo-2", false))), "Ready",
-			brief{"False", "QuorumUnavailable", "1 of 3 servers ready"}},
-		"half is no quorum": {healthy(servers(server("demo-0", true)), func(r *Report) { r.Cluster.Spec.Replicas = 2 }), "Ready",
-			brief{"False", "QuorumUnavailable", "1 of 2 servers ready"}},
-		"a server beyond spec.replicas does not count": {healthy(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false), server("demo-3", true))), "Ready",
-			brief{"True", "QuorumAvailable", "2 of 3 servers ready"}},
-		"the objects are unknown": {healthy(func(r *Report) { r.Servers = fact.Unknown[observe.Servers]("no list") }), "Ready",
-			brief{"Unknown", "ObservationFailed", "no list"}},
-		"a write failed": {healthy(func(r *Report) { r.Failure.Text = "no" }), "Ready", brief{"False", "ReconcileFailed", "no"}},
+		"two of three ready": {
+			healthy(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false))), "Ready",
+			brief{"True", "QuorumAvailable", "2 of 3 servers ready"},
+		},
+		"one of three ready": {
+			healthy(servers(server("demo-0", true), server("demo-1", false), server("demo-2", false))), "Ready",
+			brief{"False", "QuorumUnavailable", "1 of 3 servers ready"},
+		},
+		"half is no quorum": {
+			healthy(servers(server("demo-0", true)), func(r *Report) { r.Cluster.Spec.Replicas = 2 }), "Ready",
+			brief{"False", "QuorumUnavailable", "1 of 2 servers ready"},
+		},
+		"a server beyond spec.replicas does not count": {
+			healthy(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false), server("demo-3", true))),
+			"Ready",
+			brief{"True", "QuorumAvailable", "2 of 3 servers ready"},
+		},
+		"the objects are unknown": {
+			healthy(func(r *Report) { r.Servers = fact.Unknown[observe.Servers]("no list") }), "Ready",
+			brief{"Unknown", "ObservationFailed", "no list"},
+		},
+		"a write failed": {
+			healthy(func(r *Report) { r.Failure.Text = "no" }), "Ready", brief{"False", "ReconcileFailed", "no"},
+		},
 
-		"unsettled": {healthy(func(r *Report) { r.Settled.Settled, r.Settled.Reason, r.Settled.Message = false, "MembersOffline", "m" }), "Settled",
-			brief{"False", "MembersOffline", "m"}},
-		"not observed": {healthy(func(r *Report) { r.Settled = settled.Verdict{Reason: "ObservationFailed", Message: "m"} }), "Settled",
-			brief{"Unknown", "ObservationFailed", "m"}},
+		"unsettled": {
+			healthy(func(r *Report) {
+				r.Settled.Settled, r.Settled.Reason, r.Settled.Message = false, "MembersOffline", "m"
+			}), "Settled",
+			brief{"False", "MembersOffline", "m"},
+		},
+		"not observed": {
+			healthy(func(r *Report) { r.Settled = settled.Verdict{Reason: "ObservationFailed", Message: "m"} }), "Settled",
+			brief{"Unknown", "ObservationFailed", "m"},
+		},
 
-		"a failure comes first": {healthy(func(r *Report) { r.Failure.Text, r.Blocker = "no", &workload.Blocker{Reason: "UnsupportedSpec"} }), "Progressing",
-			brief{"False", "ReconcileFailed", "no"}},
+		"a failure comes first": {
+			healthy(func(r *Report) { r.Failure.Text, r.Blocker = "no", &workload.Blocker{Reason: "UnsupportedSpec"} }),
+			"Progressing",
+			brief{"False", "ReconcileFailed", "no"},
+		},
 		"blocked": {healthy(func(r *Report) {
 			r.Blocker, r.Waiting = &workload.Blocker{Reason: "UnsupportedSpec", Message: "m"}, []certificates.Wait{{Reason: "x"}}
 		}), "Progressing", brief{"False", "UnsupportedSpec", "m"}},
 		"a certificate is missing": {healthy(func(r *Report) {
-			r.Waiting, r.Workload.Terminating = []certificates.Wait{{Reason: "ClientCertificateNotReady", Message: "m"}, {Reason: "x", Message: "n"}}, []string{"demo-0"}
+			r.Waiting, r.Workload.Terminating = []certificates.Wait{
+				{Reason: "ClientCertificateNotReady", Message: "m"}, {Reason: "x", Message: "n"},
+			}, []string{"demo-0"}
 		}), "Progressing", brief{"True", "ClientCertificateNotReady", "m; n"}},
-		"the objects are unknown, so nothing was decided": {healthy(func(r *Report) { r.Workload.Unknown, r.Rollout = "no list", nil }), "Progressing",
-			brief{"Unknown", "ObservationFailed", "no list"}},
-		"an old PVC": {healthy(func(r *Report) { r.Workload.Terminating, r.Settled.Servers = []string{"demo-0", "demo-1"}, nil }), "Progressing",
-			brief{"True", "ClaimTerminating", "Waiting for the PVC of demo-0, demo-1 to be deleted. To see what still uses it, run: kubectl describe pvc data-demo-0-0 -n apps"}},
-		"creating": {healthy(servers(server("demo-0", true), server("demo-1", false)), func(r *Report) { delete(r.Settled.Servers, "demo-1"); delete(r.Settled.Servers, "demo-2") }), "Progressing",
-			brief{"True", "Creating", "creating servers (1 of 3 are up); Pod demo-1-0 is not Ready; demo-2 does not exist yet"}},
+		"the objects are unknown, so nothing was decided": {
+			healthy(func(r *Report) { r.Workload.Unknown, r.Rollout = "no list", nil }), "Progressing",
+			brief{"Unknown", "ObservationFailed", "no list"},
+		},
+		"an old PVC": {
+			healthy(func(r *Report) { r.Workload.Terminating, r.Settled.Servers = []string{"demo-0", "demo-1"}, nil }),
+			"Progressing",
+			brief{
+				"True", "ClaimTerminating",
+				"Waiting for the PVC of demo-0, demo-1 to be deleted. To see what still uses it, run: kubectl " +
+					"describe pvc data-demo-0-0 -n apps",
+			},
+		},
+		"creating": {
+			healthy(servers(server("demo-0", true), server("demo-1", false)), func(r *Report) {
+				delete(r.Settled.Servers, "demo-1")
+				delete(r.Settled.Servers, "demo-2")
+			}), "Progressing",
+			brief{"True", "Creating", "creating servers (1 of 3 are up); Pod demo-1-0 is not Ready; demo-2 does not exist yet"},
+		},
 		"creating, and it does not answer": {healthy(func(r *Report) { delete(r.Settled.Servers, "demo-1") }), "Progressing",
 			brief{"True", "Creating", "creating servers (2 of 3 are up); demo-1 does not answer yet"}},
-		"creating many": {healthy(servers(), func(r *Report) { r.Settled.Servers, r.Cluster.Spec.Replicas = nil, 5 }), "Progressing",
-			brief{"True", "Creating", "creating servers (0 of 5 are up); demo-0 does not exist yet; demo-1 does not exist yet; demo-2 does not exist yet; and 2 more"}},
-		"a server that was up before is not being created": {healthy(recorded, func(r *Report) { r.Settled.Servers = nil }), "Progressing",
-			brief{"False", "UpToDate", "All servers match the spec."}},
+		"creating many": {
+			healthy(servers(), func(r *Report) { r.Settled.Servers, r.Cluster.Spec.Replicas = nil, 5 }), "Progressing",
+			brief{
+				"True", "Creating", "creating servers (0 of 5 are up); demo-0 does not exist yet; " +
+					"demo-1 does not exist yet; demo-2 does not exist yet; and 2 more",
+			},
+		},
+		"a server that was up before is not being created": {
+			healthy(recorded, func(r *Report) { r.Settled.Servers = nil }), "Progressing",
+			brief{"False", "UpToDate", "All servers match the spec."},
+		},
 
 		"before the first step": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "b"}},
+			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
+			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "b"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: b. " + waitAdvice("demo-2")}},
+		})), "Progressing", brief{
+			"True", "RollingRestart",
+			"before restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: b. " + waitAdvice("demo-2"),
+		}},
 		"the step was chosen, and then the gate closed": {healthy(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2")}},
+		})), "Progressing", brief{
+			"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+		}},
 		"the step is being taken": {healthy(plan(rollout.Plan{
 			Step:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3). " + waitAdvice("demo-2")}},
 		"the first is under way": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
+			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
+			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2")}},
+		})), "Progressing", brief{
+			"True", "RollingRestart",
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2"),
+		}},
 		"the first is back": {healthy(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{TargetRevision: "rev2", Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "before restarting demo-1 (2 of 3); waiting for Settled: a. " + waitAdvice("demo-2")}},
+		})), "Progressing", brief{
+			"True", "RollingRestart", "before restarting demo-1 (2 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+		}},
 		"last server not yet confirmed": {healthy(plan(rollout.Plan{
 			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-1", Updated: []string{"demo-0", "demo-2"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a. " + waitAdvice("demo-1")}},
+		})), "Progressing", brief{
+			"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a. " + waitAdvice("demo-1"),
+		}},
 		"a Pod that cannot start is silent too": {healthy(plan(rollout.Plan{
-			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
-			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
+			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
+			Gates: []gates.Gate{
+				{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"},
+			},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), pulling("demo-2")), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
+		}), pulling("demo-2")), "Progressing", brief{
+			"True", "RollingRestart",
+			"restarting demo-2 (1 of 3); waiting for Settled: a; and for Ready: Pod demo-2-0 is not Ready: " +
+				"container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret " +
+				"or the node. The rollout then resumes.",
+		}},
 		"a new NATS cluster never had all its servers": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Remove, Server: "demo-2"},
 			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2"}},
 		}), pulling("demo-2"), func(r *Report) {
 			r.Cluster.Spec.JetStream, r.Cluster.Status.JetStream, r.Settled.MetaLeader = &v1beta1.JetStream{}, nil, ""
-		}), "Progressing", brief{"True", "ScalingDown", "before removing demo-2; waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. " +
-			"A new NATS cluster elects its first leader only after all its original servers have started. Run kubectl describe pod -n apps " +
-			"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it."}},
+		}), "Progressing", brief{
+			"True", "ScalingDown", "before removing demo-2; waiting for Ready: Pod demo-2-0 is not Ready: " +
+				"container nats, ImagePullBackOff. " +
+				"A new NATS cluster elects its first leader only after all its original servers have started. " +
+				"Run kubectl describe pod -n apps " +
+				"and fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs and recreate it.",
+		}},
 		"a Pod whose Secret is missing": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: Secret a does not exist"}},
+			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
+			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: Secret a does not exist"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), with("demo-2", func(s *observe.Server) { s.MissingSecret = "a" })), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
+		}), with("demo-2", func(s *observe.Server) { s.MissingSecret = "a" })), "Progressing", brief{
+			"True", "RollingRestart",
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: Secret a does not exist. " +
+				"Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes.",
+		}},
 		"a Pod that cannot start": {healthy(plan(rollout.Plan{
-			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
+			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
+			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		}), pulling("demo-2")), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
+		}), pulling("demo-2")), "Progressing", brief{
+			"True", "RollingRestart",
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is not Ready: container nats, ImagePullBackOff. " +
+				"Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes.",
+		}},
 		"paused": {healthy(plan(rollout.Plan{
-			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
-			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RolloutPaused", "paused before restarting demo-2 (1 of 3). Set spec.rollout.paused to false to resume."}},
-		"paused, and a server is on its way back": {healthy(plan(rollout.Plan{
-			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
-			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
-		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2")}},
-		"blocked by groups": {healthy(plan(closed(10*time.Minute, gates.Gate{Name: "Settled", Why: "2 Raft groups have no leader"})), func(r *Report) {
-			r.Settled.Groups = []settled.Unsettled{
-				{Group: "meta", Reason: "GroupsLeaderless"}, {Group: "stream a/b", Reason: "MembersOffline", Servers: []string{"demo-2"}},
-				{Group: "consumer a/b/c", Reason: "GroupsCatchingUp", Servers: []string{"demo-0", "demo-2"}},
-				{Group: "stream c/d", Reason: "GroupsCatchingUp", Servers: []string{"demo-2"}}, {Group: "d"}, {Group: "e"}, {Group: "f"}, {Group: "g"},
-			}
-		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: 2 Raft groups have no leader: " +
-			"meta without a leader; stream a/b, stream c/d on demo-2; consumer a/b/c on demo-0, demo-2; d, e, f, g. " +
-			"The rollout resumes when every group has a leader and every member is current. To restart demo-2 anyway, which takes another server offline, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
-		"blocked by a Pod": {healthy(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready"})), func(r *Report) {
-			r.Settled.Groups = []settled.Unsettled{{Group: "meta"}}
-		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-1-0 is not Ready. " +
-			"The rollout resumes when this is resolved. To restart demo-2 anyway, which takes another server offline, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
-		"blocked by a Pod that cannot start": {healthy(plan(closed(time.Hour, gates.Gate{Name: "Settled", Why: "demo-1 does not answer"},
-			gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready: container nats, ImagePullBackOff"})), pulling("demo-1"), func(r *Report) {
-			r.Settled.Groups = []settled.Unsettled{{Group: "meta", Servers: []string{"demo-1"}}}
-		}), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: demo-1 does not answer: meta on demo-1; " +
-			"and for Ready: Pod demo-1-0 is not Ready: container nats, ImagePullBackOff. Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes."}},
-		"blocked by a single unhealthy server": {healthy(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-0-0 is not Ready"})),
-			with("demo-0", func(*observe.Server) {})), "Progressing", brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not Ready. The rollout resumes when this is resolved. " +
-			"If the pending change fixes demo-0, restart it now without affecting other servers: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-0"}},
-		"not blocked yet": {healthy(plan(closed(10*time.Minute-time.Second, gates.Gate{Name: "Settled", Why: "a"}))), "Progressing",
-			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2")}},
-		"it would lose a stream": {healthy(plan(closed(time.Minute, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
-			brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2}},
-		"it would lose a stream, for long": {healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
-			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2}},
-		"data loss unknown": {healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), func(r *Report) { r.Settled.Down = []string{"demo-2"} }), "Progressing",
-			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. The rollout resumes when this is resolved. To restart demo-2 anyway, " +
-				"which loses any data stored only on that server, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
-		"the last step is blocked": {healthy(plan(rollout.Plan{
+			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Gates:   []gates.Gate{{Name: "Settled", Why: "a"}},
-			Journal: &v1beta1.RolloutStatus{Current: "demo-1", Updated: []string{"demo-0", "demo-2"}, Gate: &v1beta1.GateStatus{Since: metav1.NewTime(now.Add(-time.Hour))}},
-		})), "Progressing", brief{"True", "GateBlocked", "restarting demo-1 (3 of 3); waiting for Settled: a. The rollout resumes when this is resolved."}},
+			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-2", "demo-1", "demo-0"}},
+		})), "Progressing", brief{
+			"True", "RolloutPaused", "paused before restarting demo-2 (1 of 3). Set spec.rollout.paused to false to resume.",
+		}},
+		"paused, and a server is on its way back": {healthy(plan(rollout.Plan{
+			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
+			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
+			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
+		})), "Progressing", brief{
+			"True", "RollingRestart",
+			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2"),
+		}},
+		"blocked by groups": {
+			healthy(plan(closed(10*time.Minute, gates.Gate{Name: "Settled", Why: "2 Raft groups have no leader"})),
+				func(r *Report) {
+					r.Settled.Groups = []settled.Unsettled{
+						{Group: "meta", Reason: "GroupsLeaderless"},
+						{Group: "stream a/b", Reason: "MembersOffline", Servers: []string{"demo-2"}},
+						{Group: "consumer a/b/c", Reason: "GroupsCatchingUp", Servers: []string{"demo-0", "demo-2"}},
+						{Group: "stream c/d", Reason: "GroupsCatchingUp", Servers: []string{"demo-2"}}, {Group: "d"},
+						{Group: "e"}, {Group: "f"}, {Group: "g"},
+					}
+				}), "Progressing", brief{
+				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Settled: 2 Raft groups have no leader: " +
+					"meta without a leader; stream a/b, stream c/d on demo-2; consumer a/b/c on demo-0, demo-2; d, e, f, g. " +
+					"The rollout resumes when every group has a leader and every member is current. " +
+					"To restart demo-2 anyway, which takes another server offline, run: kubectl annotate " +
+					"natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2",
+			},
+		},
+		"blocked by a Pod": {
+			healthy(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready"})), func(r *Report) {
+				r.Settled.Groups = []settled.Unsettled{{Group: "meta"}}
+			}), "Progressing", brief{
+				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-1-0 is not Ready. " +
+					"The rollout resumes when this is resolved. To restart demo-2 anyway, which takes another server " +
+					"offline, run: kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2",
+			},
+		},
+		"blocked by a Pod that cannot start": {
+			healthy(plan(closed(time.Hour, gates.Gate{Name: "Settled", Why: "demo-1 does not answer"},
+				gates.Gate{Name: "Ready", Why: "Pod demo-1-0 is not Ready: container nats, ImagePullBackOff"})),
+				pulling("demo-1"), func(r *Report) {
+					r.Settled.Groups = []settled.Unsettled{{Group: "meta", Servers: []string{"demo-1"}}}
+				}), "Progressing", brief{
+				"True", "GateBlocked",
+				"before restarting demo-2 (1 of 3); waiting for Settled: demo-1 does not answer: meta on demo-1; " +
+					"and for Ready: Pod demo-1-0 is not Ready: container nats, ImagePullBackOff. " +
+					"Run kubectl describe pod -n apps and fix the spec, the Secret or the node. The rollout then resumes.",
+			},
+		},
+		"blocked by a single unhealthy server": {
+			healthy(plan(closed(time.Hour, gates.Gate{Name: "Ready", Why: "Pod demo-0-0 is not Ready"})),
+				with("demo-0", func(*observe.Server) {})), "Progressing", brief{
+				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Ready: Pod demo-0-0 is not " +
+					"Ready. The rollout resumes when this is resolved. " +
+					"If the pending change fixes demo-0, restart it now without affecting other servers: kubectl annotate " +
+					"natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-0",
+			},
+		},
+		"not blocked yet": {
+			healthy(plan(closed(10*time.Minute-time.Second, gates.Gate{Name: "Settled", Why: "a"}))), "Progressing",
+			brief{
+				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+			},
+		},
+		"it would lose a stream": {
+			healthy(plan(closed(time.Minute, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
+			brief{
+				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2,
+			},
+		},
+		"it would lose a stream, for long": {
+			healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
+			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2},
+		},
+		"data loss unknown": {
+			healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), func(r *Report) {
+				r.Settled.Down = []string{"demo-2"}
+			}), "Progressing",
+			brief{
+				"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " +
+					"The rollout resumes when this is resolved. To restart demo-2 anyway, " +
+					"which loses any data stored only on that server, run: kubectl annotate natscluster demo -n apps " +
+					"cluster.nats.mikluko.io/force-step=demo-2",
+			},
+		},
+		"the last step is blocked": {healthy(plan(rollout.Plan{
+			Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
+			Journal: &v1beta1.RolloutStatus{
+				Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
+				Gate: &v1beta1.GateStatus{Since: metav1.NewTime(now.Add(-time.Hour))},
+			},
+		})), "Progressing", brief{
+			"True", "GateBlocked",
+			"restarting demo-1 (3 of 3); waiting for Settled: a. The rollout resumes when this is resolved.",
+		}},
 		"forced through a gate that has been closed for long": {healthy(plan(func() rollout.Plan {
 			p := closed(time.Hour, gates.Gate{Name: "Settled", Why: "a"})
 			p.Step, p.Journal.Current, p.Journal.Pending = p.Next, "demo-2", []string{"demo-1", "demo-0"}
 			return p
-		}())), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2")}},
+		}())), "Progressing", brief{
+			"True", "RollingRestart", "restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
+		}},
 		"reloading": {healthy(func(r *Report) {
-			r.Reload = reload.Plan{Changes: []reload.Change{{Server: "demo-0", Need: reload.Nothing}, {Server: "demo-1", Need: reload.Confirm}, {Server: "demo-2", Need: reload.Reload}}}
-		}), "Progressing", brief{"True", "ReloadPending", "Waiting for demo-1, demo-2 to reload the configuration. No action is needed. The kubelet can take two minutes to update the file; after three minutes the server is restarted instead."}},
-		"deletion blocked": {healthy(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Deleting",
-			brief{"True", "JetStreamDataRemains", "m"}},
-		"reconciliation continues while deletion is blocked": {healthy(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Progressing",
-			brief{"False", "UpToDate", "All servers match the spec."}},
+			r.Reload = reload.Plan{
+				Changes: []reload.Change{
+					{Server: "demo-0", Need: reload.Nothing}, {Server: "demo-1", Need: reload.Confirm},
+					{Server: "demo-2", Need: reload.Reload},
+				},
+			}
+		}), "Progressing", brief{
+			"True", "ReloadPending", "Waiting for demo-1, demo-2 to reload the configuration. No action is needed. " +
+				"The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
+		}},
+		"deletion blocked": {
+			healthy(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Deleting",
+			brief{"True", "JetStreamDataRemains", "m"},
+		},
+		"reconciliation continues while deletion is blocked": {
+			healthy(func(r *Report) { r.Deletion = deletion.Plan{Reason: "JetStreamDataRemains", Message: "m"} }), "Progressing",
+			brief{"False", "UpToDate", "All servers match the spec."},
+		},
 		"servers without routes to each other": {healthy(func(r *Report) {
 			r.Cluster.Spec.JetStream = nil
-			r.Settled.Servers = map[string]settled.ServerFacts{"demo-0": {Remotes: 1}, "demo-1": {Remotes: 1}, "demo-2": {Remotes: 2}}
-		}), "Settled", brief{"False", "MembersOffline", "demo-0 has routes to 1 of 2 other servers; demo-1 has routes to 1 of 2 other servers: messages do not reach clients on the disconnected servers"}},
-		"stuck Pod with ephemeral data": {healthy(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *observe.Server) {
-			waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
-			s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "nats", RestartCount: 3, State: waiting}}
-		}), recorded, func(r *Report) {
-			r.Cluster.Spec.JetStream = &v1beta1.JetStream{}
-			delete(r.Settled.Servers, "demo-2")
-		}), "Progressing", brief{"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff. " +
-			"Replacing the Pod may lose data stored only there; see kubectl describe pod -n apps. To replace it anyway, run: " +
-			"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2"}},
+			r.Settled.Servers = map[string]settled.ServerFacts{
+				"demo-0": {Remotes: 1}, "demo-1": {Remotes: 1}, "demo-2": {Remotes: 2},
+			}
+		}), "Settled", brief{
+			"False", "MembersOffline",
+			"demo-0 has routes to 1 of 2 other servers; demo-1 has routes to 1 of 2 other servers: messages do not " +
+				"reach clients on the disconnected servers",
+		}},
+		"stuck Pod with ephemeral data": {
+			healthy(plan(closed(time.Minute, gates.Gate{Name: "Settled", Why: "a"})), with("demo-2", func(s *observe.Server) {
+				waiting := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
+				s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "nats", RestartCount: 3, State: waiting}}
+			}), recorded, func(r *Report) {
+				r.Cluster.Spec.JetStream = &v1beta1.JetStream{}
+				delete(r.Settled.Servers, "demo-2")
+			}), "Progressing", brief{
+				"True", "RollingRestart",
+				"before restarting demo-2 (1 of 3); waiting for Settled: a. Pod demo-2-0 is not Ready: container " +
+					"nats, CrashLoopBackOff. " +
+					"Replacing the Pod may lose data stored only there; see kubectl describe pod -n apps. " +
+					"To replace it anyway, run: " +
+					"kubectl annotate natscluster demo -n apps cluster.nats.mikluko.io/force-step=demo-2",
+			},
+		},
 		"a removal under way": {healthy(plan(rollout.Plan{
 			Step:    &rollout.Step{Kind: rollout.Remove, Server: "demo-3"},
 			Next:    &rollout.Step{Kind: rollout.Remove, Server: "demo-3"},
@@ -362,7 +541,9 @@ func TestConditions(t *testing.T) {
 		"a removal": {healthy(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Remove, Server: "demo-3"}, Gates: []gates.Gate{{Name: "Ready", Why: "b"}},
 			Journal: &v1beta1.RolloutStatus{Pending: []string{"demo-3", "demo-2"}},
-		})), "Progressing", brief{"True", "ScalingDown", "before removing demo-3; waiting for Ready: b. " + waitAdvice("demo-3")}},
+		})), "Progressing", brief{
+			"True", "ScalingDown", "before removing demo-3; waiting for Ready: b. " + waitAdvice("demo-3"),
+		}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -382,7 +563,9 @@ func TestJournalStaysWhereNothingWasDecided(t *testing.T) {
 	journal := &v1beta1.RolloutStatus{TargetRevision: "rev1", Current: "demo-2"}
 	held := healthy(func(r *Report) {
 		r.Cluster.Status.Rollout, r.Rollout, r.Rendered = journal, nil, nil
-		r.Cluster.Status.JetStream = &v1beta1.JetStreamStatus{Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("1Gi"))}}
+		r.Cluster.Status.JetStream = &v1beta1.JetStreamStatus{
+			Limits: v1beta1.JetStreamEffectiveLimits{MaxFileStore: new(resource.MustParse("1Gi"))},
+		}
 		r.Blocker = &workload.Blocker{Reason: "UnsupportedSpec"}
 	})
 	next := Build(held, now)
@@ -403,8 +586,10 @@ func TestVersionMovesWithTheLastServer(t *testing.T) {
 		change func(*Report)
 		want   string
 	}{
-		"all report the new one":                {func(*Report) {}, "2.15.3"},
-		"one is still on the old one":           {func(r *Report) { r.Settled.Servers["demo-0"] = settled.ServerFacts{Version: "2.15.2"} }, "2.15.2"},
+		"all report the new one": {func(*Report) {}, "2.15.3"},
+		"one is still on the old one": {
+			func(r *Report) { r.Settled.Servers["demo-0"] = settled.ServerFacts{Version: "2.15.2"} }, "2.15.2",
+		},
 		"one is silent, and was on the old one": {func(r *Report) { delete(r.Settled.Servers, "demo-0") }, "2.15.2"},
 		"a server beyond spec.replicas does not count": {func(r *Report) {
 			servers(server("demo-0", true), server("demo-1", true), server("demo-2", true), server("demo-3", true))(r)

@@ -57,14 +57,19 @@ type Claims[T any] struct {
 }
 
 // Read builds the Input for a NatsCluster. spec.auth must be set.
-func Read(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[observe.Servers]) Input {
+func Read(
+	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, servers fact.Fact[observe.Servers],
+) Input {
 	ref := cluster.Spec.Auth.TrustRef
 	key := client.ObjectKey{Namespace: ref.NamespaceFrom(cluster.Namespace), Name: ref.Name}
 	in := Input{
 		Name: key.String(), Version: cluster.Spec.Version, Running: running(servers),
 	}
 	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: cluster.Namespace}
-	to := grants.Referent{Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust, Namespace: key.Namespace, Name: key.Name}
+	to := grants.Referent{
+		Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust,
+		Namespace: key.Namespace, Name: key.Name,
+	}
 	admitted, err := grants.Admitted(ctx, reader, from, to)
 	switch {
 	case err != nil:
@@ -142,7 +147,9 @@ func Decide(in Input, now time.Time) Plan {
 	name := "NatsOperatorTrust " + in.Name
 	refusal, known := in.Refusal.Get()
 	if !known {
-		return block(v1beta1.ReasonTrustNotReady, "Cannot check the reference grants for %s: %s. If the controller watches only some namespaces, add that namespace.", name, in.Refusal.Why())
+		return block(v1beta1.ReasonTrustNotReady,
+			"Cannot check the reference grants for %s: %s. If the controller watches only some namespaces, add "+
+				"that namespace.", name, in.Refusal.Why())
 	}
 	if refusal != "" {
 		return Plan{Reason: v1beta1.ReasonNoGrant, Message: refusal}
@@ -154,14 +161,16 @@ func Decide(in Input, now time.Time) Plan {
 	case trust == nil:
 		return block(v1beta1.ReasonTrustNotFound, "%s does not exist: create it, or correct spec.auth.trustRef", name)
 	case in.Operator.Token == "" || in.SystemAccount.Token == "":
-		return block(v1beta1.ReasonTrustNotReady, "%s waits for NatsOperator %s to sign both JWTs into its status", name, trust.Spec.OperatorRef.Name)
+		return block(v1beta1.ReasonTrustNotReady, "%s waits for NatsOperator %s to sign both JWTs into its status",
+			name, trust.Spec.OperatorRef.Name)
 	}
 	if problem := in.validate(now); problem != "" {
 		return block(v1beta1.ReasonTrustInvalid, "%s: %s", name, problem)
 	}
 	if others := in.otherSystemAccount(); len(others) > 0 {
-		return block(v1beta1.ReasonUnsupportedSpec, "%s has a different system account than %s, so a rolling restart would partition the cluster. "+
-			"Reference a NatsOperatorTrust with system account %s, or create a second NatsCluster and migrate the clients.",
+		return block(v1beta1.ReasonUnsupportedSpec,
+			"%s has a different system account than %s, so a rolling restart would partition the cluster. "+
+				"Reference a NatsOperatorTrust with system account %s, or create a second NatsCluster and migrate the clients.",
 			name, msgfmt.Names(others), in.Running[others[0]])
 	}
 	return Plan{Trust: &render.Trust{
@@ -187,7 +196,8 @@ func (in Input) validate(now time.Time) string {
 	case expired(account.ClaimsData):
 		return "its systemAccountJWT has expired"
 	case olderThan(in.Version, operator.AssertServerVersion):
-		return fmt.Sprintf("its operatorJWT requires nats-server %s or newer, but spec.version is %s", operator.AssertServerVersion, in.Version)
+		return fmt.Sprintf("its operatorJWT requires nats-server %s or newer, but spec.version is %s",
+			operator.AssertServerVersion, in.Version)
 	}
 	return signatureProblem(operator, account)
 }
@@ -200,7 +210,8 @@ func signatureProblem(operator *jwt.OperatorClaims, account *jwt.AccountClaims) 
 	case account.Issuer != operator.Subject && !slices.Contains(operator.SigningKeys, account.Issuer):
 		return "its systemAccountJWT is not signed by the operator of its operatorJWT"
 	case operator.SystemAccount != "" && operator.SystemAccount != account.Subject:
-		return fmt.Sprintf("its operatorJWT names system account %s, but its systemAccountJWT is for %s", operator.SystemAccount, account.Subject)
+		return fmt.Sprintf("its operatorJWT names system account %s, but its systemAccountJWT is for %s",
+			operator.SystemAccount, account.Subject)
 	case operator.StrictSigningKeyUsage && account.Issuer == operator.Subject:
 		return "its operatorJWT requires signing keys, but its systemAccountJWT is signed by the identity key"
 	}

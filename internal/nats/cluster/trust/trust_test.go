@@ -18,7 +18,9 @@ var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // validInput returns a valid, permitted trust.
 func validInput(operator *testjwt.Operator) Input {
-	trust := &natsv1beta1.NatsOperatorTrust{Spec: natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT}}
+	trust := &natsv1beta1.NatsOperatorTrust{
+		Spec: natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT},
+	}
 	in := Input{
 		Name: "apps/main", Version: "2.15.3", Refusal: fact.Known(""), Trust: fact.Known(trust),
 		Running: map[string]string{"demo-0": operator.System.Key, "demo-1": operator.System.Key},
@@ -42,7 +44,8 @@ func TestDecide(t *testing.T) {
 	ofTrust := func(spec natsv1beta1.NatsOperatorTrustSpec, status natsv1beta1.NatsOperatorTrustStatus) func(*Input) {
 		return func(in *Input) {
 			trust := &natsv1beta1.NatsOperatorTrust{Spec: spec, Status: status}
-			in.Trust, in.Operator, in.SystemAccount = fact.Known(trust), Claims[jwt.OperatorClaims]{}, Claims[jwt.AccountClaims]{}
+			in.Trust, in.Operator, in.SystemAccount = fact.Known(trust), Claims[jwt.OperatorClaims]{},
+				Claims[jwt.AccountClaims]{}
 			in.decode(trust)
 		}
 	}
@@ -56,15 +59,21 @@ func TestDecide(t *testing.T) {
 		"a reference that is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{
 			OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
 		})},
-		"a reference of which only the operator is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: operator.JWT}),
-			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main"},
-		"a reference of which only the account is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{SystemAccountJWT: operator.System.JWT}),
-			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main"},
+		"a reference of which only the operator is signed": {
+			change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: operator.JWT}),
+			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main",
+		},
+		"a reference of which only the account is signed": {
+			change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{SystemAccountJWT: operator.System.JWT}),
+			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main",
+		},
 		"JWTs in the spec take precedence over status": {change: ofTrust(
 			natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT},
 			natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: other.JWT, SystemAccountJWT: other.System.JWT})},
 
-		"not admitted": {change: func(in *Input) { in.Refusal = fact.Known("no grant") }, reason: v1beta1.ReasonNoGrant, wantText: "no grant"},
+		"not admitted": {
+			change: func(in *Input) { in.Refusal = fact.Known("no grant") }, reason: v1beta1.ReasonNoGrant, wantText: "no grant",
+		},
 		"grants unreadable": {change: func(in *Input) { in.Refusal = fact.Unknown[string]("no list") },
 			reason: v1beta1.ReasonTrustNotReady, wantText: "no list"},
 		"not found": {change: func(in *Input) { in.Trust = fact.Known[*natsv1beta1.NatsOperatorTrust](nil) },
@@ -72,27 +81,54 @@ func TestDecide(t *testing.T) {
 		"trust unreadable": {change: func(in *Input) { in.Trust = fact.Unknown[*natsv1beta1.NatsOperatorTrust]("no answer") },
 			reason: v1beta1.ReasonTrustNotReady, wantText: "no answer"},
 
-		"no operator JWT": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: "x", SystemAccountJWT: operator.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read"},
-		"an account's JWT for the operator's": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.System.JWT, SystemAccountJWT: operator.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read"},
-		"an operator's JWT for the account's": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT cannot be read"},
-		"a system account of another operator": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: other.System.JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT is not signed by the operator"},
-		"another account than the operator names": {change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{OperatorJWT: operator.JWT, SystemAccountJWT: operator.Account("orders", nil).JWT}, natsv1beta1.NatsOperatorTrustStatus{}),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT names system account " + operator.System.Key},
-		"an operator that names no system account": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.SystemAccount = "" })},
+		"no operator JWT": {
+			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
+				OperatorJWT: "x", SystemAccountJWT: operator.System.JWT,
+			}, natsv1beta1.NatsOperatorTrustStatus{}),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read",
+		},
+		"an account's JWT for the operator's": {
+			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
+				OperatorJWT: operator.System.JWT, SystemAccountJWT: operator.System.JWT,
+			}, natsv1beta1.NatsOperatorTrustStatus{}),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read",
+		},
+		"an operator's JWT for the account's": {
+			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
+				OperatorJWT: operator.JWT, SystemAccountJWT: operator.JWT,
+			}, natsv1beta1.NatsOperatorTrustStatus{}),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT cannot be read",
+		},
+		"a system account of another operator": {
+			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
+				OperatorJWT: operator.JWT, SystemAccountJWT: other.System.JWT,
+			}, natsv1beta1.NatsOperatorTrustStatus{}),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT is not signed by the operator",
+		},
+		"another account than the operator names": {
+			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
+				OperatorJWT: operator.JWT, SystemAccountJWT: operator.Account("orders", nil).JWT,
+			}, natsv1beta1.NatsOperatorTrustStatus{}),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT names system account " + operator.System.Key,
+		},
+		"an operator that names no system account": {
+			change: operatorClaims(func(c *jwt.OperatorClaims) { c.SystemAccount = "" }),
+		},
 		"an operator that another signed": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Issuer = other.Key }),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT is not signed by the operator"},
 		"an operator that a signing key signed": {change: func(in *Input) {
 			key, _ := signer.PublicKey()
-			in.Operator.Claims.SigningKeys, in.Operator.Claims.Issuer, in.SystemAccount.Claims.Issuer = jwt.StringList{key}, key, key
+			in.Operator.Claims.SigningKeys, in.Operator.Claims.Issuer, in.SystemAccount.Claims.Issuer = jwt.StringList{key},
+				key, key
 		}},
-		"strict signing keys, account signed by the identity key": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.StrictSigningKeyUsage = true }),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "requires signing keys"},
+		"strict signing keys, account signed by the identity key": {
+			change: operatorClaims(func(c *jwt.OperatorClaims) { c.StrictSigningKeyUsage = true }),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "requires signing keys",
+		},
 
-		"an operator that expires later": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Expires = now.Unix() + 1 })},
+		"an operator that expires later": {
+			change: operatorClaims(func(c *jwt.OperatorClaims) { c.Expires = now.Unix() + 1 }),
+		},
 		"an operator that expires now": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Expires = now.Unix() }),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT has expired"},
 		"an account that expires later": {change: accountClaims(func(c *jwt.AccountClaims) { c.Expires = now.Unix() + 1 })},
@@ -100,13 +136,17 @@ func TestDecide(t *testing.T) {
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT has expired"},
 
 		"minimum version met": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.3" })},
-		"below the minimum version": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.4" }),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "requires nats-server 2.15.4 or newer"},
+		"below the minimum version": {
+			change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "2.15.4" }),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "requires nats-server 2.15.4 or newer",
+		},
 		"invalid minimum version": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.AssertServerVersion = "new" }),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "requires nats-server new or newer"},
 
-		"servers with another system account": {change: func(in *Input) { in.Running = map[string]string{"demo-1": "AOTHER", "demo-0": operator.System.Key} },
-			reason: v1beta1.ReasonUnsupportedSpec, wantText: "has a different system account than demo-1, "},
+		"servers with another system account": {
+			change: func(in *Input) { in.Running = map[string]string{"demo-1": "AOTHER", "demo-0": operator.System.Key} },
+			reason: v1beta1.ReasonUnsupportedSpec, wantText: "has a different system account than demo-1, ",
+		},
 		"no servers yet": {change: func(in *Input) { in.Running = nil }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -121,7 +161,8 @@ func TestDecide(t *testing.T) {
 			if (plan.Trust == nil) != (tc.reason != "") {
 				t.Errorf("trust %+v with reason %q", plan.Trust, plan.Reason)
 			}
-			if plan.Trust != nil && (plan.Trust.SystemAccount != operator.System.Key || plan.Trust.OperatorJWT != operator.JWT || plan.Trust.SystemAccountJWT != operator.System.JWT) {
+			if plan.Trust != nil && (plan.Trust.SystemAccount != operator.System.Key ||
+				plan.Trust.OperatorJWT != operator.JWT || plan.Trust.SystemAccountJWT != operator.System.JWT) {
 				t.Errorf("trust %+v", plan.Trust)
 			}
 		})

@@ -20,7 +20,10 @@ import (
 // Act applies the shared objects and creates the servers in the plan. It checks every object first and reports all
 // ownership conflicts together. After any such error it creates no server, which could otherwise load a foreign
 // ConfigMap or wait for peers that cannot start.
-func Act(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, out render.Output, servers observe.Servers, plan Plan) error {
+func Act(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
+	out render.Output, servers observe.Servers, plan Plan,
+) error {
 	errs := []error{applyShared(ctx, applier, recorder, cluster, out.Shared)}
 	for _, server := range out.Servers {
 		errs = append(errs, applier.Check(ctx, cluster, server.ConfigMap), applier.Check(ctx, cluster, server.StatefulSet))
@@ -38,7 +41,10 @@ func Act(ctx context.Context, applier *apply.Applier, recorder events.Recorder, 
 
 // create creates or completes a server's objects, provided they have not changed since they were read. The ConfigMap
 // comes first, so that the Pod cannot start with an old or foreign one.
-func create(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, wanted render.Server, seen observe.Server) error {
+func create(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
+	wanted render.Server, seen observe.Server,
+) error {
 	config, set := apply.Precondition{}, apply.Precondition{}
 	if seen.ConfigMap != nil {
 		config = apply.At(seen.ConfigMap)
@@ -57,7 +63,10 @@ func create(ctx context.Context, applier *apply.Applier, recorder events.Recorde
 }
 
 // applyShared applies the shared objects and deletes the NetworkPolicy if it is no longer among them.
-func applyShared(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, shared []client.Object) error {
+func applyShared(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
+	shared []client.Object,
+) error {
 	var errs []error
 	hasPolicy := false
 	for _, object := range shared {
@@ -75,7 +84,9 @@ func applyShared(ctx context.Context, applier *apply.Applier, recorder events.Re
 	return errors.Join(errs...)
 }
 
-func deletePolicy(ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster) error {
+func deletePolicy(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster,
+) error {
 	policy := &networkingv1.NetworkPolicy{}
 	if err := applier.Client.Get(ctx, client.ObjectKeyFromObject(cluster), policy); err != nil {
 		return client.IgnoreNotFound(fmt.Errorf("reading NetworkPolicy %s: %w", cluster.Name, err))

@@ -69,7 +69,9 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 	if !in.JetStream {
 		return checkRouteTLS(in, servers)
 	}
-	for _, check := range []func(Input, observe.Servers) *Blocker{checkClusterMode, checkSystemAccount, checkSurplusPVCs, checkScaleDown, checkPVCTemplate, checkRetainedPVCs} {
+	for _, check := range []func(Input, observe.Servers) *Blocker{
+		checkClusterMode, checkSystemAccount, checkSurplusPVCs, checkScaleDown, checkPVCTemplate, checkRetainedPVCs,
+	} {
 		if blocker := check(in, servers); blocker != nil {
 			return blocker
 		}
@@ -90,8 +92,11 @@ func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
 		case ran != "" && !withinOneMinor(ran, wanted):
 			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", one.Name, ran))
 		case !in.VersionConfirmed[one.Name]:
-			if i := slices.IndexFunc(in.RolloutMinors, func(minor string) bool { return !withinOneMinor(minor, wanted) }); i >= 0 {
-				return versionSkew(wanted, fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", in.RolloutMinors[i]))
+			if i := slices.IndexFunc(in.RolloutMinors, func(minor string) bool {
+				return !withinOneMinor(minor, wanted)
+			}); i >= 0 {
+				return versionSkew(wanted,
+					fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", in.RolloutMinors[i]))
 			}
 		}
 	}
@@ -107,8 +112,11 @@ func manualEditHint(ran, wanted string) string {
 }
 
 func versionSkew(wanted, from string) *Blocker {
-	return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.version is %s, but %s. Upgrades and downgrades cannot skip a minor version. "+
-		"Set spec.version to an intermediate version and wait until every server runs it.", wanted, from)}
+	return &Blocker{
+		v1beta1.ReasonUnsupportedSpec,
+		fmt.Sprintf("spec.version is %s, but %s. Upgrades and downgrades cannot skip a minor version. "+
+			"Set spec.version to an intermediate version and wait until every server runs it.", wanted, from),
+	}
 }
 
 // unparsable reports whether the tag is not a version, such as "latest".
@@ -135,8 +143,12 @@ func checkJetStreamToggle(in Input, servers observe.Servers) *Blocker {
 	for _, server := range servers.Existing() {
 		config, ok := in.running(server)
 		if on := config.JetStream != nil; ok && on != in.JetStream {
-			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.jetstream cannot be turned on or off: %s was created with the opposite setting. Revert the change, "+
-				"or create a second NatsCluster and migrate the clients.", server.Name)}
+			return &Blocker{
+				v1beta1.ReasonUnsupportedSpec,
+				fmt.Sprintf("spec.jetstream cannot be turned on or off: %s was created with the opposite setting. "+
+					"Revert the change, "+
+					"or create a second NatsCluster and migrate the clients.", server.Name),
+			}
 		}
 	}
 	return nil
@@ -150,8 +162,11 @@ func checkRouteTLS(in Input, servers observe.Servers) *Blocker {
 		if len(in.Rendered.Servers) == 1 || config.Cluster == nil || render.RoutesSecretOf(server.StatefulSet) == in.Routes {
 			continue
 		}
-		return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.routes.tls differs from the setting of %s, so a rolling restart would partition the cluster. "+
-			"First set spec.replicas to 1 and wait until one server is left.", server.Name)}
+		return &Blocker{
+			v1beta1.ReasonUnsupportedSpec,
+			fmt.Sprintf("spec.routes.tls differs from the setting of %s, so a rolling restart would partition the cluster. "+
+				"First set spec.replicas to 1 and wait until one server is left.", server.Name),
+		}
 	}
 	return nil
 }
@@ -177,11 +192,17 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 	const wayOut = "To resize, create a second NatsCluster and migrate with a stream mirror or a backup and restore."
 	switch {
 	case !alone && len(standalone) > 0:
-		return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is %d, but %s has data from a standalone server "+
-			"and would delete its streams on joining a cluster. Recreate this NatsCluster with spec.replicas 1. %s", len(in.Rendered.Servers), msgfmt.Names(standalone), wayOut)}
+		return &Blocker{
+			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is %d, but %s has data from a standalone server "+
+				"and would delete its streams on joining a cluster. Recreate this NatsCluster with spec.replicas 1. %s",
+				len(in.Rendered.Servers), msgfmt.Names(standalone), wayOut),
+		}
 	case alone && len(clustered) > 0:
-		return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is 1, but %s has data from a clustered server "+
-			"and cannot serve its streams alone. Recreate this NatsCluster with its previous size. %s", msgfmt.Names(clustered), wayOut)}
+		return &Blocker{
+			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is 1, but %s has data from a clustered server "+
+				"and cannot serve its streams alone. Recreate this NatsCluster with its previous size. %s",
+				msgfmt.Names(clustered), wayOut),
+		}
 	}
 	return nil
 }
@@ -198,16 +219,27 @@ func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
 		if pvc == nil || pvc.DeletionTimestamp != nil || len(templates) == 0 {
 			continue
 		}
-		has, wants := pvc.Annotations[v1beta1.AnnotationSystemAccount], templates[0].Annotations[v1beta1.AnnotationSystemAccount]
+		has, wants := pvc.Annotations[v1beta1.AnnotationSystemAccount],
+			templates[0].Annotations[v1beta1.AnnotationSystemAccount]
 		switch has {
 		case wants:
 		case "":
-			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s is not marked as written under system account %s, and a different account would delete "+
-				"every stream. If the account is correct, mark each PVC: kubectl annotate pvc %s -n %s %s=%s. Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed.",
-				pvc.Name, wants, pvc.Name, pvc.Namespace, v1beta1.AnnotationSystemAccount, wants)}
+			return &Blocker{
+				v1beta1.ReasonUnsupportedSpec,
+				fmt.Sprintf("Retained PVC %s is not marked as written under system account %s, and a different "+
+					"account would delete "+
+					"every stream. If the account is correct, mark each PVC: kubectl annotate pvc %s -n %s %s=%s. "+
+					"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed.",
+					pvc.Name, wants, pvc.Name, pvc.Namespace, v1beta1.AnnotationSystemAccount, wants),
+			}
 		default:
-			return &Blocker{v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("Retained PVC %s was written under system account %s, and a different account would delete every stream. "+
-				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.", pvc.Name, has)}
+			return &Blocker{
+				v1beta1.ReasonUnsupportedSpec,
+				fmt.Sprintf("Retained PVC %s was written under system account %s, and a different account would "+
+					"delete every stream. "+
+					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.",
+					pvc.Name, has),
+			}
 		}
 	}
 	return nil
@@ -240,14 +272,18 @@ func checkScaleDown(in Input, servers observe.Servers) *Blocker {
 	if len(surplus) == 0 {
 		return nil
 	}
-	return &Blocker{v1beta1.ReasonScaleDownBlocked, fmt.Sprintf("%s cannot be removed: stream replicas must first move to other servers, "+
-		"which this version does not support. Set spec.replicas to %d.", msgfmt.Names(surplus), most)}
+	return &Blocker{
+		v1beta1.ReasonScaleDownBlocked,
+		fmt.Sprintf("%s cannot be removed: stream replicas must first move to other servers, "+
+			"which this version does not support. Set spec.replicas to %d.", msgfmt.Names(surplus), most),
+	}
 }
 
 // checkSurplusPVCs blocks recreating a cluster with fewer servers than retained PVCs. The surplus PVCs may have the
 // only replica of a stream, and the meta group still counts their servers.
 func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
-	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 || len(in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
+	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 ||
+		len(in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
 		return nil
 	}
 	var retained []string
@@ -261,14 +297,20 @@ func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
 	if len(retained) == 0 {
 		return nil
 	}
-	return &Blocker{v1beta1.ReasonScaleDownBlocked, fmt.Sprintf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only replica of a stream. "+
-		"Set spec.replicas to %d, or delete these PVCs if their data is not needed.", len(in.Rendered.Servers), msgfmt.Names(retained), most)}
+	return &Blocker{
+		v1beta1.ReasonScaleDownBlocked,
+		fmt.Sprintf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only "+
+			"replica of a stream. "+
+			"Set spec.replicas to %d, or delete these PVCs if their data is not needed.", len(in.Rendered.Servers),
+			msgfmt.Names(retained), most),
+	}
 }
 
 // neverRan reports whether the server cannot have data: its Pod exists but never started, it never reported a version,
 // and its PVC is not older than its StatefulSet. This lets the user revert a failed scale-up.
 func (in Input) neverRan(server observe.Server) bool {
-	retained := server.PVC != nil && server.StatefulSet != nil && server.PVC.CreationTimestamp.Before(&server.StatefulSet.CreationTimestamp)
+	retained := server.PVC != nil && server.StatefulSet != nil &&
+		server.PVC.CreationTimestamp.Before(&server.StatefulSet.CreationTimestamp)
 	return in.LastVersion[server.Name] == "" && server.Pod != nil && !server.HasRun() && !retained
 }
 
@@ -279,7 +321,8 @@ func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 	unused := true
 	for _, wanted := range in.Rendered.Servers {
 		server := servers.Get(wanted.Name)
-		if server.StatefulSet != nil && !samePVCTemplates(server.StatefulSet.Spec.VolumeClaimTemplates, wanted.StatefulSet.Spec.VolumeClaimTemplates) {
+		if server.StatefulSet != nil && !samePVCTemplates(server.StatefulSet.Spec.VolumeClaimTemplates,
+			wanted.StatefulSet.Spec.VolumeClaimTemplates) {
 			differ, unused = append(differ, wanted.Name), unused && in.neverRan(server)
 		}
 	}
@@ -287,11 +330,18 @@ func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 	case len(differ) == 0:
 		return nil
 	case unused:
-		return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s, where no server has run yet. "+
-			"Delete the NatsCluster and those PVCs, then recreate it.", msgfmt.Names(differ))}
+		return &Blocker{
+			v1beta1.ReasonReplacementBlocked,
+			fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s, where no server has run yet. "+
+				"Delete the NatsCluster and those PVCs, then recreate it.", msgfmt.Names(differ)),
+		}
 	}
-	return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s. Replacing volumes requires moving stream "+
-		"replicas, which this version does not support. Revert the template.", msgfmt.Names(differ))}
+	return &Blocker{
+		v1beta1.ReasonReplacementBlocked,
+		fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s. "+
+			"Replacing volumes requires moving stream "+
+			"replicas, which this version does not support. Revert the template.", msgfmt.Names(differ)),
+	}
 }
 
 // checkRetainedPVCs blocks reusing a PVC that is too small or has another StorageClass. The file store limit is derived
@@ -303,9 +353,13 @@ func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
 		if server.StatefulSet != nil || server.PVC == nil || server.PVCTerminating() || len(templates) == 0 {
 			continue
 		}
-		if is, class := server.PVC.Spec.StorageClassName, templates[0].Spec.StorageClassName; len(servers.Existing()) == 0 && is != nil && class != nil && *is != *class {
-			return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate requests %q. "+
-				"Revert the template, or delete the PVC if its data is not needed.", server.PVC.Name, *is, *class)}
+		if is, class := server.PVC.Spec.StorageClassName,
+			templates[0].Spec.StorageClassName; len(servers.Existing()) == 0 && is != nil && class != nil && *is != *class {
+			return &Blocker{
+				v1beta1.ReasonReplacementBlocked,
+				fmt.Sprintf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate requests %q. "+
+					"Revert the template, or delete the PVC if its data is not needed.", server.PVC.Name, *is, *class),
+			}
 		}
 		has, requested := server.PVC.Spec.Resources.Requests.Storage(), templates[0].Spec.Resources.Requests.Storage()
 		if has.Cmp(*requested) < 0 {
@@ -313,8 +367,12 @@ func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
 			if len(servers.Existing()) > 0 { // their template cannot change
 				alternative = "delete the PVC if other servers have replicas of all its data"
 			}
-			return &Blocker{v1beta1.ReasonReplacementBlocked, fmt.Sprintf("Retained PVC %s has %s, but spec.jetstream.volumeClaimTemplate requests %s. "+
-				"Expand the PVC (spec.resources.requests.storage) if its StorageClass allows it, or %s.", server.PVC.Name, has, requested, alternative)}
+			return &Blocker{
+				v1beta1.ReasonReplacementBlocked,
+				fmt.Sprintf("Retained PVC %s has %s, but spec.jetstream.volumeClaimTemplate requests %s. "+
+					"Expand the PVC (spec.resources.requests.storage) if its StorageClass allows it, or %s.",
+					server.PVC.Name, has, requested, alternative),
+			}
 		}
 	}
 	return nil
@@ -323,7 +381,8 @@ func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
 // samePVCTemplates compares PVC templates, allowing for API server defaults.
 func samePVCTemplates(live, wanted []corev1.PersistentVolumeClaim) bool {
 	return slices.EqualFunc(live, wanted, func(a, b corev1.PersistentVolumeClaim) bool {
-		return a.Name == b.Name && equality.Semantic.DeepEqual(a.Labels, b.Labels) && equality.Semantic.DeepEqual(a.Annotations, b.Annotations) &&
+		return a.Name == b.Name && equality.Semantic.DeepEqual(a.Labels, b.Labels) &&
+			equality.Semantic.DeepEqual(a.Annotations, b.Annotations) &&
 			equality.Semantic.DeepEqual(withDefaults(a.Spec), withDefaults(b.Spec))
 	})
 }

@@ -78,7 +78,9 @@ func withPVCName(s observe.Server) observe.Server {
 // withSize sets the PVC's name and size.
 func withSize(size string) func(*observe.Server) {
 	return func(s *observe.Server) {
-		s.PVC.Name, s.PVC.Spec.Resources.Requests = "data-"+s.Name+"-0", corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(size)}
+		s.PVC.Name, s.PVC.Spec.Resources.Requests = "data-"+s.Name+"-0", corev1.ResourceList{
+			corev1.ResourceStorage: resource.MustParse(size),
+		}
 	}
 }
 
@@ -87,7 +89,9 @@ func requesting100Gi(in Input) Input {
 	servers, _ := in.Servers.Get()
 	ask := func(set *appsv1.StatefulSet) {
 		if set != nil {
-			set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("100Gi")}
+			set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests = corev1.ResourceList{
+				corev1.ResourceStorage: resource.MustParse("100Gi"),
+			}
 		}
 	}
 	for _, wanted := range in.Rendered.Servers {
@@ -132,70 +136,126 @@ func TestDecide(t *testing.T) {
 	blocker := func(reason, message string) Plan { return Plan{Blocker: &Blocker{Reason: reason, Message: message}} }
 	const (
 		wayOut = "To resize, create a second NatsCluster and migrate with a stream mirror or a backup and restore."
-		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on joining a cluster. Recreate this NatsCluster with spec.replicas 1. " + wayOut
+		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on " +
+			"joining a cluster. Recreate this NatsCluster with spec.replicas 1. " + wayOut
 	)
 	cases := map[string]struct {
 		world Input
 		want  Plan
 	}{
-		"all to be created":                {newInput(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
-		"nothing to do":                    {newInput(2, true, server(0), server(1)), Plan{}},
-		"one is missing, its PVC is there": {newInput(2, true, server(0), server(1, bare, withPVC(nil, false))), Plan{Create: []string{"demo-1"}}},
-		"interrupted creation": {Input{Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true}, Servers: fact.Known(observe.Servers{server(0), server(1)})},
-			Plan{Create: []string{"demo-1"}}},
+		"all to be created": {newInput(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
+		"nothing to do":     {newInput(2, true, server(0), server(1)), Plan{}},
+		"one is missing, its PVC is there": {
+			newInput(2, true, server(0), server(1, bare, withPVC(nil, false))), Plan{Create: []string{"demo-1"}},
+		},
+		"interrupted creation": {
+			Input{
+				Rendered: rendered(2), JetStream: true, Unfinished: map[string]bool{"demo-1": true},
+				Servers: fact.Known(observe.Servers{server(0), server(1)}),
+			},
+			Plan{Create: []string{"demo-1"}},
+		},
 		"creation waits for a terminating PVC": {newInput(2, true, server(0), server(1, bare, withPVC(nil, true))),
 			Plan{Terminating: []string{"demo-1"}}},
 		"terminating PVC of an existing server": {newInput(1, false, server(0, config(`{}`), withPVC(nil, true))), Plan{}},
-		"a certificate is missing":              {Input{Rendered: rendered(3), CertificateMissing: true, Servers: fact.Known(observe.Servers{server(1, bare, withPVC(nil, true))})}, Plan{}},
-		"the servers are unknown":               {Input{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")}, Plan{Unknown: "no list"}},
+		"a certificate is missing": {
+			Input{
+				Rendered: rendered(3), CertificateMissing: true,
+				Servers: fact.Known(observe.Servers{server(1, bare, withPVC(nil, true))}),
+			}, Plan{},
+		},
+		"the servers are unknown": {
+			Input{Rendered: rendered(3), JetStream: true, Servers: fact.Unknown[observe.Servers]("no list")},
+			Plan{Unknown: "no list"},
+		},
 
-		"one server to three, by its configuration": {newInput(3, true, server(0, config(configStandalone))), blocker(v1beta1.ReasonUnsupportedSpec, joins)},
-		"one server to three, by its PVC alone":     {newInput(3, true, server(0, bare, withPVC(standalone, false))), blocker(v1beta1.ReasonUnsupportedSpec, joins)},
-		"the PVC counts more than the configuration": {newInput(3, true, server(0, config(configStandalone), withPVC(nil, false))),
-			Plan{Create: []string{"demo-1", "demo-2"}}},
+		"one server to three, by its configuration": {
+			newInput(3, true, server(0, config(configStandalone))), blocker(v1beta1.ReasonUnsupportedSpec, joins),
+		},
+		"one server to three, by its PVC alone": {
+			newInput(3, true, server(0, bare, withPVC(standalone, false))), blocker(v1beta1.ReasonUnsupportedSpec, joins),
+		},
+		"the PVC counts more than the configuration": {
+			newInput(3, true, server(0, config(configStandalone), withPVC(nil, false))),
+			Plan{Create: []string{"demo-1", "demo-2"}},
+		},
 		"three servers to one": {newInput(1, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonUnsupportedSpec,
-			"spec.replicas is 1, but demo-0 has data from a clustered server and cannot serve its streams alone. Recreate this NatsCluster with its previous size. "+wayOut)},
-		"one server stays one":           {newInput(1, true, server(0, config(configStandalone), withPVC(standalone, false))), Plan{}},
-		"one to three without JetStream": {newInput(3, false, server(0, config(`{}`))), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"JetStream on under a running server": {newInput(3, true, server(0, config(configNoStream))), blocker(v1beta1.ReasonUnsupportedSpec,
-			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. Revert the change, or create a second NatsCluster and migrate the clients.")},
+			"spec.replicas is 1, but demo-0 has data from a clustered server and cannot serve its streams alone. "+
+				"Recreate this NatsCluster with its previous size. "+wayOut)},
+		"one server stays one": {
+			newInput(1, true, server(0, config(configStandalone), withPVC(standalone, false))), Plan{},
+		},
+		"one to three without JetStream": {
+			newInput(3, false, server(0, config(`{}`))), Plan{Create: []string{"demo-1", "demo-2"}},
+		},
+		"JetStream on under a running server": {
+			newInput(3, true, server(0, config(configNoStream))), blocker(v1beta1.ReasonUnsupportedSpec,
+				"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. "+
+					"Revert the change, or create a second NatsCluster and migrate the clients."),
+		},
 		"JetStream off under a running server": {newInput(3, false, server(0)), blocker(v1beta1.ReasonUnsupportedSpec,
-			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. Revert the change, or create a second NatsCluster and migrate the clients.")},
-		"JetStream on over a configuration that no server runs": {newInput(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })), Plan{Create: []string{"demo-0"}}},
-		"a configuration that does not parse":                   {newInput(3, true, server(0, config(`{"jetstream":`))), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"standalone PVC of an unplanned server":                 {newInput(2, true, server(0), server(1), server(7, bare, withPVC(standalone, false))), Plan{}},
+			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. "+
+				"Revert the change, or create a second NatsCluster and migrate the clients.")},
+		"JetStream on over a configuration that no server runs": {
+			newInput(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })),
+			Plan{Create: []string{"demo-0"}},
+		},
+		"a configuration that does not parse": {
+			newInput(3, true, server(0, config(`{"jetstream":`))), Plan{Create: []string{"demo-1", "demo-2"}},
+		},
+		"standalone PVC of an unplanned server": {
+			newInput(2, true, server(0), server(1), server(7, bare, withPVC(standalone, false))), Plan{},
+		},
 
-		"fewer servers with JetStream": {newInput(2, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
-		"surplus server that never started": {newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{}},
-		"surplus server with a retained PVC": {newInput(2, true, server(0), server(1), server(2, withPVC(nil, false), func(s *observe.Server) {
-			s.Pod, s.StatefulSet.CreationTimestamp = &corev1.Pod{}, metav1.Now()
-		})), blocker(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
+		"fewer servers with JetStream": {
+			newInput(2, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonScaleDownBlocked,
+				"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does "+
+					"not support. Set spec.replicas to 3."),
+		},
+		"surplus server that never started": {
+			newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{},
+		},
+		"surplus server with a retained PVC": {
+			newInput(2, true, server(0), server(1), server(2, withPVC(nil, false), func(s *observe.Server) {
+				s.Pod, s.StatefulSet.CreationTimestamp = &corev1.Pod{}, metav1.Now()
+			})), blocker(v1beta1.ReasonScaleDownBlocked,
+				"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does "+
+					"not support. Set spec.replicas to 3."),
+		},
 		"surplus server that has run": {func() Input {
 			in := newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} }))
 			in.LastVersion = map[string]string{"demo-2": "2.15.3"}
 			return in
 		}(), blocker(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 3.")},
-		"retained PVC of another StorageClass": {newInput(1, true, server(0, bare, withPVC(standalone, false), func(s *observe.Server) {
-			s.PVC.Name, s.PVC.Spec.StorageClassName = "data-demo-0-0", new("d2")
-		})), blocker(v1beta1.ReasonReplacementBlocked, `Retained PVC data-demo-0-0 has StorageClass "d2", but spec.jetstream.volumeClaimTemplate requests "d1". `+
-			"Revert the template, or delete the PVC if its data is not needed.")},
+			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does "+
+				"not support. Set spec.replicas to 3.")},
+		"retained PVC of another StorageClass": {
+			newInput(1, true, server(0, bare, withPVC(standalone, false), func(s *observe.Server) {
+				s.PVC.Name, s.PVC.Spec.StorageClassName = "data-demo-0-0", new("d2")
+			})), blocker(v1beta1.ReasonReplacementBlocked,
+				`Retained PVC data-demo-0-0 has StorageClass "d2", but spec.jetstream.volumeClaimTemplate requests "d1". `+
+					"Revert the template, or delete the PVC if its data is not needed."),
+		},
 		"route Secret changed on a clustered server": {func() Input {
 			in := newInput(3, false, server(0, config(`{"cluster":{}}`)))
 			in.Routes = "other"
 			return in
-		}(), blocker(v1beta1.ReasonUnsupportedSpec, "spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
-			"First set spec.replicas to 1 and wait until one server is left.")},
+		}(), blocker(v1beta1.ReasonUnsupportedSpec,
+			"spec.routes.tls differs from the setting of demo-0, so a rolling restart would partition the cluster. "+
+				"First set spec.replicas to 1 and wait until one server is left.")},
 		"route Secret changed on a standalone server": {func() Input {
 			in := newInput(3, false, server(0, config(`{}`)))
 			in.Routes = "other"
 			return in
 		}(), Plan{Create: []string{"demo-1", "demo-2"}}},
-		"surplus PVCs": {newInput(2, true, server(0, bare, withPVC(nil, false)), server(1, bare, withPVC(nil, false)), withPVCName(server(2, bare, withPVC(nil, false))), withPVCName(server(4, bare, withPVC(nil, false)))),
-			blocker(v1beta1.ReasonScaleDownBlocked, "spec.replicas is 2, but retained PVCs of additional servers (data-demo-2-0, data-demo-4-0) may have the only replica of a stream. "+
-				"Set spec.replicas to 5, or delete these PVCs if their data is not needed.")},
+		"surplus PVCs": {
+			newInput(2, true, server(0, bare, withPVC(nil, false)), server(1, bare, withPVC(nil, false)),
+				withPVCName(server(2, bare, withPVC(nil, false))), withPVCName(server(4, bare, withPVC(nil, false)))),
+			blocker(v1beta1.ReasonScaleDownBlocked,
+				"spec.replicas is 2, but retained PVCs of additional servers (data-demo-2-0, data-demo-4-0) may "+
+					"have the only replica of a stream. "+
+					"Set spec.replicas to 5, or delete these PVCs if their data is not needed."),
+		},
 		"surplus PVCs with ephemeral storage": {func() Input {
 			in := newInput(2, true, withPVCName(server(2, bare, withPVC(nil, false))))
 			for _, wanted := range in.Rendered.Servers {
@@ -203,43 +263,103 @@ func TestDecide(t *testing.T) {
 			}
 			return in
 		}(), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"terminating surplus PVCs":              {newInput(2, true, server(2, bare, withPVC(nil, true))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"surplus PVCs next to existing servers": {newInput(2, true, server(0), server(1), server(2, bare, withPVC(nil, false))), Plan{}},
-		"the system account is that of the PVC": {withAccount("A", newInput(2, true, server(0, bare, withPVC(account("A"), false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"no account, no mark":                   {withAccount("", newInput(2, true, server(0, bare, withPVC(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}}},
-		"the PVC was written under another account": {withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), false)))), blocker(v1beta1.ReasonUnsupportedSpec,
-			"Retained PVC data-demo-0-0 was written under system account B, and a different account would delete every stream. "+
-				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.")},
-		"the PVC was written under an account, and there is none": {withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))), blocker(v1beta1.ReasonUnsupportedSpec,
-			"Retained PVC data-demo-0-0 was written under system account B, and a different account would delete every stream. "+
-				"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed.")},
-		"PVC without an account annotation": {withAccount("A", newInput(2, true, server(0, bare, withPVC(nil, false)))), blocker(v1beta1.ReasonUnsupportedSpec,
-			"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account would delete every stream. "+
-				"If the account is correct, mark each PVC: kubectl annotate pvc data-demo-0-0 -n apps cluster.nats.mikluko.io/system-account=A. "+
-				"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed.")},
-		"terminating PVC of another account":         {withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), true)))), Plan{Create: []string{"demo-1"}, Terminating: []string{"demo-0"}}},
-		"account is not checked while servers exist": {withAccount("A", newInput(2, true, server(0), server(1, bare, withPVC(account("B"), false)))), Plan{Create: []string{"demo-1"}}},
-		"a server alone has no meta group":           {withAccount("A", newInput(1, true, server(0, bare, withPVC(standalone, false)))), Plan{Create: []string{"demo-0"}}},
+		"terminating surplus PVCs": {
+			newInput(2, true, server(2, bare, withPVC(nil, true))), Plan{Create: []string{"demo-0", "demo-1"}},
+		},
+		"surplus PVCs next to existing servers": {
+			newInput(2, true, server(0), server(1), server(2, bare, withPVC(nil, false))), Plan{},
+		},
+		"the system account is that of the PVC": {
+			withAccount("A", newInput(2, true, server(0, bare, withPVC(account("A"), false)))),
+			Plan{Create: []string{"demo-0", "demo-1"}},
+		},
+		"no account, no mark": {
+			withAccount("", newInput(2, true, server(0, bare, withPVC(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}},
+		},
+		"the PVC was written under another account": {
+			withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),
+			blocker(v1beta1.ReasonUnsupportedSpec,
+				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
+					"delete every stream. "+
+					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed."),
+		},
+		"the PVC was written under an account, and there is none": {
+			withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),
+			blocker(v1beta1.ReasonUnsupportedSpec,
+				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
+					"delete every stream. "+
+					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed."),
+		},
+		"PVC without an account annotation": {
+			withAccount("A", newInput(2, true, server(0, bare, withPVC(nil, false)))), blocker(v1beta1.ReasonUnsupportedSpec,
+				"Retained PVC data-demo-0-0 is not marked as written under system account A, and a different account "+
+					"would delete every stream. "+
+					"If the account is correct, mark each PVC: kubectl annotate pvc data-demo-0-0 -n apps "+
+					"cluster.nats.mikluko.io/system-account=A. "+
+					"Otherwise remove spec.auth if the data was written without it, or delete the PVCs if their data is not needed."),
+		},
+		"terminating PVC of another account": {
+			withAccount("A", newInput(2, true, server(0, bare, withPVC(account("B"), true)))),
+			Plan{Create: []string{"demo-1"}, Terminating: []string{"demo-0"}},
+		},
+		"account is not checked while servers exist": {
+			withAccount("A", newInput(2, true, server(0), server(1, bare, withPVC(account("B"), false)))),
+			Plan{Create: []string{"demo-1"}},
+		},
+		"a server alone has no meta group": {
+			withAccount("A", newInput(1, true, server(0, bare, withPVC(standalone, false)))), Plan{Create: []string{"demo-0"}},
+		},
 
-		"fewer servers without JetStream": {newInput(2, false, server(0, config(`{}`)), server(1, config(`{}`)), server(2, config(`{}`))), Plan{}},
+		"fewer servers without JetStream": {
+			newInput(2, false, server(0, config(`{}`)), server(1, config(`{}`)), server(2, config(`{}`))), Plan{},
+		},
 
-		"one retained PVC is too small": {requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("10Gi")))), blocker(v1beta1.ReasonReplacementBlocked,
-			"Retained PVC data-demo-1-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
-				"(spec.resources.requests.storage) if its StorageClass allows it, or delete the PVC if other servers have replicas of all its data.")},
-		"all retained PVCs are too small": {requesting100Gi(newInput(1, true, server(0, bare, withPVC(standalone, false), withSize("10Gi")))), blocker(v1beta1.ReasonReplacementBlocked,
-			"Retained PVC data-demo-0-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
-				"(spec.resources.requests.storage) if its StorageClass allows it, or request its current size in the template.")},
-		"undersized PVC is terminating": {requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, true), withSize("10Gi")))), Plan{Terminating: []string{"demo-1"}}},
-		"retained PVC is large enough":  {requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("0.1Ti")))), Plan{Create: []string{"demo-1"}}},
-		"another PVC template": {newInput(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })), blocker(v1beta1.ReasonReplacementBlocked,
-			"spec.jetstream.volumeClaimTemplate differs from the template of demo-1. Replacing volumes requires moving stream replicas, which this version does not support. Revert the template.")},
-		"another PVC template before anything has run": {newInput(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
-			server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), blocker(v1beta1.ReasonReplacementBlocked,
-			"spec.jetstream.volumeClaimTemplate differs from the template of demo-0, demo-1, where no server has run yet. Delete the NatsCluster and those PVCs, then recreate it.")},
-		"five servers are all named": {newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)), blocker(v1beta1.ReasonScaleDownBlocked,
-			"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 7.")},
-		"many servers are counted": {newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)), blocker(v1beta1.ReasonScaleDownBlocked,
-			"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: stream replicas must first move to other servers, which this version does not support. Set spec.replicas to 8.")},
+		"one retained PVC is too small": {
+			requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("10Gi")))),
+			blocker(v1beta1.ReasonReplacementBlocked,
+				"Retained PVC data-demo-1-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
+					"(spec.resources.requests.storage) if its StorageClass allows it, or delete the PVC if other "+
+					"servers have replicas of all its data."),
+		},
+		"all retained PVCs are too small": {
+			requesting100Gi(newInput(1, true, server(0, bare, withPVC(standalone, false), withSize("10Gi")))),
+			blocker(v1beta1.ReasonReplacementBlocked,
+				"Retained PVC data-demo-0-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
+					"(spec.resources.requests.storage) if its StorageClass allows it, or request its current size in the template."),
+		},
+		"undersized PVC is terminating": {
+			requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, true), withSize("10Gi")))),
+			Plan{Terminating: []string{"demo-1"}},
+		},
+		"retained PVC is large enough": {
+			requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("0.1Ti")))),
+			Plan{Create: []string{"demo-1"}},
+		},
+		"another PVC template": {
+			newInput(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })),
+			blocker(v1beta1.ReasonReplacementBlocked,
+				"spec.jetstream.volumeClaimTemplate differs from the template of demo-1. Replacing volumes requires "+
+					"moving stream replicas, which this version does not support. Revert the template."),
+		},
+		"another PVC template before anything has run": {
+			newInput(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
+				server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), blocker(
+				v1beta1.ReasonReplacementBlocked,
+				"spec.jetstream.volumeClaimTemplate differs from the template of demo-0, demo-1, where no server has "+
+					"run yet. Delete the NatsCluster and those PVCs, then recreate it."),
+		},
+		"five servers are all named": {
+			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)),
+			blocker(v1beta1.ReasonScaleDownBlocked,
+				"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: stream replicas must first move to other "+
+					"servers, which this version does not support. Set spec.replicas to 7."),
+		},
+		"many servers are counted": {
+			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)),
+			blocker(v1beta1.ReasonScaleDownBlocked,
+				"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: stream replicas must first move "+
+					"to other servers, which this version does not support. Set spec.replicas to 8."),
+		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -256,20 +376,24 @@ func TestVersions(t *testing.T) {
 		runs    [2]string
 		blocked string // expected in the message
 	}{
-		"the same":                           {wanted: "2.15.3", runs: [2]string{"2.15.3", "2.15.3"}},
-		"another patch":                      {wanted: "2.15.30", runs: [2]string{"2.15.3", "2.15.3"}},
-		"a minor up":                         {wanted: "2.16.0", runs: [2]string{"2.15.3", "2.15.3"}},
-		"a minor down":                       {wanted: "2.15.3", runs: [2]string{"2.16.0", "2.15.3"}},
-		"two minors up":                      {wanted: "2.17.0", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
-		"two minors up for the last of them": {wanted: "2.17.0", runs: [2]string{"2.16.1", "2.15.3"}, blocked: "demo-1 runs 2.15.3"},
-		"two minors down":                    {wanted: "2.15.3", runs: [2]string{"2.17.0", "2.16.0"}, blocked: "demo-0 runs 2.17.0"},
-		"another major":                      {wanted: "3.15.3", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
-		"a prerelease of the next":           {wanted: "2.16.0-RC.1", runs: [2]string{"2.15.3", "2.15.3"}},
-		"same unparsable tag":                {wanted: "edge", runs: [2]string{"edge", "edge"}},
-		"unparsable tag to a version":        {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, blocked: "demo-1 runs edge"},
+		"the same":      {wanted: "2.15.3", runs: [2]string{"2.15.3", "2.15.3"}},
+		"another patch": {wanted: "2.15.30", runs: [2]string{"2.15.3", "2.15.3"}},
+		"a minor up":    {wanted: "2.16.0", runs: [2]string{"2.15.3", "2.15.3"}},
+		"a minor down":  {wanted: "2.15.3", runs: [2]string{"2.16.0", "2.15.3"}},
+		"two minors up": {wanted: "2.17.0", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
+		"two minors up for the last of them": {
+			wanted: "2.17.0", runs: [2]string{"2.16.1", "2.15.3"}, blocked: "demo-1 runs 2.15.3",
+		},
+		"two minors down":             {wanted: "2.15.3", runs: [2]string{"2.17.0", "2.16.0"}, blocked: "demo-0 runs 2.17.0"},
+		"another major":               {wanted: "3.15.3", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
+		"a prerelease of the next":    {wanted: "2.16.0-RC.1", runs: [2]string{"2.15.3", "2.15.3"}},
+		"same unparsable tag":         {wanted: "edge", runs: [2]string{"edge", "edge"}},
+		"unparsable tag to a version": {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, blocked: "demo-1 runs edge"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1), server(2)})}
+			in := Input{
+				Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1), server(2)}),
+			}
 			servers, _ := in.Servers.Get()
 			for i, version := range tc.runs {
 				setVersion(version, servers[i].StatefulSet)
@@ -282,7 +406,8 @@ func TestVersions(t *testing.T) {
 			switch {
 			case tc.blocked == "" && blocker != nil:
 				t.Errorf("blocked: %+v", blocker)
-			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(blocker.Message, tc.blocked)):
+			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec ||
+				!strings.Contains(blocker.Message, tc.blocked)):
 				t.Errorf("%+v, want %s: %s", blocker, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
@@ -298,22 +423,36 @@ func TestVersionSkewUsesLastRunVersion(t *testing.T) {
 		wanted        string
 		blocked       string // expected in the message
 	}{
-		"runs its template":                {template: "2.16.0", ran: "2.16.0", wanted: "2.15.3"},
-		"downgrade not started":            {template: "2.16.0", ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
-		"upgrade not started":              {template: "2.16.0", ran: "2.15.3", wanted: "2.17.0", blocked: "demo-0 last ran 2.15.3"},
+		"runs its template": {template: "2.16.0", ran: "2.16.0", wanted: "2.15.3"},
+		"downgrade not started": {
+			template: "2.16.0", ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1",
+		},
+		"upgrade not started": {
+			template: "2.16.0", ran: "2.15.3", wanted: "2.17.0", blocked: "demo-0 last ran 2.15.3",
+		},
 		"back to the last running version": {template: "2.16.0", ran: "2.17.1", wanted: "2.17.0"},
 		"patch of the template version":    {template: "2.16.0", ran: "2.17.1", wanted: "2.16.1"},
-		"unconfirmed minor in the journal": {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.15.3",
-			blocked: "restarted a server with 2.17"},
-		"adjacent to every journalled minor":      {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.17.3"},
-		"confirmed version overrides the journal": {template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, proved: true, wanted: "2.15.3"},
+		"unconfirmed minor in the journal": {
+			template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.15.3",
+			blocked: "restarted a server with 2.17",
+		},
+		"adjacent to every journalled minor": {
+			template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, wanted: "2.17.3",
+		},
+		"confirmed version overrides the journal": {
+			template: "2.16.0", ran: "2.16.0", given: []string{"2.16", "2.17"}, proved: true, wanted: "2.15.3",
+		},
 		"manually edited image": {template: "2.13.0", ran: "2.15.3", wanted: "2.16.0",
 			blocked: "demo-0 runs 2.13.0 according to its StatefulSet (revert it to 2.15.3 if it was edited manually). "},
-		"manually edited image, last version also incompatible": {template: "2.13.0", ran: "2.14.1", wanted: "2.16.0", blocked: "demo-0 runs 2.13.0. "},
-		"unparsable tag with a reported version":                {template: "latest", ran: "2.15.3", wanted: "2.16.0"},
-		"its StatefulSet is gone":                               {ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
-		"its StatefulSet is gone, and it was never up":          {wanted: "2.15.3"},
-		"no StatefulSet, journalled minor":                      {given: []string{"2.17"}, wanted: "2.15.3", blocked: "restarted a server with 2.17"},
+		"manually edited image, last version also incompatible": {
+			template: "2.13.0", ran: "2.14.1", wanted: "2.16.0", blocked: "demo-0 runs 2.13.0. ",
+		},
+		"unparsable tag with a reported version":       {template: "latest", ran: "2.15.3", wanted: "2.16.0"},
+		"its StatefulSet is gone":                      {ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
+		"its StatefulSet is gone, and it was never up": {wanted: "2.15.3"},
+		"no StatefulSet, journalled minor": {
+			given: []string{"2.17"}, wanted: "2.15.3", blocked: "restarted a server with 2.17",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			one := server(0, config(`{}`))
@@ -327,7 +466,8 @@ func TestVersionSkewUsesLastRunVersion(t *testing.T) {
 			switch {
 			case tc.blocked == "" && blocker != nil:
 				t.Errorf("blocked: %+v", blocker)
-			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec || !strings.Contains(blocker.Message, tc.blocked)):
+			case tc.blocked != "" && (blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec ||
+				!strings.Contains(blocker.Message, tc.blocked)):
 				t.Errorf("%+v, want %s: %s", blocker, v1beta1.ReasonUnsupportedSpec, tc.blocked)
 			}
 		})
@@ -361,9 +501,12 @@ func TestPVCTemplates(t *testing.T) {
 			in := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1)})}
 			servers, _ := in.Servers.Get()
 			for _, set := range []*appsv1.StatefulSet{
-				servers[0].StatefulSet, servers[1].StatefulSet, in.Rendered.Servers[0].StatefulSet, in.Rendered.Servers[1].StatefulSet,
+				servers[0].StatefulSet, servers[1].StatefulSet, in.Rendered.Servers[0].StatefulSet,
+				in.Rendered.Servers[1].StatefulSet,
 			} {
-				set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
+				set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests = corev1.ResourceList{
+					corev1.ResourceStorage: resource.MustParse("1Gi"),
+				}
 			}
 			tc.change(&servers[0].StatefulSet.Spec.VolumeClaimTemplates[0])
 			blocker := Decide(in).Blocker
@@ -376,7 +519,10 @@ func TestPVCTemplates(t *testing.T) {
 
 // An edited ConfigMap is not trusted, and an orphaned Pod gets no StatefulSet that would restart it.
 func TestManualChangesToServers(t *testing.T) {
-	edited := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))})}
+	edited := Input{
+		Rendered: rendered(2), JetStream: true,
+		Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))}),
+	}
 	if blocker := Decide(edited).Blocker; blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec {
 		t.Errorf("a configuration of ours without JetStream: %+v", blocker)
 	}
@@ -387,9 +533,13 @@ func TestManualChangesToServers(t *testing.T) {
 
 	orphan := func(s *observe.Server) {
 		s.StatefulSet = nil
-		s.Pod = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationConfigRevision: "old"}}}
+		s.Pod = &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1beta1.AnnotationConfigRevision: "old"}},
+		}
 	}
-	lost := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0, orphan), server(1, orphan)})}
+	lost := Input{
+		Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0, orphan), server(1, orphan)}),
+	}
 	lost.Rendered.Revision = "new"
 	if plan := Decide(lost); len(plan.Create) != 0 {
 		t.Errorf("over Pods of another revision it creates %v", plan.Create)
@@ -399,7 +549,9 @@ func TestManualChangesToServers(t *testing.T) {
 		t.Errorf("over Pods of the revision it creates %v", plan.Create)
 	}
 
-	shrunk := Input{Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)})}
+	shrunk := Input{
+		Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)}),
+	}
 	if blocker := Decide(shrunk).Blocker; blocker == nil || !strings.Contains(blocker.Message, "Set spec.replicas to 3") {
 		t.Errorf("two are wanted, and demo-0 and demo-2 exist: %+v", blocker)
 	}
@@ -410,7 +562,9 @@ func TestPreservePVCTemplates(t *testing.T) {
 	marked := func(name string) *appsv1.StatefulSet {
 		made := set("d1")
 		if name != "" {
-			made.Spec.VolumeClaimTemplates[0].Annotations = map[string]string{v1beta1.AnnotationSystemAccount: name, "note": "kept"}
+			made.Spec.VolumeClaimTemplates[0].Annotations = map[string]string{
+				v1beta1.AnnotationSystemAccount: name, "note": "kept",
+			}
 		}
 		return made
 	}
@@ -418,9 +572,14 @@ func TestPreservePVCTemplates(t *testing.T) {
 	for i := range 4 {
 		out.Servers = append(out.Servers, render.Server{Name: render.ServerName("demo", i), StatefulSet: marked("A")})
 	}
-	PreservePVCTemplates(out, observe.Servers{{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")}, {Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}}})
+	PreservePVCTemplates(out, observe.Servers{
+		{Name: "demo-0", StatefulSet: marked("")}, {Name: "demo-1", StatefulSet: marked("A")},
+		{Name: "demo-2", StatefulSet: &appsv1.StatefulSet{}},
+	})
 	for i, want := range []string{"", "A", "A", "A"} {
-		if got := out.Servers[i].StatefulSet.Spec.VolumeClaimTemplates[0].Annotations; got[v1beta1.AnnotationSystemAccount] != want || got["note"] != "kept" {
+		template := out.Servers[i].StatefulSet.Spec.VolumeClaimTemplates[0]
+		if got := template.Annotations; got[v1beta1.AnnotationSystemAccount] != want ||
+			got["note"] != "kept" {
 			t.Errorf("demo-%d: %v, want %q", i, got, want)
 		}
 	}

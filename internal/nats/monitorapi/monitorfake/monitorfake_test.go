@@ -16,11 +16,15 @@ func cluster(size, replicas, accounts int) (c monitorfake.Cluster, targets []set
 	for i := range size {
 		name := fmt.Sprintf("demo-%d", i)
 		url := fmt.Sprintf("http://%s:8222", name)
-		c.Servers = append(c.Servers, monitorfake.Server{Name: name, URL: url, Version: "2.15.3", ConfigRevision: "0123456789"})
+		c.Servers = append(c.Servers, monitorfake.Server{
+			Name: name, URL: url, Version: "2.15.3", ConfigRevision: "0123456789",
+		})
 		targets = append(targets, settled.Target{Name: name, At: url})
 	}
 	for i := range accounts {
-		c.Streams = append(c.Streams, monitorfake.Stream{Account: fmt.Sprintf("A%d", i), Name: "S", Replicas: replicas, Consumers: 1})
+		c.Streams = append(c.Streams, monitorfake.Stream{
+			Account: fmt.Sprintf("A%d", i), Name: "S", Replicas: replicas, Consumers: 1,
+		})
 	}
 	return c, targets
 }
@@ -68,7 +72,9 @@ func TestOtherHostsAreSilent(t *testing.T) {
 	if err := transport.Serve(c); err != nil {
 		t.Fatal(err)
 	}
-	v := settled.Judge(settled.Observe(t.Context(), monitorapi.Client{HTTP: &http.Client{Transport: transport}}, targets, true))
+	v := settled.Judge(settled.Observe(t.Context(), monitorapi.Client{
+		HTTP: &http.Client{Transport: transport},
+	}, targets, true))
 	if v.Message != "demo-2 does not answer" {
 		t.Errorf("%+v", v)
 	}

@@ -57,7 +57,8 @@ func up(name *string) *cobra.Command {
 		Short: "Start the cluster, without any operators",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if opened, err := cluster.Open(*name); err == nil && opened.Started() && !replace {
-				return fmt.Errorf("cluster %s is already running: remove it first, or pass --replace to delete it and its data", *name)
+				return fmt.Errorf("cluster %s is already running: remove it first, or pass --replace to delete it and its data",
+					*name)
 			}
 			config.Name, config.Progress = *name, c.ErrOrStderr()
 			created, err := cluster.Up(c.Context(), config)
@@ -71,7 +72,8 @@ func up(name *string) *cobra.Command {
 	}
 	c.Flags().BoolVar(&replace, "replace", false, "delete a running cluster of the same name, including its data")
 	c.Flags().IntVar(&config.Nodes, "nodes", cluster.DefaultNodes, "the number of nodes")
-	c.Flags().DurationVar(&config.NodeMonitorGrace, "node-monitor-grace", 0, "time without heartbeats after which a node is NotReady (default 50s, minimum 4s)")
+	c.Flags().DurationVar(&config.NodeMonitorGrace, "node-monitor-grace", 0,
+		"time without heartbeats after which a node is NotReady (default 50s, minimum 4s)")
 	c.Flags().StringArrayVar(&config.Images, "image", nil, "an OCI archive to load into every node (repeat for more)")
 	return c
 }
@@ -93,7 +95,8 @@ func status(name *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s, kubeconfig %s, logs %s\n", opened.KubernetesVersion(), opened.Kubeconfig(), opened.Logs())
+			fmt.Fprintf(c.OutOrStdout(), "Kubernetes %s, kubeconfig %s, logs %s\n", opened.KubernetesVersion(),
+				opened.Kubeconfig(), opened.Logs())
 			out := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 			fmt.Fprintln(out, "NODE\tPOWER\tNETWORK\tREADY\tPID")
 			for _, n := range nodes {
@@ -148,9 +151,10 @@ func node(name *string) *cobra.Command {
 		}
 	}
 	direction := ""
-	cut := subcommand("cut", "Disconnect a node from the network, leaving its processes running", func(opened *cluster.Cluster, ctx context.Context, node string) error {
-		return opened.CutNode(ctx, node, cluster.Direction(direction))
-	})
+	cut := subcommand("cut", "Disconnect a node from the network, leaving its processes running",
+		func(opened *cluster.Cluster, ctx context.Context, node string) error {
+			return opened.CutNode(ctx, node, cluster.Direction(direction))
+		})
 	cut.Flags().StringVar(&direction, "direction", string(cluster.CutBoth), `traffic to drop: "in", "out" or "both"`)
 	c.AddCommand(
 		subcommand("stop", "Shut a node down cleanly", (*cluster.Cluster).StopNode),
@@ -165,7 +169,9 @@ func node(name *string) *cobra.Command {
 // commandTimeout bounds commands on an existing cluster.
 const commandTimeout = 10 * time.Minute
 
-func withCluster(name *string, do func(*cobra.Command, *cluster.Cluster, []string) error) func(*cobra.Command, []string) error {
+func withCluster(
+	name *string, do func(*cobra.Command, *cluster.Cluster, []string) error,
+) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		if os.Geteuid() != 0 {
 			return errors.New("this command requires root")

@@ -25,7 +25,8 @@ func main() {
 
 func run(ctx context.Context) error {
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "usage: images [--out DIR] [--arch NAME] [--system NAME | IMAGE...]\n       images [--out DIR] --binary PATH IMAGE")
+		fmt.Fprintln(flag.CommandLine.Output(),
+			"usage: images [--out DIR] [--arch NAME] [--system NAME | IMAGE...]\n       images [--out DIR] --binary PATH IMAGE")
 		flag.PrintDefaults()
 	}
 	out := flag.String("out", "", "output directory (default out/images in the repository)")

@@ -40,7 +40,10 @@ func main() {
 // parse accepts the upstream flags and ignores those that select collectors.
 func parse(args []string) (options, error) {
 	flags := flag.NewFlagSet("prometheus-nats-exporter ("+banner+")", flag.ContinueOnError)
-	for _, name := range []string{"connz", "connz_detailed", "routez", "subz", "varz", "healthz", "healthz_js_enabled_only", "healthz_js_server_only", "gatewayz", "leafz", "accstatz"} {
+	for _, name := range []string{
+		"connz", "connz_detailed", "routez", "subz", "varz", "healthz", "healthz_js_enabled_only",
+		"healthz_js_server_only", "gatewayz", "leafz", "accstatz",
+	} {
 		flags.Bool(name, false, "ignored")
 	}
 	flags.String("jsz", "", "ignored")

@@ -10,12 +10,16 @@ import (
 )
 
 func TestParseAcceptsUpstreamArguments(t *testing.T) {
-	got, err := parse([]string{"-connz", "-routez", "-subz", "-varz", "-healthz", "-jsz=all", "-port", "7777", "http://localhost:8222"})
+	got, err := parse([]string{
+		"-connz", "-routez", "-subz", "-varz", "-healthz", "-jsz=all", "-port", "7777", "http://localhost:8222",
+	})
 	want := options{listen: "0.0.0.0:7777", server: "http://localhost:8222"}
 	if err != nil || got != want {
 		t.Errorf("parse = %+v, %v; want %+v", got, err, want)
 	}
-	for name, args := range map[string][]string{"no server": {"-varz"}, "unknown flag": {"-nosuch", "http://localhost:8222"}} {
+	for name, args := range map[string][]string{
+		"no server": {"-varz"}, "unknown flag": {"-nosuch", "http://localhost:8222"},
+	} {
 		if _, err := parse(args); err == nil {
 			t.Errorf("%s was accepted", name)
 		}
@@ -28,7 +32,8 @@ func TestMetricsReportVarzAndIdentifyTheStandIn(t *testing.T) {
 			http.NotFound(w, r)
 			return
 		}
-		_, _ = w.Write([]byte(`{"server_name":"demo-0","version":"2.15.3","connections":3,"subscriptions":7,"mem":11,"in_msgs":13,"out_msgs":17,"slow_consumers":19}`))
+		_, _ = w.Write([]byte(`{"server_name":"demo-0","version":"2.15.3","connections":3,"subscriptions":7,` +
+			`"mem":11,"in_msgs":13,"out_msgs":17,"slow_consumers":19}`))
 	}))
 	want := []string{
 		"# " + banner, `gnatsd_standin_up{server_name="demo-0",version="2.15.3"} 1`,

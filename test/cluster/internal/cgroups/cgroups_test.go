@@ -26,13 +26,17 @@ func TestHierarchies(t *testing.T) {
 		roots     []string
 		missing   []string
 	}{
-		"v1":                            {v1 + pids, nil, []string{"cpu,cpuacct", "cpuset", "memory", "pids"}, nil},
-		"v1 without a controller":       {v1, nil, []string{"cpu,cpuacct", "cpuset", "memory"}, []string{"pids"}},
-		"v1 mounted twice":              {v1 + pids + again, nil, []string{"cpu,cpuacct", "cpuset", "memory", "pids"}, nil},
-		"v2":                            {unified, Needed, []string{"unified"}, nil},
-		"v1 and an empty v2":            {v1 + unified, nil, []string{"cpu,cpuacct", "cpuset", "memory", "unified"}, []string{"pids"}},
-		"v1 and a v2 that has the rest": {v1 + unified, []string{"pids"}, []string{"cpu,cpuacct", "cpuset", "memory", "unified"}, nil},
-		"none":                          {"", nil, nil, Needed},
+		"v1":                      {v1 + pids, nil, []string{"cpu,cpuacct", "cpuset", "memory", "pids"}, nil},
+		"v1 without a controller": {v1, nil, []string{"cpu,cpuacct", "cpuset", "memory"}, []string{"pids"}},
+		"v1 mounted twice":        {v1 + pids + again, nil, []string{"cpu,cpuacct", "cpuset", "memory", "pids"}, nil},
+		"v2":                      {unified, Needed, []string{"unified"}, nil},
+		"v1 and an empty v2": {
+			v1 + unified, nil, []string{"cpu,cpuacct", "cpuset", "memory", "unified"}, []string{"pids"},
+		},
+		"v1 and a v2 that has the rest": {
+			v1 + unified, []string{"pids"}, []string{"cpu,cpuacct", "cpuset", "memory", "unified"}, nil,
+		},
+		"none": {"", nil, nil, Needed},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

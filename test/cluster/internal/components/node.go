@@ -131,7 +131,9 @@ func cniConfig(n layout.Node) object {
 const containerdConfig = `version = 3
 root = '/var/lib/containerd'
 state = '/run/containerd'
-disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.btrfs', 'io.containerd.snapshotter.v1.zfs', 'io.containerd.snapshotter.v1.devmapper', 'io.containerd.snapshotter.v1.erofs', 'io.containerd.snapshotter.v1.blockfile']
+disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.btrfs',
+ 'io.containerd.snapshotter.v1.zfs', 'io.containerd.snapshotter.v1.devmapper',
+ 'io.containerd.snapshotter.v1.erofs', 'io.containerd.snapshotter.v1.blockfile']
 
 [grpc]
   address = '` + ContainerdSocket + `'

@@ -227,7 +227,8 @@ func (h *Hub) output(ctx context.Context, program string, args ...string) ([]byt
 	defer os.Remove(file.Name())
 	defer file.Close()
 	name := filepath.Base(file.Name())
-	p, err := h.start(components.Process{Name: name, Path: program, Args: args, Log: file.Name()}, true, &syscall.SysProcAttr{Setsid: true})
+	p, err := h.start(components.Process{Name: name, Path: program, Args: args, Log: file.Name()}, true,
+		&syscall.SysProcAttr{Setsid: true})
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,9 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 	if err != nil {
 		return err
 	}
-	outer, err := openAll(map[string]string{"/var/lib": n.Dir("var-lib"), "/var/log": n.Dir("var-log"), "/tmp": n.Dir("tmp")})
+	outer, err := openAll(map[string]string{
+		"/var/lib": n.Dir("var-lib"), "/var/log": n.Dir("var-log"), "/tmp": n.Dir("tmp"),
+	})
 	if err != nil {
 		return err
 	}
@@ -93,7 +95,8 @@ func hideSysctls(dir string) error {
 			return err
 		}
 	}
-	if err := unix.Mount("", "/proc/sys", "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
+	if err := unix.Mount("", "/proc/sys", "",
+		unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return err
 	}
 	shown := map[string]string{

@@ -72,8 +72,9 @@ func (h *Hub) boot(n layout.Node) error {
 		Name: n.Name, Path: "/proc/self/exe", As: NodeName, Args: []string{h.cluster.Dir, n.Name},
 		Log: h.cluster.Path("logs", n.Name, "node.log"),
 	}, true, &syscall.SysProcAttr{
-		Setsid:     true,
-		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
+		Setsid: true,
+		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
+			syscall.CLONE_NEWIPC,
 	}, read.Fd())
 	if err != nil {
 		return err
@@ -177,7 +178,8 @@ func (h *Hub) cut(request CutRequest) error {
 	case request.Direction == CutBoth:
 		err = setPort(n, netlink.LinkSetDown)
 	case hook != "":
-		rule := fmt.Sprintf("table netdev %s { chain cut { type filter hook %s device %q priority 0; policy drop; }; }", table(n), hook, n.Port())
+		rule := fmt.Sprintf("table netdev %s { chain cut { type filter hook %s device %q priority 0; policy drop; }; }",
+			table(n), hook, n.Port())
 		err = h.nft(rule)
 	default:
 		return fmt.Errorf("direction %q: use %s, %s or %s", request.Direction, CutBoth, CutIn, CutOut)

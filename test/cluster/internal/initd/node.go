@@ -91,7 +91,8 @@ func containers(dir string) []int {
 	for _, folder := range dirs {
 		var spec struct{ Annotations map[string]string }
 		content, err := os.ReadFile(filepath.Join(dir, folder.Name(), "config.json"))
-		if err != nil || json.Unmarshal(content, &spec) != nil || spec.Annotations["io.kubernetes.cri.container-type"] != "container" {
+		if err != nil || json.Unmarshal(content, &spec) != nil ||
+			spec.Annotations["io.kubernetes.cri.container-type"] != "container" {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(dir, folder.Name(), "init.pid"))

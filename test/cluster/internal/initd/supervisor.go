@@ -60,7 +60,9 @@ func (s *supervisor) run(p components.Process) {
 }
 
 // start starts a process immediately. files become its descriptors 3 and up.
-func (s *supervisor) start(p components.Process, once bool, how *syscall.SysProcAttr, files ...uintptr) (*process, error) {
+func (s *supervisor) start(
+	p components.Process, once bool, how *syscall.SysProcAttr, files ...uintptr,
+) (*process, error) {
 	output, err := os.OpenFile(p.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, err

@@ -63,7 +63,8 @@ var nameRule = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,28}[a-z0-9])?$`)
 // New validates the arguments and returns a Cluster. It creates no files.
 func New(name string, nodes int) (*Cluster, error) {
 	if !nameRule.MatchString(name) {
-		return nil, fmt.Errorf("cluster name %q: use at most 30 lower-case letters, digits and dashes, starting with a letter", name)
+		return nil, fmt.Errorf("cluster name %q: use at most 30 lower-case letters, digits and dashes, starting "+
+			"with a letter", name)
 	}
 	if nodes < 1 || nodes > maxNodes {
 		return nil, fmt.Errorf("invalid node count %d: use 1 to %d", nodes, maxNodes)

@@ -54,7 +54,8 @@ func Check(ctx context.Context, stateDir string, nodes int, progress io.Writer) 
 		return err
 	}
 	if missing := cgroups.Missing(hierarchies); len(missing) > 0 {
-		return fmt.Errorf("missing cgroup controllers %s: mount them, or cgroup v2, under /sys/fs/cgroup", strings.Join(missing, ", "))
+		return fmt.Errorf("missing cgroup controllers %s: mount them, or cgroup v2, under /sys/fs/cgroup",
+			strings.Join(missing, ", "))
 	}
 	for _, namespace := range []string{"net", "mnt", "pid", "uts", "ipc"} {
 		if _, err := os.Stat("/proc/self/ns/" + namespace); err != nil {
@@ -81,7 +82,8 @@ func ensureBridgeNetfilter(ctx context.Context, progress io.Writer) error {
 		return err
 	}
 	if out, err := exec.CommandContext(ctx, "modprobe", module).CombinedOutput(); err != nil {
-		return fmt.Errorf("loading the required kernel module %s: modprobe %s: %w: %s", module, module, err, bytes.TrimSpace(out))
+		return fmt.Errorf("loading the required kernel module %s: modprobe %s: %w: %s", module, module, err,
+			bytes.TrimSpace(out))
 	}
 	return nil
 }
@@ -109,7 +111,8 @@ func checkInotify(nodes int) error {
 		}
 	}
 	if need := hub + perNode*nodes + spare; used+need > limit {
-		return fmt.Errorf("the inotify instance limit is %d, %d are in use and this cluster needs %d: remove another cluster, or run sysctl fs.inotify.max_user_instances=%d",
+		return fmt.Errorf("the inotify instance limit is %d, %d are in use and this cluster needs %d: remove "+
+			"another cluster, or run sysctl fs.inotify.max_user_instances=%d",
 			limit, used, need, used+need+limit)
 	}
 	return nil
@@ -126,7 +129,8 @@ func checkDisk(dir string) error {
 		return fmt.Errorf("checking the file system of %s: %w", dir, err)
 	}
 	if fs.Type == unix.OVERLAYFS_SUPER_MAGIC {
-		return fmt.Errorf("%s is on overlayfs, which containerd cannot use: set HOLDFAST_STATE to a directory on another file system", dir)
+		return fmt.Errorf("%s is on overlayfs, which containerd cannot use: set HOLDFAST_STATE to a directory on "+
+			"another file system", dir)
 	}
 	return nil
 }

@@ -46,7 +46,8 @@ func TestNATSView(t *testing.T) {
 	c := &v1beta1.NatsCluster{}
 	c.Status.Rollout = &v1beta1.RolloutStatus{Current: "demo-1", Pending: []string{"demo-0"}}
 	c.Status.Servers = []v1beta1.ServerStatus{
-		{Name: "demo-0", Ready: new(true)}, {Name: "demo-1", Ready: new(false)}, {Name: "demo-2", Ready: new(true)}, {Name: "demo-3", Ready: new(false)},
+		{Name: "demo-0", Ready: new(true)}, {Name: "demo-1", Ready: new(false)}, {Name: "demo-2", Ready: new(true)},
+		{Name: "demo-3", Ready: new(false)},
 	}
 	got := frame(c, steps{{server: "demo-1", begin: time.Unix(3, 0)}}, time.Unix(10, 0))
 	for i, want := range []row{
@@ -56,7 +57,9 @@ func TestNATSView(t *testing.T) {
 			t.Errorf("row %d: %v, want %v", i, got.rows[i], want)
 		}
 	}
-	c.Status.Conditions = []metav1.Condition{{Type: v1beta1.ConditionProgressing, Reason: v1beta1.ReasonUpToDate, Message: "m"}}
+	c.Status.Conditions = []metav1.Condition{
+		{Type: v1beta1.ConditionProgressing, Reason: v1beta1.ReasonUpToDate, Message: "m"},
+	}
 	for generation, want := range map[int64]string{0: "UpToDate: m", 1: "waiting for the operator"} {
 		c.Generation = generation
 		if got := frame(c, nil, time.Unix(10, 0)).message; got != want {
@@ -110,16 +113,28 @@ func TestNATSReport(t *testing.T) {
 		changes []*natsChange
 		want    string
 	}{
-		"good":              {good, []*natsChange{moved}, ""},
-		"a node was lost":   {good, []*natsChange{{name: "memory", version: "2.15.3", before: moved.before, after: moved.after, lost: over}}, ""},
-		"no node was lost":  {good, []*natsChange{{name: "memory", version: "2.15.3", before: moved.before, after: moved.after, lost: &outage{}}}, "no node was lost"},
-		"the same process":  {good, []*natsChange{change(process("a", 1), process("a", 1))}, "demo-0 was not restarted"},
-		"a server is gone":  {good, []*natsChange{change(process("a", 1), nil)}, "demo-0 was not restarted"},
-		"another version":   {good, []*natsChange{{name: "memory", version: "2.15.2", before: moved.before, after: moved.after}}, "demo-0 runs 2.15.3, want 2.15.2"},
-		"the second failed": {ledger.Report{OK: true, Changes: append(good.Changes, good.Changes...)}, []*natsChange{moved, change(process("a", 1), nil)}, "demo-0 was not restarted"},
-		"lost":              {bad, []*natsChange{moved}, "1 lost"},
-		"too few":           {few, []*natsChange{moved}, "fewer than the 1000"},
-		"no change":         {ledger.Report{OK: true}, []*natsChange{moved}, "0 changes were marked"},
+		"good": {good, []*natsChange{moved}, ""},
+		"a node was lost": {
+			good, []*natsChange{{name: "memory", version: "2.15.3", before: moved.before, after: moved.after, lost: over}}, "",
+		},
+		"no node was lost": {
+			good, []*natsChange{
+				{name: "memory", version: "2.15.3", before: moved.before, after: moved.after, lost: &outage{}},
+			}, "no node was lost",
+		},
+		"the same process": {good, []*natsChange{change(process("a", 1), process("a", 1))}, "demo-0 was not restarted"},
+		"a server is gone": {good, []*natsChange{change(process("a", 1), nil)}, "demo-0 was not restarted"},
+		"another version": {
+			good, []*natsChange{{name: "memory", version: "2.15.2", before: moved.before, after: moved.after}},
+			"demo-0 runs 2.15.3, want 2.15.2",
+		},
+		"the second failed": {
+			ledger.Report{OK: true, Changes: append(good.Changes, good.Changes...)},
+			[]*natsChange{moved, change(process("a", 1), nil)}, "demo-0 was not restarted",
+		},
+		"lost":      {bad, []*natsChange{moved}, "1 lost"},
+		"too few":   {few, []*natsChange{moved}, "fewer than the 1000"},
+		"no change": {ledger.Report{OK: true}, []*natsChange{moved}, "0 changes were marked"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -128,7 +143,8 @@ func TestNATSReport(t *testing.T) {
 			if tc.want == "" && err != nil || tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
 				t.Errorf("error %v, want %q", err, tc.want)
 			}
-			if lost := tc.changes[0].lost; lost == over && !strings.Contains(out.String(), "node-1, which runs demo-0, was powered off for 60 s") {
+			if lost := tc.changes[0].lost; lost == over &&
+				!strings.Contains(out.String(), "node-1, which runs demo-0, was powered off for 60 s") {
 				t.Errorf("the table does not mention the outage:\n%s", out.String())
 			}
 		})
@@ -138,7 +154,8 @@ func TestNATSReport(t *testing.T) {
 func TestGarageReport(t *testing.T) {
 	node := func(identity, pod string, partitions int32) garagev1beta1.GarageNode {
 		n := garagev1beta1.GarageNode{}
-		n.Status.NodeID, n.Status.ObservedPodUID, n.Status.Partitions, n.Status.Version = identity, types.UID(pod), &partitions, "cargo:2.4.1"
+		n.Status.NodeID, n.Status.ObservedPodUID, n.Status.Partitions, n.Status.Version = identity, types.UID(pod),
+			&partitions, "cargo:2.4.1"
 		return n
 	}
 	nodes := func(all ...garagev1beta1.GarageNode) map[string]garagev1beta1.GarageNode {
@@ -164,17 +181,25 @@ func TestGarageReport(t *testing.T) {
 		seen   *garageChange
 		want   string
 	}{
-		"good":             {good, joins(nodes(a), nodes(a, b)), ""},
-		"another identity": {good, joins(nodes(a), nodes(node("cc", "1", 256), b)), "c: garage-storage-0 changed its node ID"},
-		"another Pod":      {good, joins(nodes(a), nodes(node("aa", "3", 256), b)), "c: garage-storage-0 was restarted unexpectedly"},
-		"no partitions":    {good, joins(nodes(a), nodes(a, node("bb", "2", 0))), "c: garage-storage-1 stores no partitions"},
-		"no node added":    {good, joins(nodes(a), nodes(a)), "c: 1 nodes became 1"},
-		"one is gone":      {good, &garageChange{name: "c", version: "2.4.1", before: nodes(a, b), after: nodes(a)}, "c: 2 nodes became 1"},
+		"good": {good, joins(nodes(a), nodes(a, b)), ""},
+		"another identity": {
+			good, joins(nodes(a), nodes(node("cc", "1", 256), b)), "c: garage-storage-0 changed its node ID",
+		},
+		"another Pod": {
+			good, joins(nodes(a), nodes(node("aa", "3", 256), b)), "c: garage-storage-0 was restarted unexpectedly",
+		},
+		"no partitions": {good, joins(nodes(a), nodes(a, node("bb", "2", 0))), "c: garage-storage-1 stores no partitions"},
+		"no node added": {good, joins(nodes(a), nodes(a)), "c: 1 nodes became 1"},
+		"one is gone": {
+			good, &garageChange{name: "c", version: "2.4.1", before: nodes(a, b), after: nodes(a)}, "c: 2 nodes became 1",
+		},
 		"renewed":          {good, rolls(node("aa", "3", 256)), ""},
 		"not restarted":    {good, rolls(a), "c: garage-storage-0 was not restarted"},
 		"an older version": {good, rolls(older), "c: garage-storage-0 runs 2.3.0, want 2.4.1"},
-		"lost":             {ledger.Report{Reasons: []string{"1 lost"}, Changes: good.Changes}, joins(nodes(a), nodes(a, b)), "1 lost"},
-		"too few":          {few, joins(nodes(a), nodes(a, b)), "99 writes were acknowledged"},
+		"lost": {
+			ledger.Report{Reasons: []string{"1 lost"}, Changes: good.Changes}, joins(nodes(a), nodes(a, b)), "1 lost",
+		},
+		"too few": {few, joins(nodes(a), nodes(a, b)), "99 writes were acknowledged"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -194,16 +219,22 @@ func TestGarageView(t *testing.T) {
 	cluster := &v1beta2.GarageCluster{}
 	node := garagev1beta1.GarageNode{}
 	node.Status.NodeID, node.Status.Version, node.Status.Partitions = "0123456789abcdef", "cargo:2.4.1", new(int32(256))
-	node.Status.Conditions = []metav1.Condition{{Type: garagev1beta1.ConditionReady, Reason: garagev1beta1.ReasonNodeReady}}
+	node.Status.Conditions = []metav1.Condition{
+		{Type: garagev1beta1.ConditionReady, Reason: garagev1beta1.ReasonNodeReady},
+	}
 	got := frameGarage(cluster, map[string]garagev1beta1.GarageNode{"b": {}, "a": node})
-	if want := []row{{"a", "NodeReady", "2.4.1", "0123456789", "256"}, {"b", "starting", "", "", "-"}}; !slices.Equal(got.rows, want) {
+	if want := []row{
+		{"a", "NodeReady", "2.4.1", "0123456789", "256"}, {"b", "starting", "", "", "-"},
+	}; !slices.Equal(got.rows, want) {
 		t.Errorf("%v, want %v", got.rows, want)
 	}
 	condition := func(kind, reason string) metav1.Condition {
 		return metav1.Condition{Type: kind, Reason: reason, Message: "m"}
 	}
-	ready, idle := condition(v1beta2.ConditionReady, v1beta2.ReasonClusterReady), condition(v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
-	drains, rolls := condition(v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining), condition(v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonWaiting)
+	ready, idle := condition(v1beta2.ConditionReady, v1beta2.ReasonClusterReady),
+		condition(v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	drains, rolls := condition(v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining),
+		condition(v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonWaiting)
 	for _, c := range []struct {
 		generation int64
 		reported   []metav1.Condition
@@ -227,16 +258,29 @@ func TestDrainWaitsOnTimer(t *testing.T) {
 		steps []string // polled every 20 seconds
 		want  int      // index of the first match, or -1
 	}{
-		"late table rows":       {[]string{"RemovingRole", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata"}, 5},
-		"block deletion delay":  {[]string{"RemovingRole", "MovingMetadata", "MovingMetadata", "CopyingBlocks", "WaitingForBlockGC"}, 4},
-		"layout changed again":  {[]string{"MovingMetadata", "MovingMetadata", "MovingMetadata", "SettlingLayout", "MovingMetadata", "MovingMetadata"}, -1},
+		"late table rows": {
+			[]string{
+				"RemovingRole", "MovingMetadata", "MovingMetadata", "MovingMetadata", "MovingMetadata",
+				"MovingMetadata", "MovingMetadata",
+			}, 5,
+		},
+		"block deletion delay": {
+			[]string{"RemovingRole", "MovingMetadata", "MovingMetadata", "CopyingBlocks", "WaitingForBlockGC"}, 4,
+		},
+		"layout changed again": {
+			[]string{
+				"MovingMetadata", "MovingMetadata", "MovingMetadata", "SettlingLayout", "MovingMetadata", "MovingMetadata",
+			}, -1,
+		},
 		"drain of another node": {[]string{"", "", "", "", ""}, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				is, got := drainWaitsOnTimer("a"), -1
 				for i, step := range c.steps {
-					cluster := &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeName: "a", Step: step}}}
+					cluster := &v1beta2.GarageCluster{
+						Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeName: "a", Step: step}},
+					}
 					if step == "" {
 						cluster.Status.StorageDrain = v1beta2.StorageDrain{GarageNodeName: "b", Step: "WaitingForBlockGC"}
 					}

@@ -95,7 +95,10 @@ func garageTourChanges() []*garageChange {
 			version: newerGarage, restarted: true,
 		},
 		{name: "replicas to 4", patch: replicas(4), version: newerGarage, added: 1},
-		{name: "replicas to 3 and back", patch: replicas(3), cancelPatch: replicas(4), drains: garageenv.Name + "-storage-3", version: newerGarage},
+		{
+			name: "replicas to 3 and back", patch: replicas(3), cancelPatch: replicas(4),
+			drains: garageenv.Name + "-storage-3", version: newerGarage,
+		},
 	}
 }
 
@@ -153,7 +156,8 @@ func drainWaitsOnTimer(node string) func(*v1beta2.GarageCluster) (bool, string) 
 
 func edit(ctx context.Context, e garageenv.Env, patch string) error {
 	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: garageNamespace, Name: garageenv.Name}}
-	return e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(patch)), client.FieldOwner(framework.FieldOwner))
+	return e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(patch)),
+		client.FieldOwner(framework.FieldOwner))
 }
 
 // showDrain prints the drain status with kubectl.
@@ -163,7 +167,8 @@ func showDrain(ctx context.Context, e garageenv.Env) error {
 		{"get", "garagecluster", garageenv.Name, "-n", garageNamespace, "-o", "custom-columns=" + strings.Join([]string{
 			"NODE:.status.storageDrain.garageNodeName", "STEP:.status.storageDrain.step", "ROWS:.status.storageDrain.rows",
 			"NOT COPIED:.status.storageDrain.destinationsLeft", "RESYNC QUEUE:.status.storageDrain.queueLength",
-			"EARLIEST END:.status.storageDrain.earliestEnd", `MESSAGE:.status.conditions[?(@.type=="StorageDrainReady")].message`,
+			"EARLIEST END:.status.storageDrain.earliestEnd",
+			`MESSAGE:.status.conditions[?(@.type=="StorageDrainReady")].message`,
 		}, ",")},
 	} {
 		text, err := e.Kubectl(ctx, words...)
@@ -178,7 +183,10 @@ func showDrain(ctx context.Context, e garageenv.Env) error {
 }
 
 // watchGarage displays the GarageCluster until it satisfies the predicate.
-func watchGarage(ctx context.Context, e garageenv.Env, within time.Duration, what string, is func(*v1beta2.GarageCluster) (bool, string)) (*v1beta2.GarageCluster, error) {
+func watchGarage(
+	ctx context.Context, e garageenv.Env, within time.Duration, what string,
+	is func(*v1beta2.GarageCluster) (bool, string),
+) (*v1beta2.GarageCluster, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	show, finish := newDisplay(stop)
@@ -211,7 +219,8 @@ func frameGarage(cluster *v1beta2.GarageCluster, nodes map[string]v1beta1.Garage
 // generation has not been observed.
 func mainCondition(cluster *v1beta2.GarageCluster) *metav1.Condition {
 	for _, active := range []struct{ kind, reason string }{
-		{v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining}, {v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut},
+		{v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining},
+		{v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut},
 		{v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonWaiting}, {v1beta2.ConditionReady, ""},
 	} {
 		c := meta.FindStatusCondition(cluster.Status.Conditions, active.kind)

@@ -117,7 +117,8 @@ func (a *natsChange) apply(ctx context.Context, e *framework.Env, load *ledger.C
 		return err
 	}
 	cluster := &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-	if err := e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(a.patch)), client.FieldOwner(framework.FieldOwner)); err != nil {
+	if err := e.Client.Patch(ctx, cluster, client.RawPatch(types.MergePatchType, []byte(a.patch)),
+		client.FieldOwner(framework.FieldOwner)); err != nil {
 		return err
 	}
 	if a.restarts, err = watch(ctx, e, 8*time.Minute, a.lost); err != nil {

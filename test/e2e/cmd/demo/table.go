@@ -46,7 +46,8 @@ func checkReport(report ledger.Report, changes int, least uint64) []string {
 	problems := slices.Clone(report.Reasons)
 	for _, change := range report.Changes {
 		if change.Acknowledged < least {
-			problems = append(problems, fmt.Sprintf("%d %s were acknowledged during %s, fewer than the %d required", change.Acknowledged, report.Unit, change.Name, least))
+			problems = append(problems, fmt.Sprintf("%d %s were acknowledged during %s, fewer than the %d required",
+				change.Acknowledged, report.Unit, change.Name, least))
 		}
 	}
 	if len(report.Changes) != changes {
@@ -63,7 +64,8 @@ func (a *natsChange) rows(table io.Writer) (problems []string) {
 			took = fmt.Sprintf("%.0f", a.restarts[i].duration(time.Now()).Seconds())
 		}
 		old, restarted := a.before[name], a.after[name]
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.name, name, took, restarted.version, brief(old.ID), brief(restarted.ID), restarted.Start.Format(time.TimeOnly))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", a.name, name, took, restarted.version, brief(old.ID),
+			brief(restarted.ID), restarted.Start.Format(time.TimeOnly))
 		if old.ID == restarted.ID || !restarted.Start.After(old.Start) {
 			problems = append(problems, fmt.Sprintf("%s: %s was not restarted", a.name, name))
 		}

@@ -27,7 +27,8 @@ type row [5]string
 
 func frame(cluster *v1beta1.NatsCluster, restarts steps, now time.Time) view {
 	p := view{head: row{"SERVER", "STATE", "VERSION", "REVISION", "TOOK"}, message: "waiting for the operator"}
-	if c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing); c != nil && c.ObservedGeneration == cluster.Generation {
+	if c := meta.FindStatusCondition(cluster.Status.Conditions, v1beta1.ConditionProgressing); c != nil &&
+		c.ObservedGeneration == cluster.Generation {
 		p.message = fmt.Sprintf("%s: %s", c.Reason, c.Message)
 	}
 	for _, server := range cluster.Status.Servers {

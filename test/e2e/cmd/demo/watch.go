@@ -46,17 +46,18 @@ func watch(ctx context.Context, e *framework.Env, within time.Duration, lost *ou
 	show, finish := newDisplay(stop)
 	var restarts steps
 	var broken error
-	_, err := e.UntilCluster(ctx, within, namespace, name, "up to date", func(cluster *v1beta1.NatsCluster) (bool, string) {
-		restarts = restarts.observe(cluster, time.Now())
-		view := frame(cluster, restarts, time.Now())
-		if lost != nil {
-			broken = lost.observe(ctx, e, cluster)
-			view.outage = lost.String()
-		}
-		show(view)
-		done, state := framework.UpToDate(cluster)
-		return done || broken != nil, state
-	})
+	_, err := e.UntilCluster(ctx, within, namespace, name, "up to date",
+		func(cluster *v1beta1.NatsCluster) (bool, string) {
+			restarts = restarts.observe(cluster, time.Now())
+			view := frame(cluster, restarts, time.Now())
+			if lost != nil {
+				broken = lost.observe(ctx, e, cluster)
+				view.outage = lost.String()
+			}
+			show(view)
+			done, state := framework.UpToDate(cluster)
+			return done || broken != nil, state
+		})
 	finish()
 	return restarts, errors.Join(err, broken)
 }

@@ -16,7 +16,8 @@ func TestDrainRecordsPhases(t *testing.T) {
 	var seen Drain
 	for i, reported := range []v1beta2.StorageDrain{
 		{}, {Step: "RemovingRole"}, {Step: "VerifyingDestinations"}, {Step: "VerifyingDestinations"}, {Step: "FinalCheck"},
-		{Step: "FinalCheck", CompletedAt: new(metav1.Unix(50, 0))}, {Step: "RemovingRole", CompletedAt: new(metav1.Unix(50, 0))}, {}, {},
+		{Step: "FinalCheck", CompletedAt: new(metav1.Unix(50, 0))},
+		{Step: "RemovingRole", CompletedAt: new(metav1.Unix(50, 0))}, {}, {},
 	} {
 		seen.observe(reported, time.Unix(int64(10*i), 0), func() uint64 { return uint64(i * i) })
 	}

@@ -49,7 +49,8 @@ func (f *Test) UIDs() map[string]types.UID {
 // named ones.
 func (f *Test) AwayFromLedger(except ...string) []string {
 	f.Helper()
-	candidates := slices.DeleteFunc(slices.Sorted(maps.Keys(f.Test.AwayFromLedger())), func(node string) bool { return slices.Contains(except, node) })
+	candidates := slices.DeleteFunc(slices.Sorted(maps.Keys(f.Test.AwayFromLedger())),
+		func(node string) bool { return slices.Contains(except, node) })
 	if len(candidates) == 0 {
 		f.Fatalf("every GarageNode except %v shares a Kubernetes node with the ledger", except)
 	}
@@ -77,10 +78,11 @@ func (f *Test) Kill(node string) {
 	f.Helper()
 	pod := f.Pods()[node]
 	f.Must(f.Client.Delete(f.Context(), &pod, client.GracePeriodSeconds(0), client.Preconditions{UID: &pod.UID}))
-	f.Must(framework.Until(f.Context(), 2*time.Minute, "a replacement Pod for "+node, func(context.Context) (bool, string) {
-		now, exists := f.Pods()[node]
-		return exists && now.UID != pod.UID && framework.PodReady(&now), string(now.Status.Phase)
-	}))
+	f.Must(framework.Until(f.Context(), 2*time.Minute, "a replacement Pod for "+node,
+		func(context.Context) (bool, string) {
+			now, exists := f.Pods()[node]
+			return exists && now.UID != pod.UID && framework.PodReady(&now), string(now.Status.Phase)
+		}))
 }
 
 // UntilWritesProgress waits until 100 more writes are acknowledged.
@@ -88,10 +90,12 @@ func (f *Test) UntilWritesProgress(load *ledger.Client) {
 	f.Helper()
 	before, err := load.Report(f.Context())
 	f.Must(err)
-	f.Must(framework.Until(f.Context(), 2*time.Minute, "writes to be acknowledged", func(ctx context.Context) (bool, string) {
-		now, err := load.Report(ctx)
-		return err == nil && now.Acknowledged >= before.Acknowledged+100, fmt.Sprintf("%d more, %v", now.Acknowledged-before.Acknowledged, err)
-	}))
+	f.Must(framework.Until(f.Context(), 2*time.Minute, "writes to be acknowledged",
+		func(ctx context.Context) (bool, string) {
+			now, err := load.Report(ctx)
+			return err == nil && now.Acknowledged >= before.Acknowledged+100,
+				fmt.Sprintf("%d more, %v", now.Acknowledged-before.Acknowledged, err)
+		}))
 }
 
 // ScaleDown applies the manifest initial and then, under load, a manifest with one node fewer. It checks that every
@@ -115,26 +119,29 @@ func (f *Test) drain(load *ledger.Client, manifest string, within time.Duration)
 	f.Apply(manifest, within)
 	drain := seen()
 	for _, phase := range drain.Phases {
-		f.Logf("phase %s: %.1f s, %d writes acknowledged", phase.Step, phase.End.Sub(phase.Begin).Seconds(), phase.Acknowledged)
+		f.Logf("phase %s: %.1f s, %d writes acknowledged", phase.Step, phase.End.Sub(phase.Begin).Seconds(),
+			phase.Acknowledged)
 	}
 	if drain.Last.CompletedAt == nil {
 		f.Errorf("the drain did not complete: %+v", drain.Last)
 	}
 	f.UntilDeleted(drain.Last.GarageNodeName)
 	if after := f.Nodes(); len(after) != len(before)-1 {
-		f.Errorf("nodes changed from %v to %v, want one fewer", slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
+		f.Errorf("nodes changed from %v to %v, want one fewer", slices.Sorted(maps.Keys(before)),
+			slices.Sorted(maps.Keys(after)))
 	}
 }
 
 // UntilDeleted waits until a GarageNode, its Pod and its PVCs are deleted. It requires whenScaled: Delete.
 func (f *Test) UntilDeleted(node string) {
 	f.Helper()
-	f.Must(framework.Until(f.Context(), 2*time.Minute, "the resources of "+node+" to be gone", func(context.Context) (bool, string) {
-		_, exists := f.Nodes()[node]
-		_, runs := f.Pods()[node]
-		pvcs := f.Volumes(node)
-		return !exists && !runs && len(pvcs) == 0, fmt.Sprintf("GarageNode %t, Pod %t, volumes %v", exists, runs, pvcs)
-	}))
+	f.Must(framework.Until(f.Context(), 2*time.Minute, "the resources of "+node+" to be gone",
+		func(context.Context) (bool, string) {
+			_, exists := f.Nodes()[node]
+			_, runs := f.Pods()[node]
+			pvcs := f.Volumes(node)
+			return !exists && !runs && len(pvcs) == 0, fmt.Sprintf("GarageNode %t, Pod %t, volumes %v", exists, runs, pvcs)
+		}))
 }
 
 // RepairTables runs a table repair on every node and waits for it, as a user would after an outage. It runs twice:
@@ -155,19 +162,21 @@ func (f *Test) repairTablesOnce() {
 	f.Until(time.Minute, "repairing tables", func(cluster *v1beta2.GarageCluster) (bool, string) {
 		_, requested := cluster.Annotations[v1beta2.AnnotationTriggerRepair]
 		last := cluster.Status.LastOperation
-		fresh := last != nil && (before.Status.LastOperation == nil || !last.TriggeredAt.Equal(&before.Status.LastOperation.TriggeredAt))
+		fresh := last != nil && (before.Status.LastOperation == nil ||
+			!last.TriggeredAt.Equal(&before.Status.LastOperation.TriggeredAt))
 		return !requested && fresh && last.Succeeded != nil && *last.Succeeded, fmt.Sprintf("%+v", last)
 	})
 	busyAt := time.Now() // workers may still report idle just after the request
-	f.Must(framework.Until(f.Context(), 3*time.Minute, "table sync to finish on every node", func(ctx context.Context) (bool, string) {
-		for node := range f.Pods() {
-			if busy, err := f.Garage().busySyncWorker(ctx, f.Namespace, node); err != nil || busy != "" {
-				busyAt = time.Now()
-				return false, fmt.Sprintf("%s: %s, %v", node, busy, err)
+	f.Must(framework.Until(f.Context(), 3*time.Minute, "table sync to finish on every node",
+		func(ctx context.Context) (bool, string) {
+			for node := range f.Pods() {
+				if busy, err := f.Garage().busySyncWorker(ctx, f.Namespace, node); err != nil || busy != "" {
+					busyAt = time.Now()
+					return false, fmt.Sprintf("%s: %s, %v", node, busy, err)
+				}
 			}
-		}
-		return time.Since(busyAt) > 5*time.Second, "all sync workers are idle"
-	}))
+			return time.Since(busyAt) > 5*time.Second, "all sync workers are idle"
+		}))
 }
 
 // busySyncWorker describes a busy table sync worker of the node. It returns "" if all are idle.

@@ -50,22 +50,26 @@ func (e Env) Nodes(ctx context.Context, namespace string) (map[string]v1beta1.Ga
 }
 
 // UntilGarage waits until the GarageCluster satisfies the predicate, and returns it.
-func (e Env) UntilGarage(ctx context.Context, within time.Duration, namespace, what string, is func(*v1beta2.GarageCluster) (bool, string)) (*v1beta2.GarageCluster, error) {
+func (e Env) UntilGarage(
+	ctx context.Context, within time.Duration, namespace, what string, is func(*v1beta2.GarageCluster) (bool, string),
+) (*v1beta2.GarageCluster, error) {
 	var found *v1beta2.GarageCluster
-	return found, framework.Until(ctx, within, fmt.Sprintf("GarageCluster %s to be %s", Name, what), func(ctx context.Context) (bool, string) {
-		cluster, err := e.Get(ctx, namespace)
-		if err != nil {
-			return false, err.Error()
-		}
-		found = cluster
-		return is(cluster)
-	})
+	return found, framework.Until(ctx, within, fmt.Sprintf("GarageCluster %s to be %s", Name, what),
+		func(ctx context.Context) (bool, string) {
+			cluster, err := e.Get(ctx, namespace)
+			if err != nil {
+				return false, err.Error()
+			}
+			found = cluster
+			return is(cluster)
+		})
 }
 
 // Ready reports whether the Ready condition is True for the current generation, and describes the state.
 func Ready(cluster *v1beta2.GarageCluster) (bool, string) {
 	ready := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionReady)
-	return ready != nil && ready.ObservedGeneration == cluster.Generation && ready.Status == metav1.ConditionTrue, Summary(cluster)
+	return ready != nil && ready.ObservedGeneration == cluster.Generation && ready.Status == metav1.ConditionTrue,
+		Summary(cluster)
 }
 
 // Summary formats the cluster's conditions on one line.
@@ -106,7 +110,10 @@ func (e Env) bucket(ctx context.Context, namespace string) (key, error) {
 		{"CreateKey", func() any { return map[string]string{"name": bucket} }},
 		{"CreateBucket", func() any { return map[string]string{"globalAlias": bucket} }},
 		{"AllowBucketKey", func() any {
-			return map[string]any{"bucketId": created.Bucket, "accessKeyId": created.ID, "permissions": map[string]bool{"read": true, "write": true, "owner": true}}
+			return map[string]any{
+				"bucketId": created.Bucket, "accessKeyId": created.ID,
+				"permissions": map[string]bool{"read": true, "write": true, "owner": true},
+			}
 		}},
 	} {
 		body, err := json.Marshal(call.body())
@@ -141,7 +148,8 @@ func (e Env) Blocks(ctx context.Context, namespace, node string) (int, error) {
 			} `json:"blockManagerStats"`
 		} `json:"success"`
 	}
-	if err := e.callAdmin(ctx, namespace, node, "GetNodeStatistics", `{"node":"self","body":null}`, &reported); err != nil {
+	if err := e.callAdmin(ctx, namespace, node, "GetNodeStatistics", `{"node":"self","body":null}`,
+		&reported); err != nil {
 		return 0, err
 	}
 	for _, one := range reported.Success {
@@ -167,7 +175,9 @@ func (f *Test) Apply(manifest string, within time.Duration) *v1beta2.GarageClust
 }
 
 // Until waits until the GarageCluster satisfies the predicate, and returns it.
-func (f *Test) Until(within time.Duration, what string, is func(*v1beta2.GarageCluster) (bool, string)) *v1beta2.GarageCluster {
+func (f *Test) Until(
+	within time.Duration, what string, is func(*v1beta2.GarageCluster) (bool, string),
+) *v1beta2.GarageCluster {
 	f.Helper()
 	cluster, err := f.Garage().UntilGarage(f.Context(), within, f.Namespace, what, is)
 	f.Must(err)
@@ -198,17 +208,21 @@ func (f *Test) SetDrain(node string, away bool) {
 	if away {
 		value = "true"
 	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{v1beta2.AnnotationDrain: value}}})
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"annotations": map[string]any{v1beta2.AnnotationDrain: value}},
+	})
 	f.Must(err)
 	marked := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: node}}
-	f.Must(f.Client.Patch(f.Context(), marked, client.RawPatch(types.MergePatchType, patch), client.FieldOwner(framework.FieldOwner)))
+	f.Must(f.Client.Patch(f.Context(), marked, client.RawPatch(types.MergePatchType, patch),
+		client.FieldOwner(framework.FieldOwner)))
 }
 
 // Volumes returns the names of the PersistentVolumes bound to a node's PVCs.
 func (f *Test) Volumes(node string) []string {
 	f.Helper()
 	var pvcs corev1.PersistentVolumeClaimList
-	f.Must(f.Client.List(f.Context(), &pvcs, client.InNamespace(f.Namespace), client.MatchingLabels{v1beta2.LabelNode: node}))
+	f.Must(f.Client.List(f.Context(), &pvcs, client.InNamespace(f.Namespace),
+		client.MatchingLabels{v1beta2.LabelNode: node}))
 	var volumes []string
 	for _, pvc := range pvcs.Items {
 		volumes = append(volumes, pvc.Spec.VolumeName)
@@ -229,13 +243,14 @@ func (f *Test) ExpectReadThrough(report ledger.Report, members uint64) {
 // gossip, which appear one reconcile after Ready.
 func (f *Test) ExpectSteadyState() {
 	f.Helper()
-	f.Must(framework.Until(f.Context(), 2*time.Minute, "every node's hostname and address", func(context.Context) (bool, string) {
-		for name, node := range f.Nodes() {
-			if node.Status.Hostname == "" || node.Status.Address == "" {
-				return false, name + " has none"
+	f.Must(framework.Until(f.Context(), 2*time.Minute, "every node's hostname and address",
+		func(context.Context) (bool, string) {
+			for name, node := range f.Nodes() {
+				if node.Status.Hostname == "" || node.Status.Address == "" {
+					return false, name + " has none"
+				}
 			}
-		}
-		return true, ""
-	}))
+			return true, ""
+		}))
 	f.Test.ExpectSteadyState()
 }

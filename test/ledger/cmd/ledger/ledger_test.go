@@ -193,8 +193,10 @@ func cleanRun(t *testing.T, all servers) {
 	report := finish(t, client)
 	blink := report.Changes[1].Acknowledged
 	expect(t, report, []string{fmt.Sprintf("change blink: %d messages acknowledged, at least 20 are required", blink)})
-	if report.Changes[0].Acknowledged < 60 || report.Acknowledged < report.Changes[0].Acknowledged+blink || report.Whole.Count("counter increments") < 20 {
-		t.Errorf("acknowledged %d, of these %d in the change; %d increments", report.Acknowledged, report.Changes[0].Acknowledged, report.Whole.Count("counter increments"))
+	if report.Changes[0].Acknowledged < 60 || report.Acknowledged < report.Changes[0].Acknowledged+blink ||
+		report.Whole.Count("counter increments") < 20 {
+		t.Errorf("acknowledged %d, of these %d in the change; %d increments", report.Acknowledged,
+			report.Changes[0].Acknowledged, report.Whole.Count("counter increments"))
 	}
 	if gaps := report.Changes[0].Gaps; gaps.LongestMillis < gaps.P99Millis || gaps.P99Millis < 15 {
 		t.Errorf("implausible gaps %+v: messages are sent every 20 ms", gaps)
@@ -205,7 +207,8 @@ func cleanRun(t *testing.T, all servers) {
 	}
 	lines, err := os.ReadFile(journal)
 	must(t, err)
-	if n := strings.Count(string(lines), "\n"); uint64(n) != report.Acknowledged || !strings.Contains(string(lines), "clean-0\t1\tclean-0/1\t") {
+	if n := strings.Count(string(lines), "\n"); uint64(n) != report.Acknowledged ||
+		!strings.Contains(string(lines), "clean-0\t1\tclean-0/1\t") {
 		t.Errorf("the journal has %d lines for %d acknowledged messages", n, report.Acknowledged)
 	}
 	table, err := exec.CommandContext(t.Context(), program, "report", "--url", client.BaseURL).Output()
@@ -215,7 +218,8 @@ func cleanRun(t *testing.T, all servers) {
 	}
 
 	// A restarted ledger has lost its records and must refuse to continue.
-	out, err := exec.CommandContext(t.Context(), program, "nats", "--url", all.url(), "--name", "clean", "--http", "127.0.0.1:0").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program, "nats", "--url", all.url(), "--name", "clean", "--http",
+		"127.0.0.1:0").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "stream clean-0 already holds messages") {
 		t.Errorf("a second ledger of the same name: %v\n%s", err, out)
 	}
@@ -320,7 +324,8 @@ func TestTLSAndOperatorMode(t *testing.T) {
 		return nil
 	})
 
-	system, err := nats.Connect(all.url(), nats.UserCredentialBytes(operator.System.User("test")), nats.RootCAs(certificate))
+	system, err := nats.Connect(all.url(), nats.UserCredentialBytes(operator.System.User("test")),
+		nats.RootCAs(certificate))
 	must(t, err)
 	defer system.Close()
 	must(t, testjwt.Push(t.Context(), system, 1, account))
@@ -330,7 +335,8 @@ func TestTLSAndOperatorMode(t *testing.T) {
 }
 
 func TestMissingAccessDirectoryFails(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), program, "nats", "--url", "nats://127.0.0.1:1", "--access", filepath.Join(t.TempDir(), "none")).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program, "nats", "--url", "nats://127.0.0.1:1", "--access",
+		filepath.Join(t.TempDir(), "none")).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "read the --access directory") {
 		t.Errorf("%v\n%s", err, out)
 	}

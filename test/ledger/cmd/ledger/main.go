@@ -63,9 +63,12 @@ func runNATS(ctx context.Context, args []string) error {
 func runS3(ctx context.Context, args []string) error {
 	config := s3load.Config{}
 	o := newOptions("ledger s3", &config.Config, "writes", "keys", 5)
-	o.flags.StringVar(&config.URL, "url", os.Getenv("S3_URL"), "comma-separated write endpoints, used round-robin (default $S3_URL)")
-	o.flags.StringVar(&config.Members, "members", os.Getenv("S3_MEMBERS"), "comma-separated read endpoints; every resolved address is verified (default $S3_MEMBERS, or --url)")
-	o.flags.StringVar(&config.Access, "access", "", "directory with access-key-id, secret-access-key and optional ca.crt (default: AWS environment variables)")
+	o.flags.StringVar(&config.URL, "url", os.Getenv("S3_URL"),
+		"comma-separated write endpoints, used round-robin (default $S3_URL)")
+	o.flags.StringVar(&config.Members, "members", os.Getenv("S3_MEMBERS"),
+		"comma-separated read endpoints; every resolved address is verified (default $S3_MEMBERS, or --url)")
+	o.flags.StringVar(&config.Access, "access", "",
+		"directory with access-key-id, secret-access-key and optional ca.crt (default: AWS environment variables)")
 	o.flags.StringVar(&config.Bucket, "bucket", "ledger", "bucket, which must exist")
 	o.flags.StringVar(&config.Region, "region", "garage", "region that requests are signed for")
 	o.flags.IntVar(&config.Writers, "writers", 4, "number of writers")

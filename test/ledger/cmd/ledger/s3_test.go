@@ -31,7 +31,8 @@ func TestS3(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(access, name), []byte(content), 0o600))
 	}
 
-	client := startProgram(t, []string{"S3_URL=" + server.URL}, "s3", "--name", "shop", "--bucket", "shop", "--access", access,
+	client := startProgram(t, []string{"S3_URL=" + server.URL}, "s3", "--name", "shop", "--bucket", "shop",
+		"--access", access,
 		"--writers", "2", "--keys", "50", "--rate", "50", "--minimum", "10")
 	eventually(t, time.Minute, "ledger ready", client.Ready)
 	must(t, client.Mark(t.Context(), "busy"))
@@ -47,7 +48,8 @@ func TestS3(t *testing.T) {
 		t.Errorf("the table lacks %q:\n%s", want, table)
 	}
 
-	out, err := exec.CommandContext(t.Context(), program, "s3", "--url", server.URL, "--name", "shop", "--bucket", "shop", "--access", access, "--http", "127.0.0.1:0").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program, "s3", "--url", server.URL, "--name", "shop", "--bucket",
+		"shop", "--access", access, "--http", "127.0.0.1:0").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "bucket shop, under shop/, already holds objects") {
 		t.Errorf("a second ledger of the same name: %v\n%s", err, out)
 	}

@@ -151,7 +151,8 @@ func (all servers) client(t *testing.T) jetstream.JetStream {
 	return js
 }
 
-// awaitSettled waits until every server is healthy and every stream and consumer has a leader and only current replicas.
+// awaitSettled waits until every server is healthy and every stream and consumer has a leader and only current
+// replicas.
 func (all servers) awaitSettled(t *testing.T, js jetstream.JetStream) {
 	t.Helper()
 	eventually(t, time.Minute, "servers settled", func(ctx context.Context) error {
@@ -186,7 +187,8 @@ func (all servers) awaitSettled(t *testing.T, js jetstream.JetStream) {
 
 // query decodes a monitoring endpoint into reply.
 func (s *server) query(ctx context.Context, page string, reply any) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/%s", s.monitor, page), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		fmt.Sprintf("http://127.0.0.1:%d/%s", s.monitor, page), nil)
 	if err != nil {
 		return err
 	}
@@ -241,8 +243,10 @@ func selfSigned(t *testing.T) (certificate, key string) {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ledger test"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ledger test"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore:   time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour), IsCA: true,
+		BasicConstraintsValid: true,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
@@ -254,7 +258,9 @@ func selfSigned(t *testing.T) (certificate, key string) {
 	}
 	dir := t.TempDir()
 	certificate, key = filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
-	for path, block := range map[string]*pem.Block{certificate: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "EC PRIVATE KEY", Bytes: keyDER}} {
+	for path, block := range map[string]*pem.Block{
+		certificate: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "EC PRIVATE KEY", Bytes: keyDER},
+	} {
 		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
 		}

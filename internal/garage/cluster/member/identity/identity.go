@@ -99,7 +99,8 @@ type Plan struct {
 // Decide compares each node's reported ID with its recorded ID.
 func Decide(in Input) Plan {
 	plan := Plan{Conflicts: map[string]string{}, Current: map[string]bool{}}
-	namesByID, ours := in.namesByID(), sync.OnceValue(in.findReferenceLayout) // lazy: not needed while every node has a role
+	// lazy: not needed while every node has a role
+	namesByID, ours := in.namesByID(), sync.OnceValue(in.findReferenceLayout)
 	for _, node := range in.Nodes {
 		report, known := node.Report.Get()
 		if !known && node.Recorded == "" {
@@ -139,18 +140,22 @@ func (in Input) namesByID() map[adminapi.NodeID][]string {
 }
 
 // conflict returns why the node must not be assigned a role, or "".
-func (in Input) conflict(node Node, report Report, known bool, namesByID map[adminapi.NodeID][]string, ours func() referenceLayout) string {
+func (in Input) conflict(
+	node Node, report Report, known bool, namesByID map[adminapi.NodeID][]string, ours func() referenceLayout,
+) string {
 	id := node.Recorded
 	if known {
 		id = report.ID
 	}
 	switch {
 	case known && node.Recorded != "" && report.ID != node.Recorded:
-		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; restore the original volume", report.ID, node.Recorded)
+		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; "+
+			"restore the original volume", report.ID, node.Recorded)
 	case known && node.Pinned != "" && report.ID != node.Pinned:
 		return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", report.ID, node.Pinned)
 	case len(namesByID[id]) > 1:
-		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so Garage treats them as one node", id, msgfmt.Names(namesByID[id]))
+		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so "+
+			"Garage treats them as one node", id, msgfmt.Names(namesByID[id]))
 	}
 	if why := in.joinConflict(node, report, ours); why != "" {
 		return why
@@ -178,9 +183,12 @@ func (in Input) joinConflict(node Node, report Report, reference func() referenc
 	}
 	switch ours := reference(); {
 	case ours.unreachable:
-		return "its volume already contains a layout, and no known node is reachable to confirm that it belongs to this cluster"
-	case unrelated(report, ours.roles), !ours.known && len(node.Former) == 0 && 2*in.countWithRole(report.Roles) < in.countManaged():
-		return fmt.Sprintf("its volume belongs to another Garage cluster: its layout contains unknown nodes such as %.16s; use an empty volume or one from this cluster", report.Roles[0].ID)
+		return "its volume already contains a layout, and no known node is reachable to confirm that it " +
+			"belongs to this cluster"
+	case unrelated(report, ours.roles), !ours.known && len(node.Former) == 0 &&
+		2*in.countWithRole(report.Roles) < in.countManaged():
+		return fmt.Sprintf("its volume belongs to another Garage cluster: its layout contains unknown nodes such "+
+			"as %.16s; use an empty volume or one from this cluster", report.Roles[0].ID)
 	}
 	return ""
 }
@@ -267,7 +275,8 @@ func (in Input) ownerConflict(role adminapi.NodeRole, node Node, roles []adminap
 			return from + ": use an empty volume or one from this cluster"
 		}
 		if here, had := in.inherited(tag, roles); 2*here < had {
-			return fmt.Sprintf("%s, which was deleted; %d of its %d nodes run here, and at least half are required to adopt its layout", from, here, had)
+			return fmt.Sprintf("%s, which was deleted; %d of its %d nodes run here, and at least half are required "+
+				"to adopt its layout", from, here, had)
 		}
 	}
 	return ""

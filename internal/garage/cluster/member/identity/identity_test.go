@@ -58,7 +58,8 @@ func TestDecide(t *testing.T) {
 			want: Plan{
 				Records: []Record{{Node: "f", ID: id("f"), Pod: "pod-5"}},
 				Conflicts: map[string]string{
-					"b": "its metadata volume has changed: it reports node ID eeeeeeeeeeeeeeee, but status.nodeId is bbbbbbbbbbbbbbbb; restore the original volume",
+					"b": "its metadata volume has changed: it reports node ID eeeeeeeeeeeeeeee, but status.nodeId " +
+						"is bbbbbbbbbbbbbbbb; restore the original volume",
 				},
 				Current: map[string]bool{"d": true},
 			},
@@ -70,18 +71,22 @@ func TestDecide(t *testing.T) {
 		"changed ID conflicts": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Report: reports("b", "2")}},
 			want: Plan{Conflicts: map[string]string{
-				"a": "its metadata volume has changed: it reports node ID bbbbbbbbbbbbbbbb, but status.nodeId is aaaaaaaaaaaaaaaa; restore the original volume",
+				"a": "its metadata volume has changed: it reports node ID bbbbbbbbbbbbbbbb, but status.nodeId is " +
+					"aaaaaaaaaaaaaaaa; restore the original volume",
 			}},
 		},
 		"changed ID in the same Pod conflicts": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Report: reports("b", "1")}},
 			want: Plan{Conflicts: map[string]string{
-				"a": "its metadata volume has changed: it reports node ID bbbbbbbbbbbbbbbb, but status.nodeId is aaaaaaaaaaaaaaaa; restore the original volume",
+				"a": "its metadata volume has changed: it reports node ID bbbbbbbbbbbbbbbb, but status.nodeId is " +
+					"aaaaaaaaaaaaaaaa; restore the original volume",
 			}},
 		},
 		"ID differs from spec.nodeId": {
 			nodes: []Node{{Name: "a", Pinned: id("c"), Report: reports("a", "1")}},
-			want:  Plan{Conflicts: map[string]string{"a": "it reports node ID aaaaaaaaaaaaaaaa, but spec.nodeId is cccccccccccccccc"}},
+			want: Plan{
+				Conflicts: map[string]string{"a": "it reports node ID aaaaaaaaaaaaaaaa, but spec.nodeId is cccccccccccccccc"},
+			},
 		},
 		"ID matches spec.nodeId": {
 			nodes: []Node{{Name: "a", Pinned: id("a"), Report: reports("a", "1")}},
@@ -93,25 +98,37 @@ func TestDecide(t *testing.T) {
 		"duplicate ID blocks both nodes": {
 			nodes: []Node{{Name: "a", Report: reports("a", "1")}, {Name: "b", Report: reports("a", "2")}},
 			want: Plan{Conflicts: map[string]string{
-				"a": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
-				"b": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
+				"a": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, " +
+					"so Garage treats them as one node",
+				"b": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, " +
+					"so Garage treats them as one node",
 			}},
 		},
 		"duplicate of an unreachable node": {
-			nodes: []Node{{Name: "a", Recorded: id("a"), Report: silent}, {Name: "b", Report: reports("a", "2")}, {Name: "c", Report: reports("c", "3")}},
+			nodes: []Node{
+				{Name: "a", Recorded: id("a"), Report: silent}, {Name: "b", Report: reports("a", "2")},
+				{Name: "c", Report: reports("c", "3")},
+			},
 			want: Plan{
 				Records: []Record{{Node: "c", ID: id("c"), Pod: "pod-3"}},
 				Conflicts: map[string]string{
-					"a": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
-					"b": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or cloned, so Garage treats them as one node",
+					"a": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or " +
+						"cloned, so Garage treats them as one node",
+					"b": "node ID aaaaaaaaaaaaaaaa is shared by a, b: their metadata volumes are the same or " +
+						"cloned, so Garage treats them as one node",
 				},
 			},
 		},
 		"duplicate of an external node": {
-			nodes: []Node{{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Report: reports("a", "1")}, {Name: "x", External: true, Recorded: id("a"), Report: silent}},
+			nodes: []Node{
+				{Name: "a", Recorded: id("a"), RecordedPod: "pod-1", Report: reports("a", "1")},
+				{Name: "x", External: true, Recorded: id("a"), Report: silent},
+			},
 			want: Plan{Conflicts: map[string]string{
-				"a": "node ID aaaaaaaaaaaaaaaa is shared by a, x: their metadata volumes are the same or cloned, so Garage treats them as one node",
-				"x": "node ID aaaaaaaaaaaaaaaa is shared by a, x: their metadata volumes are the same or cloned, so Garage treats them as one node",
+				"a": "node ID aaaaaaaaaaaaaaaa is shared by a, x: their metadata volumes are the same or cloned, " +
+					"so Garage treats them as one node",
+				"x": "node ID aaaaaaaaaaaaaaaa is shared by a, x: their metadata volumes are the same or cloned, " +
+					"so Garage treats them as one node",
 			}},
 		},
 		"own role is accepted": {
@@ -127,26 +144,43 @@ func TestDecide(t *testing.T) {
 		"role of another GarageCluster conflicts": {
 			nodes: []Node{{Name: "a", Report: reports("a", "1")}},
 			roles: []adminapi.NodeRole{tagged("a", "x", "uid:2")},
-			want:  Plan{Conflicts: map[string]string{"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty volume or one from this cluster"}},
+			want: Plan{
+				Conflicts: map[string]string{
+					"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty " +
+						"volume or one from this cluster",
+				},
+			},
 		},
 		"role of the former PVC owner is accepted": {
-			nodes: []Node{{Name: "a", Report: reports("a", "1"), Former: []string{"uid:2"}}, {Name: "b", Report: reports("b", "2"), Former: []string{"uid:2"}}},
+			nodes: []Node{
+				{Name: "a", Report: reports("a", "1"), Former: []string{"uid:2"}},
+				{Name: "b", Report: reports("b", "2"), Former: []string{"uid:2"}},
+			},
 			roles: []adminapi.NodeRole{tagged("a", "uid:2"), tagged("b", "uid:3")},
 			want: Plan{
-				Records:   []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}},
-				Conflicts: map[string]string{"b": "node bbbbbbbbbbbbbbbb has a role assigned by another GarageCluster (uid:3): use an empty volume or one from this cluster"},
+				Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}},
+				Conflicts: map[string]string{
+					"b": "node bbbbbbbbbbbbbbbb has a role assigned by another GarageCluster (uid:3): use an empty " +
+						"volume or one from this cluster",
+				},
 			},
 		},
 		"foreign role conflicts while unreachable": {
 			nodes: []Node{{Name: "a", Recorded: id("a"), Report: silent}},
 			roles: []adminapi.NodeRole{tagged("a", "uid:2")},
-			want:  Plan{Conflicts: map[string]string{"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty volume or one from this cluster"}},
+			want: Plan{
+				Conflicts: map[string]string{
+					"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty " +
+						"volume or one from this cluster",
+				},
+			},
 		},
 		"volume from another cluster conflicts": {
 			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a"), tagged("b"))}},
 			roles: []adminapi.NodeRole{tagged("y"), tagged("z")},
 			want: Plan{Conflicts: map[string]string{
-				"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
+				"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as " +
+					"aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
 			}},
 		},
 		"former member rejoins": {
@@ -162,45 +196,71 @@ func TestDecide(t *testing.T) {
 		"majority layout wins when no ID is recorded": {
 			nodes: []Node{
 				{Name: "a", Report: withLayout("a", "1", tagged("a"), tagged("x"))},
-				{Name: "b", Report: withLayout("b", "2", tagged("b"), tagged("c"))}, {Name: "c", Report: withLayout("c", "3", tagged("b"), tagged("c"))}, {Name: "d", Report: reports("d", "4")},
+				{Name: "b", Report: withLayout("b", "2", tagged("b"), tagged("c"))},
+				{Name: "c", Report: withLayout("c", "3", tagged("b"), tagged("c"))}, {Name: "d", Report: reports("d", "4")},
 			},
 			want: Plan{
-				Records: []Record{{Node: "b", ID: id("b"), Pod: "pod-2"}, {Node: "c", ID: id("c"), Pod: "pod-3"}, {Node: "d", ID: id("d"), Pod: "pod-4"}},
+				Records: []Record{
+					{Node: "b", ID: id("b"), Pod: "pod-2"}, {Node: "c", ID: id("c"), Pod: "pod-3"},
+					{Node: "d", ID: id("d"), Pod: "pod-4"},
+				},
 				Conflicts: map[string]string{
-					"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
+					"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as " +
+						"aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
 				},
 			},
 		},
 		"first layout wins a tie": {
-			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a"), tagged("x"))}, {Name: "b", Report: withLayout("b", "2", tagged("b"), tagged("y"))}},
+			nodes: []Node{
+				{Name: "a", Report: withLayout("a", "1", tagged("a"), tagged("x"))},
+				{Name: "b", Report: withLayout("b", "2", tagged("b"), tagged("y"))},
+			},
 			want: Plan{
 				Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}},
 				Conflicts: map[string]string{
-					"b": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as bbbbbbbbbbbbbbbb; use an empty volume or one from this cluster",
+					"b": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as " +
+						"bbbbbbbbbbbbbbbb; use an empty volume or one from this cluster",
 				},
 			},
 		},
 		"minority layout waits for other nodes": {
-			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a"), tagged("x"))}, {Name: "b", Report: silent}, {Name: "c", Report: silent}},
+			nodes: []Node{
+				{Name: "a", Report: withLayout("a", "1", tagged("a"), tagged("x"))}, {Name: "b", Report: silent},
+				{Name: "c", Report: silent},
+			},
 			want: Plan{Conflicts: map[string]string{
-				"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
+				"a": "its volume belongs to another Garage cluster: its layout contains unknown nodes such as " +
+					"aaaaaaaaaaaaaaaa; use an empty volume or one from this cluster",
 			}},
 		},
 		"minority layout on retained PVCs is accepted": {
-			nodes: []Node{{Name: "a", Former: []string{"uid:2"}, Report: withLayout("a", "1", tagged("a", "uid:2"), tagged("x"))}, {Name: "b", Report: silent}, {Name: "c", Report: silent}},
-			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
+			nodes: []Node{
+				{Name: "a", Former: []string{"uid:2"}, Report: withLayout("a", "1", tagged("a", "uid:2"), tagged("x"))},
+				{Name: "b", Report: silent}, {Name: "c", Report: silent},
+			},
+			want: Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
 		"recorded nodes are unreachable": {
-			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a"))}, {Name: "b", Recorded: id("b"), Report: silent}, {Name: "c", Report: reports("c", "3")}},
+			nodes: []Node{
+				{Name: "a", Report: withLayout("a", "1", tagged("a"))},
+				{Name: "b", Recorded: id("b"), Report: silent}, {Name: "c", Report: reports("c", "3")},
+			},
 			want: Plan{
-				Records:   []Record{{Node: "c", ID: id("c"), Pod: "pod-3"}},
-				Conflicts: map[string]string{"a": "its volume already contains a layout, and no known node is reachable to confirm that it belongs to this cluster"},
+				Records: []Record{{Node: "c", ID: id("c"), Pod: "pod-3"}},
+				Conflicts: map[string]string{
+					"a": "its volume already contains a layout, and no known node is reachable to confirm that it " +
+						"belongs to this cluster",
+				},
 			},
 		},
 		"volumes of a deleted GarageCluster are adopted": {
 			nodes: []Node{
-				{Name: "a", Report: withLayout("a", "1", tagged("a", "uid:gone"), tagged("b", "uid:gone"), tagged("x", "uid:gone"))},
-				{Name: "b", Report: withLayout("b", "2", tagged("a", "uid:gone"), tagged("b", "uid:gone"), tagged("x", "uid:gone"))},
+				{
+					Name: "a", Report: withLayout("a", "1", tagged("a", "uid:gone"), tagged("b", "uid:gone"), tagged("x", "uid:gone")),
+				},
+				{
+					Name: "b", Report: withLayout("b", "2", tagged("a", "uid:gone"), tagged("b", "uid:gone"), tagged("x", "uid:gone")),
+				},
 			},
 			want: Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}, {Node: "b", ID: id("b"), Pod: "pod-2"}}},
 		},
@@ -209,28 +269,41 @@ func TestDecide(t *testing.T) {
 			want:  Plan{Records: []Record{{Node: "a", ID: id("a"), Pod: "pod-1"}}},
 		},
 		"no adoption with fewer than half": {
-			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a", "uid:gone"), tagged("x", "uid:gone"), tagged("y", "uid:gone"))}, {Name: "x", External: true, Recorded: id("x"), Report: silent}},
+			nodes: []Node{
+				{
+					Name: "a", Report: withLayout("a", "1", tagged("a", "uid:gone"), tagged("x", "uid:gone"), tagged("y", "uid:gone")),
+				}, {Name: "x", External: true, Recorded: id("x"), Report: silent},
+			},
 			want: Plan{Conflicts: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:gone), which was deleted; 1 of its 3 nodes run here, and at least half are required to adopt its layout",
-				"x": "node xxxxxxxxxxxxxxxx has a role assigned by another GarageCluster (uid:gone), which was deleted; 1 of its 3 nodes run here, and at least half are required to adopt its layout",
+				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:gone), which was " +
+					"deleted; 1 of its 3 nodes run here, and at least half are required to adopt its layout",
+				"x": "node xxxxxxxxxxxxxxxx has a role assigned by another GarageCluster (uid:gone), which was " +
+					"deleted; 1 of its 3 nodes run here, and at least half are required to adopt its layout",
 			}},
 		},
 		"no adoption across namespaces": {
 			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a", "uid:gone"))}},
 			in:    "/here",
 			want: Plan{Conflicts: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:gone): use an empty volume or one from this cluster",
+				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:gone): use an empty " +
+					"volume or one from this cluster",
 			}},
 		},
 		"no adoption if the owner may exist": {
 			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a", "uid:unread"))}},
 			want: Plan{Conflicts: map[string]string{
-				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:unread): use an empty volume or one from this cluster",
+				"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:unread): use an " +
+					"empty volume or one from this cluster",
 			}},
 		},
 		"foreign role before the first layout": {
 			nodes: []Node{{Name: "a", Report: withLayout("a", "1", tagged("a", "uid:2"))}},
-			want:  Plan{Conflicts: map[string]string{"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty volume or one from this cluster"}},
+			want: Plan{
+				Conflicts: map[string]string{
+					"a": "node aaaaaaaaaaaaaaaa has a role assigned by another GarageCluster (uid:2): use an empty " +
+						"volume or one from this cluster",
+				},
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -241,7 +314,9 @@ func TestDecide(t *testing.T) {
 				c.want.Current = map[string]bool{}
 			}
 			if c.roles != nil {
-				c.nodes = append(c.nodes, Node{Name: "z", Recorded: id("z"), RecordedPod: "pod-z", Report: withLayout("z", "z", c.roles...)})
+				c.nodes = append(c.nodes, Node{
+					Name: "z", Recorded: id("z"), RecordedPod: "pod-z", Report: withLayout("z", "z", c.roles...),
+				})
 				c.want.Current["z"] = true
 			}
 			exists := func(tag string) fact.Fact[bool] {

@@ -36,7 +36,9 @@ func TestDecide(t *testing.T) {
 		"fully connected": {world: Input{Nodes: []Node{node("1", "1", "2"), node("2", "1", "2")}}},
 		"no connections": {
 			world: Input{Nodes: []Node{node("1", "1"), node("2"), node("3", "3")}},
-			want:  []Request{{"1", []string{at("2"), at("3")}}, {"2", []string{at("1"), at("3")}}, {"3", []string{at("1"), at("2")}}},
+			want: []Request{
+				{"1", []string{at("2"), at("3")}}, {"2", []string{at("1"), at("3")}}, {"3", []string{at("1"), at("2")}},
+			},
 		},
 		"one-way connection": {
 			world: Input{Nodes: []Node{node("1", "1", "2"), node("2", "2")}},
@@ -44,7 +46,10 @@ func TestDecide(t *testing.T) {
 		},
 		"down peer is reconnected": {
 			world: Input{Nodes: []Node{
-				{Name: "1", ID: id("1"), Address: "10.0.0.1:3901", Sees: fact.Known(adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: id("2")}}})},
+				{
+					Name: "1", ID: id("1"), Address: "10.0.0.1:3901",
+					Sees: fact.Known(adminapi.ClusterStatus{Nodes: []adminapi.NodeStatus{{ID: id("2")}}}),
+				},
 				node("2", "1", "2"),
 			}},
 			want: []Request{{"1", []string{at("2")}}},
@@ -61,7 +66,10 @@ func TestDecide(t *testing.T) {
 			want:  []Request{{"1", []string{at("9")}}},
 		},
 		"static peer ID in upper case": {
-			world: Input{Nodes: []Node{{Name: "1", ID: id("1"), Address: "h:1", Sees: sees("a")}}, Static: []string{strings.Repeat("A", 64) + "@h:2"}},
+			world: Input{
+				Nodes:  []Node{{Name: "1", ID: id("1"), Address: "h:1", Sees: sees("a")}},
+				Static: []string{strings.Repeat("A", 64) + "@h:2"},
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,7 +103,8 @@ func TestActContinuesAfterErrors(t *testing.T) {
 		}
 		return nil, errors.New("no address")
 	}, []Request{{"0", nil}, {"1", []string{"a", "b"}}, {"2", []string{"id@a:3901"}}, {"3", []string{"a"}}})
-	if len(asked) != 4 || err == nil || err.Error() != "no address\n1 cannot connect to b: refused\n2 cannot connect to a:3901: no answer" {
+	if len(asked) != 4 || err == nil ||
+		err.Error() != "no address\n1 cannot connect to b: refused\n2 cannot connect to a:3901: no answer" {
 		t.Errorf("asked %d, %v", len(asked), err)
 	}
 }

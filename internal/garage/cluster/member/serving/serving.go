@@ -83,7 +83,8 @@ func (n Node) mustLeave() bool {
 // a dead node would keep every replaced Pod out of the Service.
 func (n Node) canServe() bool {
 	report, known := n.Report.Get()
-	return known && n.Current && !n.mustLeave() && (layout.Settled(report.History) || n.Since > 0 && n.Since <= oldest(report.History))
+	return known && n.Current && !n.mustLeave() &&
+		(layout.Settled(report.History) || n.Since > 0 && n.Since <= oldest(report.History))
 }
 
 // oldest returns the oldest layout version still in use. Every node has synced the earlier ones.

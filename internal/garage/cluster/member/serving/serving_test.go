@@ -22,7 +22,10 @@ func TestDecide(t *testing.T) {
 		Layout: adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id}}},
 		History: adminapi.LayoutHistory{
 			CurrentVersion: 5, Trackers: map[adminapi.NodeID]adminapi.Tracker{id: {Sync: 4}},
-			Versions: []adminapi.LayoutVersion{{Version: 5, Status: adminapi.Current}, {Version: 4, Status: adminapi.Draining}, {Version: 3, Status: adminapi.Historical}},
+			Versions: []adminapi.LayoutVersion{
+				{Version: 5, Status: adminapi.Current}, {Version: 4, Status: adminapi.Draining},
+				{Version: 3, Status: adminapi.Historical},
+			},
 		},
 	})
 	silent := fact.Unknown[Report]("no answer")

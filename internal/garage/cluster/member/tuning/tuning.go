@@ -71,7 +71,8 @@ func Decide(in Input) Plan {
 			value, known := member.Has[variable].Get()
 			switch {
 			case !known:
-				plan.Unknown = append(plan.Unknown, fmt.Sprintf("%s of %s is not known: %s", variable, member.Name, member.Has[variable].Why()))
+				plan.Unknown = append(plan.Unknown,
+					fmt.Sprintf("%s of %s is not known: %s", variable, member.Name, member.Has[variable].Why()))
 			case value != in.Wanted[variable] && in.Drained == "":
 				plan.Set = append(plan.Set, Setting{Node: member.Name, Variable: variable, Value: in.Wanted[variable], Was: value})
 			}

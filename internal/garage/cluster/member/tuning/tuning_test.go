@@ -23,8 +23,10 @@ func TestDecide(t *testing.T) {
 		world Input
 		want  Plan
 	}{
-		"no settings":      {Input{Members: []Member{{Name: "a"}}}, Plan{}},
-		"all values match": {Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("4", "2")}, {Name: "b", Has: has("4", "2")}}}, Plan{}},
+		"no settings": {Input{Members: []Member{{Name: "a"}}}, Plan{}},
+		"all values match": {
+			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("4", "2")}, {Name: "b", Has: has("4", "2")}}}, Plan{},
+		},
 		"some values differ": {
 			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}, {Name: "b", Has: has("4", "3")}}},
 			Plan{Set: []Setting{{"a", "count", "4", "1"}, {"a", "rest", "2", "0"}, {"b", "rest", "2", "3"}}},
@@ -35,7 +37,9 @@ func TestDecide(t *testing.T) {
 			}}}},
 			Plan{Set: []Setting{{"a", "count", "4", "1"}}, Unknown: []string{"rest of a is not known: no such thing"}},
 		},
-		"drain in progress": {Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{}},
+		"drain in progress": {
+			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(c.want, Decide(c.world)); diff != "" {
@@ -49,7 +53,9 @@ func TestDecide(t *testing.T) {
 func singleNode(t *testing.T) (*garagefake.Cluster, func(node string) (API, error)) {
 	t.Helper()
 	clock := clocktesting.NewFakeClock(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
-	cluster, err := garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: 1, ReplicationFactor: 1, Clock: clock, DisableScrub: true})
+	cluster, err := garagefake.New(garagefake.Options{
+		Version: "2.4.1", Nodes: 1, ReplicationFactor: 1, Clock: clock, DisableScrub: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,12 +79,16 @@ func TestActAndRead(t *testing.T) {
 		return Input{Wanted: wanted, Members: []Member{{Name: "a", Has: Read(t.Context(), api, adminapi.NodeID(id), wanted)}}}
 	}
 	plan := Decide(read(cluster.ID(0)))
-	if len(plan.Set) != 2 || len(plan.Unknown) != 1 || !strings.HasPrefix(plan.Unknown[0], "scrub-tranquility of a is not known: ") {
+	if len(plan.Set) != 2 || len(plan.Unknown) != 1 ||
+		!strings.HasPrefix(plan.Unknown[0], "scrub-tranquility of a is not known: ") {
 		t.Fatalf("%+v", plan)
 	}
-	plan.Set = append([]Setting{{Node: "b", Variable: "resync-tranquility", Value: "0"}, {Node: "a", Variable: "scrub-tranquility", Value: "1"}}, plan.Set...)
+	plan.Set = append([]Setting{
+		{Node: "b", Variable: "resync-tranquility", Value: "0"}, {Node: "a", Variable: "scrub-tranquility", Value: "1"},
+	}, plan.Set...)
 	done, err := Act(t.Context(), clientFor, plan)
-	if len(done) != 2 || err == nil || !strings.HasPrefix(err.Error(), "resync-tranquility of b: no address\nscrub-tranquility of a: ") {
+	if len(done) != 2 || err == nil ||
+		!strings.HasPrefix(err.Error(), "resync-tranquility of b: no address\nscrub-tranquility of a: ") {
 		t.Errorf("%+v, %v", done, err)
 	}
 	again, another := Decide(read(cluster.ID(0))), Decide(read(strings.Repeat("0", 64)))

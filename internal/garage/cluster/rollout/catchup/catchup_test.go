@@ -43,21 +43,51 @@ func TestDecide(t *testing.T) {
 		done    []string
 		why     string
 	}{
-		"no round":                   {members: []Member{{Name: "a"}}, tell: true},
-		"round failed to start":      {round: &Round{Why: "b cannot reach a"}, members: []Member{{Name: "a"}}, tell: true},
-		"all idle":                   {round: &long, members: []Member{member("a", idle()), member("b", idle())}, done: []string{"a", "b"}},
-		"no peers":                   {round: &long},
-		"unrelated worker busy":      {round: &long, members: []Member{member("a", idle(worker("object Merkle", adminapi.WorkerBusy, 7)))}, done: []string{"a"}},
-		"within start delay":         {round: &Round{StartedAt: now.Add(time.Millisecond - 2*time.Second)}, members: []Member{member("a", idle())}, why: "a has only just started its table sync"},
-		"sync worker busy":           {round: &long, members: []Member{member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0)))}, done: []string{"a"}, why: "b is syncing tables"},
-		"sync queue not empty":       {round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))}, why: "a is syncing tables"},
-		"sync failing":               {round: &long, members: []Member{member("a", idle(failing))}, why: "a failed to sync tables: no quorum"},
-		"sync recovered":             {round: &long, members: []Member{member("a", idle(recovered))}, done: []string{"a"}},
-		"member unreachable":         {round: &long, members: []Member{{Name: "a", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}}, why: "a did not report its table sync progress: no answer"},
-		"no sync workers":            {round: &long, members: []Member{member("a", []adminapi.Worker{worker("object Merkle", adminapi.WorkerIdle, 0)})}, why: "a reports no table sync workers"},
-		"finished member stays done": {round: &Round{StartedAt: long.StartedAt, Done: []string{"a"}}, members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"}},
-		"all unfinished members are named": {round: &long, members: []Member{member("a", nil), {Name: "b", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}},
-			why: "a reports no table sync workers; b did not report its table sync progress: no answer"},
+		"no round":              {members: []Member{{Name: "a"}}, tell: true},
+		"round failed to start": {round: &Round{Why: "b cannot reach a"}, members: []Member{{Name: "a"}}, tell: true},
+		"all idle": {
+			round: &long, members: []Member{member("a", idle()), member("b", idle())}, done: []string{"a", "b"},
+		},
+		"no peers": {round: &long},
+		"unrelated worker busy": {
+			round: &long, members: []Member{member("a", idle(worker("object Merkle", adminapi.WorkerBusy, 7)))},
+			done: []string{"a"},
+		},
+		"within start delay": {
+			round:   &Round{StartedAt: now.Add(time.Millisecond - 2*time.Second)},
+			members: []Member{member("a", idle())}, why: "a has only just started its table sync",
+		},
+		"sync worker busy": {
+			round: &long, members: []Member{
+				member("a", idle()), member("b", idle(worker("version sync", adminapi.WorkerBusy, 0))),
+			}, done: []string{"a"}, why: "b is syncing tables",
+		},
+		"sync queue not empty": {
+			round: &long, members: []Member{member("a", idle(worker("version sync", adminapi.WorkerIdle, 1)))},
+			why: "a is syncing tables",
+		},
+		"sync failing": {
+			round: &long, members: []Member{member("a", idle(failing))}, why: "a failed to sync tables: no quorum",
+		},
+		"sync recovered": {round: &long, members: []Member{member("a", idle(recovered))}, done: []string{"a"}},
+		"member unreachable": {
+			round: &long, members: []Member{{Name: "a", Workers: fact.Unknown[[]adminapi.Worker]("no answer")}},
+			why: "a did not report its table sync progress: no answer",
+		},
+		"no sync workers": {
+			round: &long, members: []Member{member("a", []adminapi.Worker{worker("object Merkle", adminapi.WorkerIdle, 0)})},
+			why: "a reports no table sync workers",
+		},
+		"finished member stays done": {
+			round:   &Round{StartedAt: long.StartedAt, Done: []string{"a"}},
+			members: []Member{member("a", idle(failing)), member("b", idle())}, done: []string{"a", "b"},
+		},
+		"all unfinished members are named": {
+			round: &long, members: []Member{
+				member("a", nil), {Name: "b", Workers: fact.Unknown[[]adminapi.Worker]("no answer")},
+			},
+			why: "a reports no table sync workers; b did not report its table sync progress: no answer",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan := Decide(Input{Members: c.members, Round: c.round}, now)
@@ -159,23 +189,36 @@ func TestAct(t *testing.T) {
 		want  string
 		told  []string
 	}{
-		"success":                   {told: []string{"a", "b"}},
-		"all probes fail":           {fails: map[string]string{"a reaches": "closed", "b reaches": "closed"}, want: "a cannot reach x: closed; b cannot reach x: closed"},
-		"one probe fails":           {fails: map[string]string{"b reaches": "closed"}, want: "b cannot reach x: closed"},
-		"probe reaches wrong node":  {says: map[string]adminapi.NodeID{"a reaches": "id-y"}, want: "a cannot reach x: unexpected reply from node id-y"},
-		"member has no address":     {fails: map[string]string{"b": "no address"}, want: "b cannot reach x: no address"},
-		"repair rejected":           {fails: map[string]string{"a sends": "refused"}, want: "starting table sync on a: refused", told: []string{"a", "b"}},
-		"repair reaches wrong node": {says: map[string]adminapi.NodeID{"b sends": "id-a"}, want: "table sync request for b was handled by node id-a", told: []string{"a", "b"}},
+		"success": {told: []string{"a", "b"}},
+		"all probes fail": {
+			fails: map[string]string{"a reaches": "closed", "b reaches": "closed"},
+			want:  "a cannot reach x: closed; b cannot reach x: closed",
+		},
+		"one probe fails": {fails: map[string]string{"b reaches": "closed"}, want: "b cannot reach x: closed"},
+		"probe reaches wrong node": {
+			says: map[string]adminapi.NodeID{"a reaches": "id-y"}, want: "a cannot reach x: unexpected reply from node id-y",
+		},
+		"member has no address": {fails: map[string]string{"b": "no address"}, want: "b cannot reach x: no address"},
+		"repair rejected": {
+			fails: map[string]string{"a sends": "refused"}, want: "starting table sync on a: refused", told: []string{"a", "b"},
+		},
+		"repair reaches wrong node": {
+			says: map[string]adminapi.NodeID{"b sends": "id-a"},
+			want: "table sync request for b was handled by node id-a", told: []string{"a", "b"},
+		},
 	} {
 		s := &fakeCluster{fails: c.fails, wrongIDs: c.says}
-		in := Input{Restarted: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}}}
+		in := Input{
+			Restarted: Member{Name: "x", ID: "id-x"}, Members: []Member{{Name: "a", ID: "id-a"}, {Name: "b", ID: "id-b"}},
+		}
 		got := ""
 		if err := Act(t.Context(), s.of, in); err != nil {
 			got = err.Error()
 		}
 		slices.Sort(s.requested) // the requests are concurrent
 		if got != c.want || !slices.Equal(s.requested, c.told) {
-			t.Errorf("%s: got error %q and requests to %s, want %q and %s", name, got, strings.Join(s.requested, ","), c.want, strings.Join(c.told, ","))
+			t.Errorf("%s: got error %q and requests to %s, want %q and %s", name, got,
+				strings.Join(s.requested, ","), c.want, strings.Join(c.told, ","))
 		}
 	}
 }

@@ -38,7 +38,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		memory.Store(uid, incarnations, Round{Why: err.Error()})
 		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")
 	}
-	memory.Store(uid, incarnations, Round{StartedAt: env.Clock.Now(), Why: "the other members have just started a table sync"})
+	memory.Store(uid, incarnations, Round{
+		StartedAt: env.Clock.Now(), Why: "the other members have just started a table sync",
+	})
 	env.Events.Action(snap.Cluster, node.GarageNode, "CatchUpStarted", "SyncTables",
 		"Started a table sync to send "+restarted+" the writes it missed")
 	return step.Requeue(step.WhenBusy, "a table sync started")

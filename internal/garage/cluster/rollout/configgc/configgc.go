@@ -97,7 +97,9 @@ func addReferences(configs, secrets map[string]bool, spec corev1.PodSpec) {
 
 // Act deletes the objects in plan, skipping Secrets that owner does not control. It returns the names of the Secrets
 // that can be dropped from status.
-func Act(ctx context.Context, applier *apply.Applier, namespace string, owner types.UID, plan Plan) (gone []string, err error) {
+func Act(
+	ctx context.Context, applier *apply.Applier, namespace string, owner types.UID, plan Plan,
+) (gone []string, err error) {
 	var errs []error
 	for i := range plan.Configs {
 		errs = append(errs, applier.Delete(ctx, &plan.Configs[i], apply.At(&plan.Configs[i])))
@@ -117,7 +119,8 @@ func deleteSecret(ctx context.Context, applier *apply.Applier, namespace, name s
 	if err := applier.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	if by := metav1.GetControllerOf(&secret); by == nil || by.UID != owner || credentials.StaticName(by.Name, secret.Data) != name {
+	if by := metav1.GetControllerOf(&secret); by == nil || by.UID != owner ||
+		credentials.StaticName(by.Name, secret.Data) != name {
 		return nil // not one of our token Secrets, although status lists it
 	}
 	return applier.Delete(ctx, &secret, apply.At(&secret))

@@ -11,7 +11,9 @@ import (
 func TestDecide(t *testing.T) {
 	mounts := func(name string) corev1.PodSpec {
 		source := corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: name}}
-		return corev1.PodSpec{Volumes: []corev1.Volume{{Name: "data"}, {Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &source}}}}
+		return corev1.PodSpec{
+			Volumes: []corev1.Volume{{Name: "data"}, {Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: &source}}},
+		}
 	}
 	of := func(names ...string) []corev1.ConfigMap {
 		var all []corev1.ConfigMap
@@ -22,14 +24,18 @@ func TestDecide(t *testing.T) {
 	}
 	starts := func(name string) corev1.PodSpec {
 		spec := mounts("pod")
-		spec.Containers = []corev1.Container{{Env: []corev1.EnvVar{{Name: "A", Value: "b"}, {Name: "TOKEN", ValueFrom: &corev1.EnvVarSource{
-			SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: name}},
-		}}}}}
+		spec.Containers = []corev1.Container{
+			{Env: []corev1.EnvVar{{Name: "A", Value: "b"}, {Name: "TOKEN", ValueFrom: &corev1.EnvVarSource{
+				SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: name}},
+			}}}},
+		}
 		return spec
 	}
 	first := starts("other")
 	first.InitContainers, first.Containers = starts("first").Containers, nil
-	first.Volumes = append(first.Volumes, corev1.Volume{VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}}})
+	first.Volumes = append(first.Volumes, corev1.Volume{
+		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}},
+	})
 	leaving := of("leaving")
 	leaving[0].DeletionTimestamp = &metav1.Time{}
 	in := Input{

@@ -77,7 +77,9 @@ func (a *Actor) writeLayout(ctx context.Context, nodes observe.Nodes, action Act
 	if action.Kind == Withdraw {
 		kind = layout.Withdraw
 	}
-	return layout.Write(ctx, api, layout.Action{Kind: kind, Writer: action.Node, Change: action.Change, Version: action.Version, Hash: action.Hash})
+	return layout.Write(ctx, api, layout.Action{
+		Kind: kind, Writer: action.Node, Change: action.Change, Version: action.Version, Hash: action.Hash,
+	})
 }
 
 // callNode executes a Launch or SetTranquility action and verifies that the intended node handled it.
@@ -93,7 +95,8 @@ func (a *Actor) callNode(ctx context.Context, nodes observe.Nodes, action Action
 		answered, err = api.LaunchRepairOperation(ctx, action.Repair)
 	}
 	if err == nil && answered != action.Node {
-		return fmt.Errorf("drain action %s was meant for node %.16s, but node %.16s responded", action.Kind, action.Node, answered)
+		return fmt.Errorf("drain action %s was meant for node %.16s, but node %.16s responded", action.Kind,
+			action.Node, answered)
 	}
 	return err
 }
@@ -114,7 +117,9 @@ func (a *Actor) startScan(ctx context.Context, nodes observe.Nodes, name, token 
 
 // DeleteNode re-reads the cluster and deletes the named GarageNode if allowed accepts the fresh plan. It is meant for
 // operator-created nodes that are drained or never had a role. It reports whether it attempted the deletion.
-func (a *Actor) DeleteNode(ctx context.Context, name string, allowed func(Plan, observe.Node) bool) (done bool, err error) {
+func (a *Actor) DeleteNode(
+	ctx context.Context, name string, allowed func(Plan, observe.Node) bool,
+) (done bool, err error) {
 	input, nodes := a.Reread(ctx)
 	node, exists := nodes.Get(name)
 	if !exists || node.GarageNode.DeletionTimestamp != nil || !allowed(Decide(input, a.Now()), node) {
@@ -128,7 +133,8 @@ func (a *Actor) DeleteStaleScanPods(ctx context.Context, nodes observe.Nodes, jo
 	for _, node := range nodes {
 		for i := range node.ScanPods {
 			pod := &node.ScanPods[i]
-			if journal != nil && hasToken(pod.Annotations[v1beta2.AnnotationListing], journal.FirstScan, journal.FinalScan) || pod.DeletionTimestamp != nil {
+			if journal != nil && hasToken(pod.Annotations[v1beta2.AnnotationListing], journal.FirstScan, journal.FinalScan) ||
+				pod.DeletionTimestamp != nil {
 				continue
 			}
 			if err := a.Applier.Delete(ctx, pod, apply.At(pod)); err != nil {

@@ -53,7 +53,8 @@ func (d *driver) act(m *fakeAPI, meanwhile func(*Input)) (Plan, bool, error) {
 	w.Journal, w.Members = d.plan.Journal, slices.Clone(w.Members)
 	meanwhile(&w)
 	actor := Actor{
-		Reread: func(context.Context) (Input, observe.Nodes) { return w, nil }, Now: func() time.Time { return d.now.Add(time.Second) },
+		Reread:    func(context.Context) (Input, observe.Nodes) { return w, nil },
+		Now:       func() time.Time { return d.now.Add(time.Second) },
 		ClientFor: func(context.Context, observe.Nodes, adminapi.NodeID) (API, error) { return m, nil },
 	}
 	plan, out, err := actor.Act(d.Context(), *d.plan.Action)
@@ -75,9 +76,11 @@ func TestActDecidesAgain(t *testing.T) {
 		"unchanged":              {unchanged, id(0), 1, true, false},
 		"wrong node responds":    {unchanged, id(1), 1, true, true},
 		"repair already started": {func(w *Input) { editState(w, 0, repaired(3)) }, id(0), 0, false, false},
-		"member unreachable":     {func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, id(0), 0, false, false},
-		"empty input":            {func(w *Input) { *w = Input{} }, id(0), 0, false, false},
-		"node restarted":         {func(w *Input) { w.Members[0].Incarnation = "pod-0/1" }, id(0), 1, true, false},
+		"member unreachable": {
+			func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, id(0), 0, false, false,
+		},
+		"empty input":    {func(w *Input) { *w = Input{} }, id(0), 0, false, false},
+		"node restarted": {func(w *Input) { w.Members[0].Incarnation = "pod-0/1" }, id(0), 1, true, false},
 	} {
 		m := &fakeAPI{as: c.as}
 		_, done, err := d.act(m, c.meanwhile)
@@ -91,14 +94,16 @@ func TestActSetsTranquility(t *testing.T) {
 	d := laggingDrain(t)
 	d.expect(unthrottleAfter, PhaseCopyingBlocks, SetTranquility, GateCopied)
 	m := &fakeAPI{as: id(0)}
-	if _, done, err := d.act(m, unchanged); !done || err != nil || !slices.Equal(m.called, []string{"resync-tranquility=0"}) {
+	if _, done, err := d.act(m, unchanged); !done || err != nil ||
+		!slices.Equal(m.called, []string{"resync-tranquility=0"}) {
 		t.Errorf("calls %v, done %t, %v", m.called, done, err)
 	}
 	if _, _, err := d.act(&fakeAPI{as: id(1)}, unchanged); err == nil {
 		t.Error("want an error when the wrong node responds")
 	}
 	m = &fakeAPI{as: id(0)}
-	if _, done, err := d.act(m, func(w *Input) { editState(w, 0, tranquility(7)) }); done || err != nil || len(m.called) > 0 {
+	if _, done, err := d.act(m, func(w *Input) { editState(w, 0, tranquility(7)) }); done || err != nil ||
+		len(m.called) > 0 {
 		t.Errorf("overwrote a tranquility that is not journalled: calls %v, done %t, %v", m.called, done, err)
 	}
 }
@@ -109,7 +114,8 @@ func TestActRevertsRejectedRemoval(t *testing.T) {
 	state, _ := d.w.Members[0].State.Get()
 	m := &fakeAPI{at: state.Layout}
 	plan, _, err := d.act(m, unchanged)
-	if err != nil || plan.Journal.Refused != "too few zones" || !slices.Equal(m.called, []string{"Update", "Preview", "Revert"}) {
+	if err != nil || plan.Journal.Refused != "too few zones" ||
+		!slices.Equal(m.called, []string{"Update", "Preview", "Revert"}) {
 		t.Errorf("refused %q, calls %v, %v", plan.Journal.Refused, m.called, err)
 	}
 }
@@ -122,10 +128,12 @@ func TestActCompletesOnFreshState(t *testing.T) {
 	if files := d.plan.Progress.Corrupted; !slices.Equal(files, []string{"x"}) {
 		t.Errorf("corrupted files = %v", files)
 	}
-	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || !plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
+	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done ||
+		!plan.Journal.CompletedAt.Equal(d.now.Add(time.Second)) {
 		t.Errorf("done %t at %s, %v", done, plan.Journal.CompletedAt, err)
 	}
-	if plan, done, _ := d.act(&fakeAPI{}, func(w *Input) { w.Unhealthy = fact.Known("g-1 is down") }); done || !plan.Journal.CompletedAt.IsZero() {
+	if plan, done, _ := d.act(&fakeAPI{}, func(w *Input) { w.Unhealthy = fact.Known("g-1 is down") }); done ||
+		!plan.Journal.CompletedAt.IsZero() {
 		t.Error("drain completed although the cluster was unhealthy on re-read")
 	}
 }

@@ -42,7 +42,8 @@ func (p *proof) cancel() Plan {
 		p.markCancelled(gone)
 	}
 	change := p.ownChange(gone)
-	if why, blocked := checkForeignStaging(p, change); blocked && (gone || p.removalIsStaged()) { // a revert or apply would include foreign changes
+	// a revert or apply would include foreign changes
+	if why, blocked := checkForeignStaging(p, change); blocked && (gone || p.removalIsStaged()) {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateStaging, Why: why})
 	}
 	if gone {
@@ -51,7 +52,9 @@ func (p *proof) cancel() Plan {
 	switch {
 	case len(plan.Gates) > 0:
 	case gone:
-		plan.Action = &Action{Kind: RestoreRole, Node: p.writer, Change: change, Version: p.latest.Version + 1, Hash: layout.Hash(change)}
+		plan.Action = &Action{
+			Kind: RestoreRole, Node: p.writer, Change: change, Version: p.latest.Version + 1, Hash: layout.Hash(change),
+		}
 	case p.removalIsStaged():
 		plan.Action = &Action{Kind: Withdraw, Node: p.writer, Version: p.latest.Version, Hash: p.j.Hash}
 	default:
@@ -105,7 +108,10 @@ func (p *proof) copyBeforeRestore(plan *Plan) {
 func restoreLostRole(w Input, now time.Time) Plan {
 	p := startProof(w, *w.Lost, now)
 	p.j.Cancelled = true
-	plan := Plan{Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(cancelChecks), restoreChecks...)), RequeueAfter: pollInterval}
+	plan := Plan{
+		Step: PhaseCancelling, Gates: gates.Closed(p, append(slices.Clone(cancelChecks), restoreChecks...)),
+		RequeueAfter: pollInterval,
+	}
 	switch {
 	case len(plan.Gates) > 0:
 	case adminapi.HasRole(p.latest.Roles, p.j.ID):

@@ -110,7 +110,11 @@ func (s stepResult) passed() bool { return len(s.gates) == 0 && s.action == nil 
 // the first that does not pass. Each step discards the evidence that the current observation contradicts.
 func Steps() []Step {
 	return []Step{
-		{PhaseRemovingRole, verifyRoleRemoved}, {PhaseSettlingLayout, verifyLayoutSettled}, {PhaseMovingMetadata, verifyTablesEmpty}, {PhaseCopyingBlocks, copyBlocks}, {PhaseWaitingForBlockGC, waitForBlockGC}, {PhaseFlushingSource, flushSource}, {PhaseVerifyingSourceEmpty, verifySourceEmpty}, {PhaseVerifyingDestinations, verifyDestinations}, {PhaseFinalCheck, finalCheck},
+		{PhaseRemovingRole, verifyRoleRemoved}, {PhaseSettlingLayout, verifyLayoutSettled},
+		{PhaseMovingMetadata, verifyTablesEmpty}, {PhaseCopyingBlocks, copyBlocks},
+		{PhaseWaitingForBlockGC, waitForBlockGC}, {PhaseFlushingSource, flushSource},
+		{PhaseVerifyingSourceEmpty, verifySourceEmpty}, {PhaseVerifyingDestinations, verifyDestinations},
+		{PhaseFinalCheck, finalCheck},
 	}
 }
 

@@ -44,14 +44,20 @@ func member(i int) Member {
 	space := fact.Known(adminapi.Space{Available: 1, Total: 2})
 	for n := range 4 {
 		state.Layout.Roles = append(state.Layout.Roles, adminapi.NodeRole{ID: id(n), Role: role})
-		state.Status.Nodes = append(state.Status.Nodes, adminapi.NodeStatus{ID: id(n), Up: true, Data: space, Metadata: space})
+		state.Status.Nodes = append(state.Status.Nodes, adminapi.NodeStatus{
+			ID: id(n), Up: true, Data: space, Metadata: space,
+		})
 	}
-	return Member{Name: fmt.Sprintf("g-%d", i), ID: id(i), Incarnation: fmt.Sprintf("pod-%d/0", i), RPCTimeout: 300 * time.Second, State: fact.Known(state)}
+	return Member{
+		Name: fmt.Sprintf("g-%d", i), ID: id(i), Incarnation: fmt.Sprintf("pod-%d/0", i),
+		RPCTimeout: 300 * time.Second, State: fact.Known(state),
+	}
 }
 
 func newInput() Input {
 	w := Input{
-		Request: &Request{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Unhealthy: fact.Known(""), Busy: fact.Known(""),
+		Request: &Request{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Unhealthy: fact.Known(""),
+		Busy:        fact.Known(""),
 		Directories: fact.Known([]string{"/data"}), Scan: fact.Unknown[ScanResult]("there is none"),
 	}
 	for i := range 4 {
@@ -120,7 +126,8 @@ func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...str
 		closed = append(closed, gate.Name)
 	}
 	if d.plan.Step != step || got != kind || !slices.Equal(closed, names) {
-		d.Fatalf("after %s: step %s, action %q, gates %v; want %s, %q, %v", d.now.Sub(start), d.plan.Step, got, d.plan.Gates, step, kind, names)
+		d.Fatalf("after %s: step %s, action %q, gates %v; want %s, %q, %v", d.now.Sub(start), d.plan.Step, got,
+			d.plan.Gates, step, kind, names)
 	}
 }
 
@@ -135,7 +142,12 @@ func advanceTo(t *testing.T, step Phase) *driver {
 		{PhasePreflight, func() { d.expect(0, PhaseRemovingRole, "") }},
 		{PhaseRemovingRole, func() { d.expect(0, PhaseRemovingRole, Remove); editAll(&d.w, applied) }},
 		{PhaseSettlingLayout, func() {}},
-		{PhaseMovingMetadata, func() { d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty); editState(&d.w, source, empty) }},
+		{
+			PhaseMovingMetadata, func() {
+				d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+				editState(&d.w, source, empty)
+			},
+		},
 		{PhaseCopyingBlocks, func() {
 			for i := range 3 {
 				d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
@@ -207,19 +219,23 @@ func TestPreflightBlocks(t *testing.T) {
 		"nothing is known": {func(w *Input) { *w = Input{Request: w.Request, Journal: w.Journal} }, []string{
 			GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, GateHealthy,
 		}},
-		"member unreachable": {func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []string{GateAnswers}},
-		"external source":    {func(w *Input) { w.Members[source].External = true }, []string{GatePeers}},
-		"degraded":           {func(w *Input) { w.Mode = "degraded" }, []string{GateMode}},
+		"member unreachable": {
+			func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []string{GateAnswers},
+		},
+		"external source": {func(w *Input) { w.Members[source].External = true }, []string{GatePeers}},
+		"degraded":        {func(w *Input) { w.Mode = "degraded" }, []string{GateMode}},
 		"unmanaged node in the layout": {func(w *Input) {
 			editAll(w, func(s *MemberState) {
 				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
 			})
 		}, []string{GatePeers}},
-		"a rollout":                    {func(w *Input) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
-		"an old version":               {func(w *Input) { editAll(w, version("2.2.0")) }, []string{GateVersions}},
-		"no version":                   {func(w *Input) { editState(w, 2, version("git:abc")) }, []string{GateVersions}},
-		"mixed versions":               {func(w *Input) { editState(w, 2, version("2.4.1")) }, []string{GateVersions}},
-		"inexact counts":               {func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine}},
+		"a rollout":      {func(w *Input) { w.Busy = fact.Known("a rollout is under way") }, []string{GateBusy}},
+		"an old version": {func(w *Input) { editAll(w, version("2.2.0")) }, []string{GateVersions}},
+		"no version":     {func(w *Input) { editState(w, 2, version("git:abc")) }, []string{GateVersions}},
+		"mixed versions": {func(w *Input) { editState(w, 2, version("2.4.1")) }, []string{GateVersions}},
+		"inexact counts": {
+			func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine},
+		},
 		"below the replication factor": {func(w *Input) { w.Factor = 4 }, []string{GateSurvivors}},
 		"gateway source": {func(w *Input) {
 			editAll(w, func(s *MemberState) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
@@ -236,7 +252,9 @@ func TestPreflightBlocks(t *testing.T) {
 		"layout still syncing": {func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
 		}, []string{GateSettled}},
-		"a member is behind": {func(w *Input) { editState(w, 1, func(s *MemberState) { s.Layout.Version = 0 }) }, []string{GateSettled}},
+		"a member is behind": {
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Layout.Version = 0 }) }, []string{GateSettled},
+		},
 		"a block with an error": {func(w *Input) {
 			editState(w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
 		}, []string{GateErrors}},
@@ -246,9 +264,14 @@ func TestPreflightBlocks(t *testing.T) {
 		"resync errors unknown": {func(w *Input) {
 			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
 		}, []string{GateErrors}},
-		"a worker that fails": {func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) }, []string{GateErrors}},
-		"no worker":           {func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []string{GateErrors}},
-		"cluster unhealthy":   {func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []string{GateHealthy}},
+		"a worker that fails": {
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) },
+			[]string{GateErrors},
+		},
+		"no worker": {
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []string{GateErrors},
+		},
+		"cluster unhealthy": {func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []string{GateHealthy}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, begun := range []bool{false, true} {
@@ -331,7 +354,10 @@ func TestLostRole(t *testing.T) {
 		t.Fatalf("journal opened too early: %+v", d.w.Journal)
 	}
 	d.expect(time.Second, PhaseCancelling, "")
-	if want := (&Journal{Name: "g-3", ID: id(source), Role: role, Version: 2, Hash: layout.Hash(removal(id(source))), StartedAt: d.now, Cancelled: true}); !cmp.Equal(want, d.plan.Journal) {
+	if want := (&Journal{
+		Name: "g-3", ID: id(source), Role: role, Version: 2, Hash: layout.Hash(removal(id(source))),
+		StartedAt: d.now, Cancelled: true,
+	}); !cmp.Equal(want, d.plan.Journal) {
 		t.Fatal(cmp.Diff(want, d.plan.Journal))
 	}
 	d.w.Lost = nil // the journal now tracks the node
@@ -388,7 +414,9 @@ func TestSourceRestartInvalidatesScan(t *testing.T) {
 // An unreachable member blocks every phase and leaves the journal unchanged.
 func TestUnknownPauses(t *testing.T) {
 	for step, gate := range map[Phase]string{
-		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown, PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown, PhaseFinalCheck: GateShown, end: GateShown,
+		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown,
+		PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown,
+		PhaseFinalCheck: GateShown, end: GateShown,
 	} {
 		for i := range 4 {
 			d := advanceTo(t, step)
@@ -412,11 +440,21 @@ func TestPhasesBlock(t *testing.T) {
 		kind     Kind
 		gate     string
 	}{
-		"still in the Service":     {PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Members[source].Serves = true }, "", GateServes},
-		"refused":                  {PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Journal.Refused = "too few zones" }, "", GateRefused},
-		"member on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[1] = member(1) }, "", GateShown},
-		"source on the old layout": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[source] = member(source) }, "", GateShown},
-		"consistency mode changed": {PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Mode = "degraded" }, "", GateMode},
+		"still in the Service": {
+			PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Members[source].Serves = true }, "", GateServes,
+		},
+		"refused": {
+			PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Journal.Refused = "too few zones" }, "", GateRefused,
+		},
+		"member on the old layout": {
+			PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[1] = member(1) }, "", GateShown,
+		},
+		"source on the old layout": {
+			PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[source] = member(source) }, "", GateShown,
+		},
+		"consistency mode changed": {
+			PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Mode = "degraded" }, "", GateMode,
+		},
 		"unmanaged node joined": {end, PhaseRemovingRole, func(d *driver) {
 			editAll(&d.w, func(s *MemberState) {
 				s.Layout.Version = 3
@@ -429,22 +467,51 @@ func TestPhasesBlock(t *testing.T) {
 			}
 			editState(&d.w, source, empty)
 		}, "", GateShown},
-		"something is staged":        {PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", GateShown},
-		"an older version is in use": {PhaseMovingMetadata, PhaseSettlingLayout, func(d *driver) { editState(&d.w, 1, draining) }, "", GateOneVersion},
-		"insert queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1})) }, "", GateEmpty},
-		"Merkle queue not empty":     {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1})) }, "", GateEmpty},
+		"something is staged": {
+			PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", GateShown,
+		},
+		"an older version is in use": {
+			PhaseMovingMetadata, PhaseSettlingLayout, func(d *driver) { editState(&d.w, 1, draining) }, "", GateOneVersion,
+		},
+		"insert queue not empty": {
+			PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+				editState(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1}))
+			}, "", GateEmpty,
+		},
+		"Merkle queue not empty": {
+			PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+				editState(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1}))
+			}, "", GateEmpty,
+		},
 		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
 			editState(&d.w, source, func(s *MemberState) {
 				s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent")
 			})
 		}, "", GateEmpty},
 		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
-			editState(&d.w, source, func(s *MemberState) { s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{}) })
+			editState(&d.w, source, func(s *MemberState) {
+				s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{})
+			})
 		}, "", GateEmpty},
-		"destination still resyncing": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { d.w.Journal.Copies[1].Idle = nil; editState(&d.w, 1, busy) }, "", GateCopied},
-		"repair failed":               {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { d.w.Journal.Copies[1].DoneAt = time.Time{}; editState(&d.w, 1, failed) }, "", GateCopied},
-		"failed repair is retried":    {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, failed); d.now = d.now.Add(retryDelay) }, Launch, GateCopied},
-		"repair worker disappeared":   {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) { editState(&d.w, 1, func(s *MemberState) { s.Workers = s.Workers[:2] }) }, Launch, GateCopied},
+		"destination still resyncing": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks,
+			func(d *driver) { d.w.Journal.Copies[1].Idle = nil; editState(&d.w, 1, busy) }, "", GateCopied,
+		},
+		"repair failed": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
+				d.w.Journal.Copies[1].DoneAt = time.Time{}
+				editState(&d.w, 1, failed)
+			}, "", GateCopied,
+		},
+		"failed repair is retried": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks,
+			func(d *driver) { editState(&d.w, 1, failed); d.now = d.now.Add(retryDelay) }, Launch, GateCopied,
+		},
+		"repair worker disappeared": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
+				editState(&d.w, 1, func(s *MemberState) { s.Workers = s.Workers[:2] })
+			}, Launch, GateCopied,
+		},
 		"a destination has an error": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
 			editState(&d.w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
 		}, "", GateCopied},
@@ -453,9 +520,14 @@ func TestPhasesBlock(t *testing.T) {
 			d.now = d.w.Journal.SettledAt.Add(800*time.Second + resync.Margin - 2*time.Second)
 		}, "", GateDelays},
 		"source queue not empty": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *driver) {
-			editState(&d.w, source, func(s *MemberState) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1}) })
+			editState(&d.w, source, func(s *MemberState) {
+				s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1})
+			})
 		}, "", GateQueue},
-		"scan token mismatch": {PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty, func(d *driver) { d.w.Scan = fact.Known(ScanResult{Token: "other", Blocks: 7}) }, Scan, GateListed},
+		"scan token mismatch": {
+			PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty,
+			func(d *driver) { d.w.Scan = fact.Known(ScanResult{Token: "other", Blocks: 7}) }, Scan, GateListed,
+		},
 		"scan failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *driver) {
 			d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
 			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
@@ -463,8 +535,10 @@ func TestPhasesBlock(t *testing.T) {
 		"a member without a disk": {end, PhaseFinalCheck, func(d *driver) {
 			editState(&d.w, 1, func(s *MemberState) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
 		}, "", GatePartitions},
-		"cluster unhealthy at the end": {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", GateHealthy},
-		"health unknown":               {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", GateHealthy},
+		"cluster unhealthy at the end": {
+			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", GateHealthy,
+		},
+		"health unknown": {end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", GateHealthy},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, c.at)
@@ -502,28 +576,45 @@ var invalidations = map[string]struct {
 	kind   Kind
 	kept   func(Journal) bool
 }{
-	"another version": {func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
-		return j.Seen == 3 && j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0 && j.Source == nil
-	}},
-	"other roles": {func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Roles[0].Tags = []string{"x"} }) }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
-		return j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0
-	}},
-	"an older version again": {func(d *driver) { editState(&d.w, 0, draining) }, PhaseSettlingLayout, "", func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() }},
+	"another version": {
+		func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch,
+		func(j Journal) bool {
+			return j.Seen == 3 && j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0 && j.Source == nil
+		},
+	},
+	"other roles": {
+		func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Roles[0].Tags = []string{"x"} }) },
+		PhaseCopyingBlocks, Launch, func(j Journal) bool {
+			return j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0
+		},
+	},
+	"an older version again": {
+		func(d *driver) { editState(&d.w, 0, draining) }, PhaseSettlingLayout, "",
+		func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() },
+	},
 	"a role again": {func(d *driver) {
 		editAll(&d.w, func(s *MemberState) {
 			s.Layout.Version = 3
 			s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
 		})
 	}, PhaseRemovingRole, Remove, func(j Journal) bool { return j.Version == 4 && j.Seen == 0 && j.EmptyAt.IsZero() }},
-	"a row": {func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata, "", func(j Journal) bool {
-		return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
-	}},
-	"source restarted": {func(d *driver) { d.w.Members[source].Incarnation = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
-		return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.FirstScan == nil && j.FinalScan == nil && j.Source.Baseline == 3
-	}},
-	"destination restarted": {func(d *driver) { d.w.Members[1].Incarnation = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
-		return len(j.Checks) == 3 && j.Source != nil && j.FirstScan != nil && j.FinalScan == nil
-	}},
+	"a row": {
+		func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata,
+		"", func(j Journal) bool {
+			return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
+		},
+	},
+	"source restarted": {
+		func(d *driver) { d.w.Members[source].Incarnation = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
+			return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.FirstScan == nil &&
+				j.FinalScan == nil && j.Source.Baseline == 3
+		},
+	},
+	"destination restarted": {
+		func(d *driver) { d.w.Members[1].Incarnation = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+			return len(j.Checks) == 3 && j.Source != nil && j.FirstScan != nil && j.FinalScan == nil
+		},
+	},
 	"final scan finds a block": {func(d *driver) {
 		d.w.Journal.FinalScan = nil
 		d.w.Journal.CompletedAt = time.Time{}
@@ -545,7 +636,8 @@ func TestOnlyContradictedEvidenceIsDiscarded(t *testing.T) {
 			if d.plan.Action != nil {
 				kind = d.plan.Action.Kind
 			}
-			if d.plan.Step != c.step || kind != c.kind || !c.kept(*d.plan.Journal) || !d.plan.Journal.CompletedAt.IsZero() || d.plan.Proved {
+			if d.plan.Step != c.step || kind != c.kind || !c.kept(*d.plan.Journal) ||
+				!d.plan.Journal.CompletedAt.IsZero() || d.plan.Proved {
 				t.Errorf("step %s, action %q, proved %t, journal %+v", d.plan.Step, kind, d.plan.Proved, d.plan.Journal)
 			}
 		})
@@ -582,7 +674,9 @@ func TestLeftoverFilesBlock(t *testing.T) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
 	editState(&d.w, source, func(s *MemberState) {
-		s.Workers = append(s.Workers, adminapi.Worker{ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone})
+		s.Workers = append(s.Workers, adminapi.Worker{
+			ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone,
+		})
 	})
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
 	d.expect(resync.DeletionDelay, PhaseWaitingForBlockGC, "", GateDelays)
@@ -623,15 +717,25 @@ func TestCancel(t *testing.T) {
 		"nothing was staged": {at: PhaseRemovingRole},
 		"removal staged":     {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, ours) }, Withdraw, nil, true},
 		"removal staged with a foreign change": {PhaseRemovingRole, func(d *driver) {
-			editState(&d.w, 0, func(s *MemberState) { ours(s); s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2))) })
+			editState(&d.w, 0, func(s *MemberState) {
+				ours(s)
+				s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2)))
+			})
 		}, "", []string{GateStaging}, true},
-		"only a foreign change staged": {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", nil, false},
-		"member unreachable":           {PhaseRemovingRole, func(d *driver) { d.w.Members[0].State = fact.Unknown[MemberState]("no answer") }, "", nil, false},
+		"only a foreign change staged": {
+			PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", nil, false,
+		},
+		"member unreachable": {
+			PhaseRemovingRole, func(d *driver) { d.w.Members[0].State = fact.Unknown[MemberState]("no answer") }, "", nil, false,
+		},
 		"removal staged and member unreachable": {PhaseRemovingRole, func(d *driver) {
 			editState(&d.w, 0, ours)
 			d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
 		}, "", []string{GateAnswers}, true},
-		"removal applied and member unreachable": {PhaseFlushingSource, func(d *driver) { d.w.Members[1].State = fact.Unknown[MemberState]("no answer") }, "", []string{GateAnswers}, true},
+		"removal applied and member unreachable": {
+			PhaseFlushingSource, func(d *driver) { d.w.Members[1].State = fact.Unknown[MemberState]("no answer") },
+			"", []string{GateAnswers}, true,
+		},
 		"all members unreachable": {PhaseRemovingRole, func(d *driver) {
 			for i := range d.w.Members {
 				d.w.Members[i].State = fact.Unknown[MemberState]("no answer")
@@ -644,9 +748,13 @@ func TestCancel(t *testing.T) {
 		}, "", []string{GateSettled}, true},
 		"the destinations have not copied": {PhaseCopyingBlocks, func(*driver) {}, Launch, []string{GateCopied}, true},
 		"role assignment staged": {PhaseFlushingSource, func(d *driver) {
-			editState(&d.w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)} })
+			editState(&d.w, 0, func(s *MemberState) {
+				s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)}
+			})
 		}, RestoreRole, nil, true},
-		"foreign change staged after the removal": {PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true},
+		"foreign change staged after the removal": {
+			PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", []string{GateStaging}, true,
+		},
 		"role restored": {PhaseFlushingSource, func(d *driver) {
 			d.w.Request = nil
 			d.expect(0, PhaseCancelling, RestoreRole)
@@ -671,7 +779,9 @@ func TestCancel(t *testing.T) {
 			switch {
 			case c.open != (d.plan.Journal != nil):
 				t.Errorf("journal %+v", d.plan.Journal)
-			case c.kind == RestoreRole && (d.plan.Action.Version != 3 || d.plan.Action.Hash != layout.Hash(d.plan.Action.Change) || !d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Checks != nil || d.plan.Journal.Source != nil):
+			case c.kind == RestoreRole &&
+				(d.plan.Action.Version != 3 || d.plan.Action.Hash != layout.Hash(d.plan.Action.Change) ||
+					!d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Checks != nil || d.plan.Journal.Source != nil):
 				t.Errorf("action %+v, journal %+v", d.plan.Action, d.plan.Journal)
 			}
 		})
@@ -718,7 +828,9 @@ func TestIdleSourceGetsTablesRepair(t *testing.T) {
 	d := advanceTo(t, PhaseMovingMetadata)
 	table := func(state adminapi.WorkerState, errors uint64) func(*MemberState) {
 		return func(s *MemberState) {
-			s.Workers = append(s.Workers[:2:2], adminapi.Worker{ID: 9, Name: "object" + adminapi.SyncWorker, State: state, ConsecutiveErrors: errors})
+			s.Workers = append(s.Workers[:2:2], adminapi.Worker{
+				ID: 9, Name: "object" + adminapi.SyncWorker, State: state, ConsecutiveErrors: errors,
+			})
 		}
 	}
 	editState(&d.w, source, table(adminapi.WorkerIdle, 0))
@@ -735,10 +847,13 @@ func TestIdleSourceGetsTablesRepair(t *testing.T) {
 	// A tables repair does not cover this table.
 	editState(&d.w, source, func(s *MemberState) {
 		table(adminapi.WorkerIdle, 0)(s)
-		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "bucket_object_counter": {Items: 1}})
+		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{
+			"object": {}, "bucket_object_counter": {Items: 1},
+		})
 	})
 	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
-	if want := "g-3 still has rows in table bucket_object_counter; Garage offloads these rows every ten minutes"; d.plan.Gates[0].Why != want {
+	if want := "g-3 still has rows in table bucket_object_counter; " +
+		"Garage offloads these rows every ten minutes"; d.plan.Gates[0].Why != want {
 		t.Errorf("%q, want %q", d.plan.Gates[0].Why, want)
 	}
 }

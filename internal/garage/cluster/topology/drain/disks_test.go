@@ -14,7 +14,8 @@ func TestScanDirectories(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	hash := strings.Repeat("0a", 32)
 	for _, file := range []string{
-		first + "/0a/0a/" + hash, first + "/0b/" + hash + ".zst", second + "/" + hash, second + "/ff/" + hash + ".zst.corrupted",
+		first + "/0a/0a/" + hash, first + "/0b/" + hash + ".zst", second + "/" + hash,
+		second + "/ff/" + hash + ".zst.corrupted",
 		first + "/0a/" + hash + ".tmp0", first + "/garage-marker", first + "/lost+found/" + hash, first + "/0a/" + hash[:62],
 	} {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {

@@ -86,10 +86,13 @@ func TestBlockedRequestDoesNotBlockOthers(t *testing.T) {
 	} {
 		w := newInput()
 		idle := fact.Known("")
-		w.Others = []QueuedRequest{{Request{Name: "g-2", ID: id(2)}, directories, idle}, {Request{Name: "g-1", ID: id(1)}, directories, idle}}
+		w.Others = []QueuedRequest{
+			{Request{Name: "g-2", ID: id(2)}, directories, idle}, {Request{Name: "g-1", ID: id(1)}, directories, idle},
+		}
 		c.change(&w)
 		plan := Decide(w, start)
-		if plan.Journal == nil && (c.begins != "" || plan.Step != PhasePreflight || len(plan.Gates) == 0) || plan.Journal != nil && plan.Journal.Name != c.begins {
+		if plan.Journal == nil && (c.begins != "" || plan.Step != PhasePreflight || len(plan.Gates) == 0) ||
+			plan.Journal != nil && plan.Journal.Name != c.begins {
 			t.Errorf("%s: %+v", name, plan)
 		}
 		if !w.MayBeSource(id(1)) || !w.MayBeSource(id(source)) || w.MayBeSource(id(0)) {

@@ -17,11 +17,17 @@ func TestPreflightNeedsFreeSpace(t *testing.T) {
 		unknown          bool
 		holds            string
 	}{
-		"enough space":                       {100 * mib, 10 * mib, 30 * mib, 1000, 0, false, ""},
-		"not enough space":                   {100 * mib, 10 * mib, 20 * mib, 1000, 0, false, "g-3 may hold about 88Mi, but the other nodes have only about 60Mi free"},
+		"enough space": {100 * mib, 10 * mib, 30 * mib, 1000, 0, false, ""},
+		"not enough space": {
+			100 * mib, 10 * mib, 20 * mib, 1000, 0, false,
+			"g-3 may hold about 88Mi, but the other nodes have only about 60Mi free",
+		},
 		"other files fill the source's disk": {100 * mib, 10 * mib, 20 * mib, 60, 0, false, ""},
-		"larger block size":                  {100 * mib, 10 * mib, 20 * mib, 60, 2 * mib, false, "g-3 may hold about 88Mi, but the other nodes have only about 60Mi free"},
-		"disk sizes unknown":                 {100 * mib, 10 * mib, 20 * mib, 1000, 0, true, ""},
+		"larger block size": {
+			100 * mib, 10 * mib, 20 * mib, 60, 2 * mib, false,
+			"g-3 may hold about 88Mi, but the other nodes have only about 60Mi free",
+		},
+		"disk sizes unknown": {100 * mib, 10 * mib, 20 * mib, 1000, 0, true, ""},
 	} {
 		w := newInput()
 		w.BlockSize = c.size

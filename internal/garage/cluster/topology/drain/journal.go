@@ -26,20 +26,28 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 	bytes, _ := j.Role.Capacity.Storage()
 	next := v1beta2.StorageDrain{
 		GarageNodeName: j.Name, GarageNodeID: string(j.ID), LayoutVersion: toInt64(j.Version), TargetHash: j.Hash,
-		Role:    v1beta2.DrainedRole{Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI)},
-		Refused: msgfmt.Truncate(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt), SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles,
+		Role: v1beta2.DrainedRole{
+			Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI),
+		},
+		Refused: msgfmt.Truncate(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt),
+		SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles,
 		SettledAt: timeToStatus(j.SettledAt), QuietSince: timeToStatus(j.EmptyAt), CompletedAt: timeToStatus(j.CompletedAt),
-		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source), Recount: repairToStatus(j.Recount),
+		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source),
+		Recount: repairToStatus(j.Recount),
 		Listing: scanToStatus(j.FirstScan), LastListing: scanToStatus(j.FinalScan),
-		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Progress.Rows, previous.Rows), QueueLength: roundUpToPowerOfTen(plan.Progress.Queue, previous.QueueLength),
-		Blocks: roundUpToPowerOfTen(plan.Progress.Files, previous.Blocks), DestinationsLeft: new(int32(min(plan.Progress.Destinations, math.MaxInt32))),
-		EarliestEnd: timeToStatus(plan.Earliest),
+		Step: string(plan.Step), Rows: roundUpToPowerOfTen(plan.Progress.Rows, previous.Rows),
+		QueueLength:      roundUpToPowerOfTen(plan.Progress.Queue, previous.QueueLength),
+		Blocks:           roundUpToPowerOfTen(plan.Progress.Files, previous.Blocks),
+		DestinationsLeft: new(int32(min(plan.Progress.Destinations, math.MaxInt32))),
+		EarliestEnd:      timeToStatus(plan.Earliest),
 	}
 	if j.Cancelled {
 		next.Cancelled = new(true)
 	}
 	for _, paced := range j.Unthrottled {
-		next.Paced = append(next.Paced, v1beta2.PacedNode{NodeID: string(paced.Node), ResyncTranquility: toInt64(paced.Previous)})
+		next.Paced = append(next.Paced, v1beta2.PacedNode{
+			NodeID: string(paced.Node), ResyncTranquility: toInt64(paced.Previous),
+		})
 	}
 	return next
 }
@@ -83,7 +91,8 @@ func repairToStatus(r *Repair) v1beta2.DrainRepair {
 		return v1beta2.DrainRepair{}
 	}
 	out := v1beta2.DrainRepair{
-		NodeID: string(r.Node), Life: r.Incarnation, StartedAt: timeToStatus(r.At), Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
+		NodeID: string(r.Node), Life: r.Incarnation, StartedAt: timeToStatus(r.At),
+		Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
 	}
 	for _, id := range r.Idle {
 		out.Idle = append(out.Idle, toInt64(id))
@@ -111,11 +120,16 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 	capacity := ptr.Deref(stored.Role.Capacity, resource.Quantity{})
 	j := &Journal{
 		Name: stored.GarageNodeName, ID: adminapi.NodeID(stored.GarageNodeID),
-		Role:    adminapi.Role{Zone: stored.Role.Zone, Tags: stored.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value()))},
-		Version: uint64(stored.LayoutVersion), Hash: stored.TargetHash, Refused: stored.Refused, StartedAt: timeFromStatus(stored.StartedAt),
+		Role: adminapi.Role{
+			Zone: stored.Role.Zone, Tags: stored.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value())),
+		},
+		Version: uint64(stored.LayoutVersion), Hash: stored.TargetHash, Refused: stored.Refused,
+		StartedAt: timeFromStatus(stored.StartedAt),
 		Cancelled: ptr.Deref(stored.Cancelled, false), Seen: uint64(stored.SeenLayoutVersion), Roles: stored.RoleHash,
-		SettledAt: timeFromStatus(stored.SettledAt), EmptyAt: timeFromStatus(stored.QuietSince), CompletedAt: timeFromStatus(stored.CompletedAt),
-		Source: repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount), FirstScan: scanFromStatus(stored.Listing), FinalScan: scanFromStatus(stored.LastListing),
+		SettledAt: timeFromStatus(stored.SettledAt), EmptyAt: timeFromStatus(stored.QuietSince),
+		CompletedAt: timeFromStatus(stored.CompletedAt),
+		Source:      repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount),
+		FirstScan: scanFromStatus(stored.Listing), FinalScan: scanFromStatus(stored.LastListing),
 	}
 	for i := range stored.Copies {
 		j.Copies = append(j.Copies, *repairFromStatus(stored.Copies[i]))
@@ -124,7 +138,9 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 		j.Checks = append(j.Checks, *repairFromStatus(stored.Checks[i]))
 	}
 	for _, paced := range stored.Paced {
-		j.Unthrottled = append(j.Unthrottled, UnthrottledNode{Node: adminapi.NodeID(paced.NodeID), Previous: uint64(paced.ResyncTranquility)})
+		j.Unthrottled = append(j.Unthrottled, UnthrottledNode{
+			Node: adminapi.NodeID(paced.NodeID), Previous: uint64(paced.ResyncTranquility),
+		})
 	}
 	return j
 }
@@ -141,8 +157,9 @@ func repairFromStatus(stored v1beta2.DrainRepair) *Repair {
 		return nil
 	}
 	r := &Repair{
-		Node: adminapi.NodeID(stored.NodeID), Incarnation: stored.Life, At: timeFromStatus(stored.StartedAt), Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
-		Worker: uint64(stored.Worker), DoneAt: timeFromStatus(stored.DoneAt),
+		Node: adminapi.NodeID(stored.NodeID), Incarnation: stored.Life, At: timeFromStatus(stored.StartedAt),
+		Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
+		Worker:   uint64(stored.Worker), DoneAt: timeFromStatus(stored.DoneAt),
 	}
 	for _, id := range stored.Idle {
 		r.Idle = append(r.Idle, uint64(id))
@@ -154,7 +171,10 @@ func scanFromStatus(stored v1beta2.DrainListing) *ScanRecord {
 	if stored.Token == "" {
 		return nil
 	}
-	return &ScanRecord{Token: stored.Token, Incarnation: stored.Life, At: timeFromStatus(stored.OrderedAt), Empty: ptr.Deref(stored.Empty, false)}
+	return &ScanRecord{
+		Token: stored.Token, Incarnation: stored.Life, At: timeFromStatus(stored.OrderedAt),
+		Empty: ptr.Deref(stored.Empty, false),
+	}
 }
 
 // NodeProof returns the status.drainProof of a GarageNode. A proof is issued only while every phase passes, and is kept

@@ -20,16 +20,19 @@ func fullJournal() *Journal {
 	then := func(minutes int) time.Time { return start.Add(time.Duration(minutes) * time.Minute) }
 	repair := func(i, minutes int) Repair {
 		return Repair{
-			Node: id(i), Incarnation: "pod/1", At: then(minutes), Baseline: 7, Worker: 9, DoneAt: then(minutes + 1), Idle: []uint64{1, 2},
+			Node: id(i), Incarnation: "pod/1", At: then(minutes), Baseline: 7, Worker: 9, DoneAt: then(minutes + 1),
+			Idle: []uint64{1, 2},
 		}
 	}
 	source, recount := repair(2, 6), repair(2, 7)
 	return &Journal{
 		Name: "n2", ID: id(2), Role: adminapi.Role{Zone: "a", Tags: []string{"t"}, Capacity: adminapi.Bytes(1 << 40)},
-		Version: 4, Hash: strings.Repeat("a", 64), Refused: "no", StartedAt: then(0), Cancelled: true, Seen: 5, Roles: strings.Repeat("b", 64),
+		Version: 4, Hash: strings.Repeat("a", 64), Refused: "no", StartedAt: then(0), Cancelled: true, Seen: 5,
+		Roles:     strings.Repeat("b", 64),
 		SettledAt: then(1), EmptyAt: then(2), Copies: []Repair{repair(0, 3), repair(1, 3)}, Checks: []Repair{repair(0, 20)},
 		Unthrottled: []UnthrottledNode{{Node: id(1), Previous: 2}}, Source: &source, Recount: &recount,
-		FirstScan: &ScanRecord{Token: "one", At: then(30), Incarnation: "pod/1", Empty: true}, FinalScan: &ScanRecord{Token: "two", At: then(31), Incarnation: "pod/1"},
+		FirstScan:   &ScanRecord{Token: "one", At: then(30), Incarnation: "pod/1", Empty: true},
+		FinalScan:   &ScanRecord{Token: "two", At: then(31), Incarnation: "pod/1"},
 		CompletedAt: then(40),
 	}
 }
@@ -38,17 +41,21 @@ func TestJournalRoundTrip(t *testing.T) {
 	cancelled := fullJournal()
 	open := fullJournal()
 	open.Cancelled, open.CompletedAt, open.SettledAt = false, time.Time{}, time.Time{}
-	open.Copies, open.Checks, open.Unthrottled, open.Source, open.Recount, open.FirstScan, open.FinalScan = nil, nil, nil, nil, nil, nil, nil
+	open.Copies, open.Checks, open.Unthrottled, open.Source, open.Recount, open.FirstScan, open.FinalScan = nil, nil,
+		nil, nil, nil, nil, nil
 	for label, want := range map[string]*Journal{"none": nil, "all fields": cancelled, "just started": open} {
 		stored := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
-		if diff := cmp.Diff(want, JournalFromStatus(stored), cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
+		if diff := cmp.Diff(want, JournalFromStatus(stored),
+			cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
 			t.Errorf("%s (-written +read):\n%s", label, diff)
 		}
 	}
 }
 
 func TestRoundUpToPowerOfTen(t *testing.T) {
-	for n, want := range map[uint64]int64{0: 0, 1: 1, 2: 10, 10: 10, 11: 100, 12345: 100000, math.MaxUint64: 1000000000000000000} {
+	for n, want := range map[uint64]int64{
+		0: 0, 1: 1, 2: 10, 10: 10, 11: 100, 12345: 100000, math.MaxUint64: 1000000000000000000,
+	} {
 		if got := roundUpToPowerOfTen(fact.Known(n), nil); *got != want {
 			t.Errorf("%d rounds to %d, want %d", n, *got, want)
 		}
@@ -61,7 +68,9 @@ func TestRoundUpToPowerOfTen(t *testing.T) {
 func TestProofMustMatchJournal(t *testing.T) {
 	then, later := metav1.NewTime(start), metav1.NewTime(start.Add(time.Hour))
 	stored := func(id string, at *metav1.Time) *v1beta2.GarageCluster {
-		return &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeID: id, CompletedAt: at}}}
+		return &v1beta2.GarageCluster{
+			Status: v1beta2.GarageClusterStatus{StorageDrain: v1beta2.StorageDrain{GarageNodeID: id, CompletedAt: at}},
+		}
 	}
 	node := v1beta1.GarageNodeStatus{DrainProof: v1beta1.DrainProof{NodeID: "a", CompletedAt: &then}}
 	for label, c := range map[string]struct {

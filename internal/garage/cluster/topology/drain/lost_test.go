@@ -19,10 +19,13 @@ func TestSourceIsGone(t *testing.T) {
 		want   []Kind
 		gate   string
 	}{
-		"before the removal":         {PhaseRemovingRole, func(*Input) {}, []Kind{Abandon}, ""},
-		"after the removal":          {PhaseFlushingSource, func(*Input) {}, []Kind{Abandon}, ""},
-		"with a member that is lost": {PhaseFlushingSource, func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []Kind{Abandon}, ""},
-		"while cancelling":           {PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
+		"before the removal": {PhaseRemovingRole, func(*Input) {}, []Kind{Abandon}, ""},
+		"after the removal":  {PhaseFlushingSource, func(*Input) {}, []Kind{Abandon}, ""},
+		"with a member that is lost": {
+			PhaseFlushingSource, func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") },
+			[]Kind{Abandon}, "",
+		},
+		"while cancelling": {PhaseFlushingSource, func(w *Input) { w.Journal.Cancelled = true }, []Kind{Abandon}, ""},
 		"with its removal staged": {PhaseRemovingRole, func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 		}, []Kind{Withdraw, Abandon}, ""},
@@ -74,20 +77,33 @@ func TestGateMessagesGiveRecoverySteps(t *testing.T) {
 		want   string
 	}{
 		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *Input) { w.Factor = 2; unreachable(1)(w) },
-			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"a member is lost, and too few are left": {PhaseFlushingSource, func(w *Input) { w.Journal.Role.Tags = []string{"t", "a b"}; unreachable(1)(w) },
-			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims},
-		"a member is lost while cancelling": {PhaseFlushingSource, func(w *Input) { w.Request, w.Factor = nil, 2; unreachable(1)(w) },
-			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"source unreachable":                 {PhaseFlushingSource, unreachable(source), "g-3: no answer"},
-		"nothing has been applied":           {PhaseRemovingRole, unreachable(1), "g-1: no answer"},
-		"foreign staging after the removal":  {PhaseFlushingSource, func(w *Input) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert},
-		"foreign staging before the removal": {PhaseRemovingRole, func(w *Input) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes that the operator did not make" + revert},
+			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout " +
+				"remove 0202020202020202" + apply + " --allow-missing-data" + claims},
+		"a member is lost, and too few are left": {
+			PhaseFlushingSource, func(w *Input) { w.Journal.Role.Tags = []string{"t", "a b"}; unreachable(1)(w) },
+			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout " +
+				"assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims,
+		},
+		"a member is lost while cancelling": {
+			PhaseFlushingSource, func(w *Input) { w.Request, w.Factor = nil, 2; unreachable(1)(w) },
+			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout " +
+				"remove 0202020202020202" + apply + " --allow-missing-data" + claims,
+		},
+		"source unreachable":       {PhaseFlushingSource, unreachable(source), "g-3: no answer"},
+		"nothing has been applied": {PhaseRemovingRole, unreachable(1), "g-1: no answer"},
+		"foreign staging after the removal": {
+			PhaseFlushingSource, func(w *Input) { editState(w, 1, stagedForeign) }, "g-1 has staged layout changes" + revert,
+		},
+		"foreign staging before the removal": {
+			PhaseRemovingRole, func(w *Input) { editState(w, 1, stagedForeign) },
+			"g-1 has staged layout changes that the operator did not make" + revert,
+		},
 		"cancelled with the removal staged": {PhaseRemovingRole, func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} })
 			w.Request = nil
 			unreachable(1)(w)
-		}, "g-1: no answer. If g-1 is permanently lost, discard the staged changes from any Garage Pod: /garage layout revert --yes"},
+		}, "g-1: no answer. If g-1 is permanently lost, discard the staged changes from any Garage Pod: /garage " +
+			"layout revert --yes"},
 	} {
 		d := advanceTo(t, c.at)
 		c.change(&d.w)
@@ -120,7 +136,8 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 	})
 	unreachable(1)(&d.w)
 	d.decide()
-	if why := d.plan.Gates[0].Why; d.plan.Step != PhaseRemovingRole || !strings.HasPrefix(why, "2 storage nodes would be left") {
+	if why := d.plan.Gates[0].Why; d.plan.Step != PhaseRemovingRole ||
+		!strings.HasPrefix(why, "2 storage nodes would be left") {
 		t.Errorf("%+v", d.plan)
 	}
 	d.w.Request = nil

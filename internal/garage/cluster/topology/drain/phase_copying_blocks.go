@@ -171,9 +171,10 @@ func (j *Journal) AwaitsIdleWorker(node adminapi.NodeID, workers []adminapi.Work
 		return false
 	}
 	return slices.ContainsFunc(slices.Concat(j.Copies, j.Checks), func(r Repair) bool {
-		return r.Node == node && !r.DoneAt.IsZero() && slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
-			return w.State != adminapi.WorkerIdle && !slices.Contains(r.Idle, w.ID)
-		})
+		return r.Node == node && !r.DoneAt.IsZero() &&
+			slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
+				return w.State != adminapi.WorkerIdle && !slices.Contains(r.Idle, w.ID)
+			})
 	})
 }
 
@@ -182,8 +183,10 @@ const resyncFailed = " has blocks that failed to resync"
 // joinReasons joins the reasons and, if any concerns block errors, appends the recovery instructions once.
 func joinReasons(why []string) string {
 	if slices.ContainsFunc(why, func(one string) bool { return strings.Contains(one, resyncFailed) }) {
-		return msgfmt.Reasons(why) + ". Garage retries within about an hour; to retry now, run /garage block retry-now --all in that Pod. " +
-			"If no node has the block, find it with /garage block list-errors, list the affected objects with block info, and delete them with block purge"
+		return msgfmt.Reasons(why) +
+			". Garage retries within about an hour; to retry now, run /garage block retry-now --all in that Pod. " +
+			"If no node has the block, find it with /garage block list-errors, list the affected objects with " +
+			"block info, and delete them with block purge"
 	}
 	return msgfmt.Reasons(why)
 }

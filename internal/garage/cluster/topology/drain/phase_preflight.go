@@ -82,7 +82,9 @@ func beginWith(w Input, target Request, now time.Time) Plan {
 }
 
 func startProof(w Input, target Request, now time.Time) *proof {
-	w.Journal = &Journal{Name: target.Name, ID: target.ID, Role: target.Role, Hash: layout.Hash(removal(target.ID)), StartedAt: now}
+	w.Journal = &Journal{
+		Name: target.Name, ID: target.ID, Role: target.Role, Hash: layout.Hash(removal(target.ID)), StartedAt: now,
+	}
 	p := newProof(w, now)
 	p.rebase()
 	return p
@@ -146,16 +148,19 @@ func (p *proof) manualRemovalHint(m *Member) string {
 		}
 	}
 	next := p.latest.Version + 1
-	hint := fmt.Sprintf("remove its role from any Garage Pod: /garage layout %s; /garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
+	hint := fmt.Sprintf("remove its role from any Garage Pod: /garage layout %s; "+
+		"/garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
 		command, next, next)
 	if p.Factor < 3 {
 		hint += " --allow-missing-data"
 	}
-	return hint + fmt.Sprintf("; then delete the PVCs of %s before it can restart, or deleted objects will reappear", m.Name)
+	return hint + fmt.Sprintf("; then delete the PVCs of %s before it can restart, or deleted objects will reappear",
+		m.Name)
 }
 
 func checkMode(p *proof) (string, bool) {
-	return fmt.Sprintf("the consistency mode is %q, but a drain can only be verified in mode \"consistent\"", p.Mode), p.Mode != "consistent"
+	return fmt.Sprintf("the consistency mode is %q, but a drain can only be verified in mode \"consistent\"",
+		p.Mode), p.Mode != "consistent"
 }
 
 // checkPeers blocks while the layout includes a node that the operator cannot query, unless AssumeConsistent is set.
@@ -169,7 +174,8 @@ func checkPeers(p *proof) (string, bool) {
 	if p.sourceIsExternal() && !adminapi.HasRole(p.latest.Roles, p.j.ID) {
 		names = append(names, p.j.Name)
 	}
-	return msgfmt.Names(names) + " cannot be queried directly; confirm that it runs in consistent mode, then set spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent",
+	return msgfmt.Names(names) + " cannot be queried directly; confirm that it runs in consistent mode, then set " +
+			"spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent",
 		len(names) > 0 && !p.AssumeConsistent
 }
 
@@ -191,7 +197,8 @@ func checkVersions(p *proof) (string, bool) {
 			why = append(why, m.Name+": "+state.Info.Version.Why())
 			continue
 		case version.Compare(minVersion) < 0:
-			why = append(why, fmt.Sprintf("%s runs Garage %s, but a drain needs the row counts of 2.3 or later", m.Name, version))
+			why = append(why, fmt.Sprintf("%s runs Garage %s, but a drain needs the row counts of 2.3 or later",
+				m.Name, version))
 		}
 		if first == "" {
 			first, minor = m.Name, target
@@ -210,7 +217,8 @@ func checkEngine(p *proof) (string, bool) {
 	state, responded := p.source.State.Get()
 	name := strings.ToLower(state.Info.DBEngine)
 	exact := strings.HasPrefix(name, "lmdb") || strings.HasPrefix(name, "sqlite")
-	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite", p.j.Name, state.Info.DBEngine), responded && !exact
+	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite",
+		p.j.Name, state.Info.DBEngine), responded && !exact
 }
 
 // checkSurvivors blocks if fewer storage nodes than the replication factor would remain. Garage's layout preview checks
@@ -233,7 +241,8 @@ func checkSurvivors(p *proof) (string, bool) {
 	case p.latest.Version > 0 && p.j.Role.Zone == "":
 		return p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown", true
 	}
-	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor), storage < max(p.Factor, 1)
+	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor),
+		storage < max(p.Factor, 1)
 }
 
 // checkForeignStaging blocks while any member has staged something other than change.
@@ -249,7 +258,8 @@ func checkForeignStaging(p *proof, change adminapi.LayoutChange) (string, bool) 
 	return msgfmt.Reasons(why) + revertHint, len(why) > 0
 }
 
-const revertHint = ". To discard all staged changes, annotate the GarageCluster with " + v1beta2.AnnotationRevertLayout + "=true"
+const revertHint = ". To discard all staged changes, annotate the GarageCluster with " +
+	v1beta2.AnnotationRevertLayout + "=true"
 
 func isEmptyChange(change adminapi.LayoutChange) bool {
 	return len(change.Roles) == 0 && change.Redundancy == nil

@@ -81,7 +81,8 @@ func (p *proof) checkRemovalVisible() (string, bool) {
 		state, _ := m.State.Get() // known, or checkReachable would have blocked
 		switch {
 		case state.Layout.Version != p.latest.Version:
-			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name, state.Layout.Version, p.latest.Version))
+			why = append(why, fmt.Sprintf("%s reports layout version %d, but the latest is %d", m.Name,
+				state.Layout.Version, p.latest.Version))
 		case !layout.SameRoles(state.Layout, p.latest):
 			why = append(why, fmt.Sprintf("%s reports different roles for layout version %d", m.Name, p.latest.Version))
 		case !isEmptyChange(staged(state.Layout)):

@@ -20,7 +20,8 @@ func verifyLayoutSettled(p *proof) stepResult {
 		case !known:
 			why = append(why, m.Name+": "+m.State.Why())
 		case !state.History.Settled():
-			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name, p.latest.Version))
+			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name,
+				p.latest.Version))
 			if !p.j.SettledAt.IsZero() { // retired versions never return, so the layout history was replaced
 				p.resetEvidence()
 			}

@@ -30,7 +30,8 @@ func verifySourceEmpty(p *proof) stepResult {
 	case !seen.passed() || found.Blocks == 0:
 		return seen
 	case p.j.Recount != nil && !p.j.Recount.DoneAt.IsZero():
-		why := fmt.Sprintf("%s has unreferenced block files; inspect them and move them out of its data directories", p.j.Name)
+		why := fmt.Sprintf("%s has unreferenced block files; inspect them and move them out of its data directories",
+			p.j.Name)
 		if p.now.Sub(p.j.FirstScan.At) >= rescanInterval {
 			p.j.FirstScan = nil // rescan on the next reconcile, in case the user has moved the files
 		}
@@ -74,7 +75,9 @@ func (p *proof) scan(gate string, record **ScanRecord) (ScanResult, stepResult) 
 
 // newScanRecord uses a unique token, so that the result of an earlier scan cannot be mistaken for this one.
 func (p *proof) newScanRecord() *ScanRecord {
-	return &ScanRecord{Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Incarnation: p.source.Incarnation}
+	return &ScanRecord{
+		Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Incarnation: p.source.Incarnation,
+	}
 }
 
 // recount runs a blockRc repair on the source, which recalculates its block reference counts.

@@ -12,7 +12,14 @@ const GateDelays = "DelaysPassed"
 
 func waitForBlockGC(p *proof) stepResult {
 	if end := p.delayEnd(); p.now.Before(end) {
-		return stepResult{gates: []gates.Gate{{Name: GateDelays, Why: "Garage delays block deletion on the draining node until " + end.UTC().Format(time.TimeOnly) + " UTC"}}}
+		return stepResult{
+			gates: []gates.Gate{
+				{
+					Name: GateDelays, Why: "Garage delays block deletion on the draining node until " + end.UTC().
+						Format(time.TimeOnly) + " UTC",
+				},
+			},
+		}
 	}
 	return stepResult{}
 }

@@ -18,10 +18,22 @@ func TestRequeueInterval(t *testing.T) {
 		want  time.Duration
 	}{
 		{PhaseCopyingBlocks, time.Second, func(d *driver) bool { return d.plan.Action != nil }, 2 * time.Second},
-		{PhaseMovingMetadata, time.Second, func(d *driver) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second},
-		{PhaseWaitingForBlockGC, idleGrace, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 30 * time.Second},
-		{PhaseWaitingForBlockGC, 615 * time.Second, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 22 * time.Second},
-		{PhaseWaitingForBlockGC, 635 * time.Second, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 10 * time.Second},
+		{
+			PhaseMovingMetadata, time.Second,
+			func(d *driver) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second,
+		},
+		{
+			PhaseWaitingForBlockGC, idleGrace, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC },
+			30 * time.Second,
+		},
+		{
+			PhaseWaitingForBlockGC, 615 * time.Second,
+			func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 22 * time.Second,
+		},
+		{
+			PhaseWaitingForBlockGC, 635 * time.Second,
+			func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 10 * time.Second,
+		},
 		{end, 0, func(d *driver) bool { return d.plan.Proved }, time.Minute},
 	} {
 		d := advanceTo(t, c.at)
@@ -41,7 +53,8 @@ func TestEarliestEnd(t *testing.T) {
 	}
 	d = advanceTo(t, PhaseMovingMetadata)
 	d.expect(time.Minute, PhaseMovingMetadata, "", GateEmpty)
-	if want := start.Add(610*time.Second + 30*time.Second); d.plan.Journal.SettledAt.IsZero() || !d.plan.Earliest.Equal(want) {
+	if want := start.Add(610*time.Second + 30*time.Second); d.plan.Journal.SettledAt.IsZero() ||
+		!d.plan.Earliest.Equal(want) {
 		t.Errorf("with rows left: %s, want %s", d.plan.Earliest, want)
 	}
 	editState(&d.w, source, empty)
@@ -60,7 +73,8 @@ func TestNewestLayout(t *testing.T) {
 	}
 	roleless := func(m *Member) {
 		reported, _ := m.State.Get()
-		reported.Layout.Roles = slices.DeleteFunc(slices.Clone(reported.Layout.Roles), func(r adminapi.NodeRole) bool { return r.ID == id(0) })
+		reported.Layout.Roles = slices.DeleteFunc(slices.Clone(reported.Layout.Roles),
+			func(r adminapi.NodeRole) bool { return r.ID == id(0) })
 		m.State = fact.Known(reported)
 	}
 	newer := func(m *Member) {

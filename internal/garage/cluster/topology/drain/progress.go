@@ -28,7 +28,8 @@ func (p *proof) progress() Progress {
 	if blocks, known := state.Statistics.Blocks.Get(); known {
 		f.Queue = fact.Known(blocks.ResyncQueue)
 	}
-	if listing, known := p.Scan.Get(); known && listing.Failed == "" && hasToken(listing.Token, p.j.FirstScan, p.j.FinalScan) {
+	if listing, known := p.Scan.Get(); known && listing.Failed == "" &&
+		hasToken(listing.Token, p.j.FirstScan, p.j.FinalScan) {
 		f.Files, f.Corrupted = fact.Known(uint64(listing.Blocks)), listing.Corrupted
 	}
 	records := p.j.Copies

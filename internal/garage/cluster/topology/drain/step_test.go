@@ -27,14 +27,20 @@ func annotatedNodeSnapshot(t *testing.T) (observe.Snapshot, observe.Node) {
 	cluster.Spec.Replication.Factor = 3
 	snap := observe.Snapshot{Cluster: cluster}
 	var err error
-	if snap.Plan, err = render.NewPlan(render.Input{Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0", RPC: render.SecretKey{Name: "s", Key: "k"}, Admin: render.SecretKey{Name: "s", Key: "k"}}); err != nil {
+	if snap.Plan, err = render.NewPlan(render.Input{
+		Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0", RPC: render.SecretKey{Name: "s", Key: "k"},
+		Admin: render.SecretKey{Name: "s", Key: "k"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	size := resource.MustParse("1Gi")
 	node := observe.Node{GarageNode: &v1beta1.GarageNode{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n", Annotations: map[string]string{v1beta2.AnnotationDrain: "true"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "n", Annotations: map[string]string{v1beta2.AnnotationDrain: "true"},
+		},
 		Spec: v1beta1.GarageNodeSpec{
-			ClusterRef: v1beta1.ClusterReference{Name: "garage"}, Zone: "z", Capacity: &size, NodeID: "0a", External: &v1beta1.ExternalNode{Address: "n"},
+			ClusterRef: v1beta1.ClusterReference{Name: "garage"}, Zone: "z", Capacity: &size, NodeID: "0a",
+			External: &v1beta1.ExternalNode{Address: "n"},
 		},
 	}}
 	snap.Nodes = observe.Nodes{node}
@@ -113,12 +119,16 @@ func TestMayDelete(t *testing.T) {
 		"proof not persisted":           {func(_ *Plan, n *object) { n.Status.DrainProof.NodeID = "" }, false},
 		"plan for another node":         {func(p *Plan, _ *object) { p.Journal.Name = "other" }, false},
 		"proof for another ID":          {func(_ *Plan, n *object) { n.Status.NodeID = "other" }, false},
-		"no ID and no proof":            {func(_ *Plan, n *object) { n.Status.NodeID, n.Status.DrainProof.NodeID = "", "" }, false},
-		"user-created":                  {func(_ *Plan, n *object) { n.OwnerReferences = nil }, false},
-		"suspended":                     {func(_ *Plan, n *object) { n.Spec.Maintenance.Suspended = new(true) }, false},
-		"never started":                 {func(_ *Plan, n *object) { n.Status = v1beta1.GarageNodeStatus{} }, true},
-		"membership unknown":            {func(_ *Plan, n *object) { n.Status.EverInLayout = nil }, false},
-		"never a member":                {func(_ *Plan, n *object) { n.Status.EverInLayout, n.Status.InLayout = nil, new(false) }, true},
+		"no ID and no proof": {
+			func(_ *Plan, n *object) { n.Status.NodeID, n.Status.DrainProof.NodeID = "", "" }, false,
+		},
+		"user-created":       {func(_ *Plan, n *object) { n.OwnerReferences = nil }, false},
+		"suspended":          {func(_ *Plan, n *object) { n.Spec.Maintenance.Suspended = new(true) }, false},
+		"never started":      {func(_ *Plan, n *object) { n.Status = v1beta1.GarageNodeStatus{} }, true},
+		"membership unknown": {func(_ *Plan, n *object) { n.Status.EverInLayout = nil }, false},
+		"never a member": {
+			func(_ *Plan, n *object) { n.Status.EverInLayout, n.Status.InLayout = nil, new(false) }, true,
+		},
 	} {
 		snap := scaledSnapshot(4)
 		node := snap.Nodes[4]
@@ -147,7 +157,8 @@ func TestProvedNodeIsDeletedPromptly(t *testing.T) {
 		cluster.Status.Phase = v1beta2.PhaseRunning
 		source := render.NodeName("g", 3)
 		node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{
-			Name: source, DeletionTimestamp: c.deleted, Labels: map[string]string{v1beta2.LabelAutoNodeSlot: "3"}, OwnerReferences: []metav1.OwnerReference{{UID: "u", Controller: new(true)}},
+			Name: source, DeletionTimestamp: c.deleted, Labels: map[string]string{v1beta2.LabelAutoNodeSlot: "3"},
+			OwnerReferences: []metav1.OwnerReference{{UID: "u", Controller: new(true)}},
 		}}
 		node.Spec.ClusterRef.Name = "g"
 		node.Status.NodeID, node.Status.InLayout, node.Status.EverInLayout = "id", new(false), new(true)
@@ -176,14 +187,27 @@ func TestBusyWorkersArePolledAgain(t *testing.T) {
 		last    adminapi.WorkerState
 		err     error
 	}{
-		"idle":                     {waits, []adminapi.WorkerState{adminapi.WorkerIdle}, 1, adminapi.WorkerIdle, nil},
-		"idle on a later poll":     {waits, []adminapi.WorkerState{adminapi.WorkerBusy, adminapi.WorkerThrottled, adminapi.WorkerIdle}, 3, adminapi.WorkerIdle, nil},
-		"always busy":              {waits, slices.Repeat([]adminapi.WorkerState{adminapi.WorkerBusy}, 9), 4, adminapi.WorkerBusy, nil},
-		"second poll fails":        {waits, []adminapi.WorkerState{adminapi.WorkerBusy}, 2, "", broken},
-		"no drain":                 {nil, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
-		"repair still running":     {&Journal{Copies: []Repair{{Node: id}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
-		"already seen idle":        {&Journal{Checks: []Repair{{Node: id, DoneAt: done, Idle: []uint64{1}}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
-		"waiting for another node": {&Journal{Checks: []Repair{{Node: "b", DoneAt: done}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
+		"idle": {waits, []adminapi.WorkerState{adminapi.WorkerIdle}, 1, adminapi.WorkerIdle, nil},
+		"idle on a later poll": {
+			waits, []adminapi.WorkerState{adminapi.WorkerBusy, adminapi.WorkerThrottled, adminapi.WorkerIdle}, 3,
+			adminapi.WorkerIdle, nil,
+		},
+		"always busy": {
+			waits, slices.Repeat([]adminapi.WorkerState{adminapi.WorkerBusy}, 9), 4, adminapi.WorkerBusy, nil,
+		},
+		"second poll fails": {waits, []adminapi.WorkerState{adminapi.WorkerBusy}, 2, "", broken},
+		"no drain":          {nil, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil},
+		"repair still running": {
+			&Journal{Copies: []Repair{{Node: id}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil,
+		},
+		"already seen idle": {
+			&Journal{Checks: []Repair{{Node: id, DoneAt: done, Idle: []uint64{1}}}},
+			[]adminapi.WorkerState{adminapi.WorkerBusy}, 1, adminapi.WorkerBusy, nil,
+		},
+		"waiting for another node": {
+			&Journal{Checks: []Repair{{Node: "b", DoneAt: done}}}, []adminapi.WorkerState{adminapi.WorkerBusy}, 1,
+			adminapi.WorkerBusy, nil,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -193,7 +217,9 @@ func TestBusyWorkersArePolledAgain(t *testing.T) {
 					if polls > len(c.states) {
 						return adminapi.Answer[[]adminapi.Worker]{}, broken
 					}
-					worker := adminapi.Worker{ID: 1, Name: adminapi.ResyncWorker + "1", State: c.states[polls-1], QueueLength: fact.Known(uint64(1))}
+					worker := adminapi.Worker{
+						ID: 1, Name: adminapi.ResyncWorker + "1", State: c.states[polls-1], QueueLength: fact.Known(uint64(1)),
+					}
 					return adminapi.Answer[[]adminapi.Worker]{Node: id, Value: []adminapi.Worker{worker}}, nil
 				}, func(found []adminapi.Worker) bool { return c.journal.AwaitsIdleWorker(id, found) })
 				var last adminapi.WorkerState
@@ -237,13 +263,15 @@ func TestEventsUseGarageNodeNames(t *testing.T) {
 	var nodes observe.Nodes
 	plan := Plan{Step: PhaseCopyingBlocks, Journal: &Journal{Name: "g-3"}}
 	launch := Action{Kind: Launch, Node: id}
-	if got, want := eventNote(nodes, "g-3", launch, plan), "Draining g-3 (CopyingBlocks): started a repair on node 0123456789abcdef"; got != want {
+	if got, want := eventNote(nodes, "g-3", launch, plan),
+		"Draining g-3 (CopyingBlocks): started a repair on node 0123456789abcdef"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "g-0"}}
 	node.Status.NodeID = string(id)
 	nodes = observe.Nodes{{GarageNode: node}}
-	if got, want := eventNote(nodes, "g-3", launch, plan), "Draining g-3 (CopyingBlocks): started a repair on g-0"; got != want {
+	if got, want := eventNote(nodes, "g-3", launch, plan),
+		"Draining g-3 (CopyingBlocks): started a repair on g-0"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

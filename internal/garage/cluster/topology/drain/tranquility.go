@@ -44,7 +44,8 @@ func (p *proof) isLagging(r *Repair, state MemberState) bool {
 	}
 	workers := adminapi.ResyncWorkers(state.Workers)
 	return slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }) &&
-		(len(blockErrors("", state)) > 0 || slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }))
+		(len(blockErrors("", state)) > 0 ||
+			slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }))
 }
 
 // recordTranquility journals the value to restore. A value that the user set during the drain replaces the old one.

@@ -76,10 +76,16 @@ func TestTranquilityIsRestored(t *testing.T) {
 		now   []uint64 // current tranquility of each destination
 		told  []Action
 	}{
-		"none unthrottled":       {nil, []uint64{0, 0, 0}, nil},
-		"two unthrottled":        {[]UnthrottledNode{{id(0), 2}, {id(2), 5}}, []uint64{0, 0, 0}, []Action{{Kind: SetTranquility, Node: id(0), Tranquility: 2}, {Kind: SetTranquility, Node: id(2), Tranquility: 5}}},
-		"user changed the first": {[]UnthrottledNode{{id(0), 2}, {id(1), 2}}, []uint64{1, 0, 0}, []Action{{Kind: SetTranquility, Node: id(1), Tranquility: 2}}},
-		"node deleted":           {[]UnthrottledNode{{id(9), 2}}, []uint64{0, 0, 0}, nil},
+		"none unthrottled": {nil, []uint64{0, 0, 0}, nil},
+		"two unthrottled": {
+			[]UnthrottledNode{{id(0), 2}, {id(2), 5}}, []uint64{0, 0, 0},
+			[]Action{{Kind: SetTranquility, Node: id(0), Tranquility: 2}, {Kind: SetTranquility, Node: id(2), Tranquility: 5}},
+		},
+		"user changed the first": {
+			[]UnthrottledNode{{id(0), 2}, {id(1), 2}}, []uint64{1, 0, 0},
+			[]Action{{Kind: SetTranquility, Node: id(1), Tranquility: 2}},
+		},
+		"node deleted": {[]UnthrottledNode{{id(9), 2}}, []uint64{0, 0, 0}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := advanceTo(t, PhaseFinalCheck)
@@ -138,16 +144,19 @@ func TestUnknownTranquilityBlocks(t *testing.T) {
 		change func(*Input)
 		waits  bool
 	}{
-		"value unknown":                {func(w *Input) { editState(w, 0, unknownTranquility) }, true},
-		"unreachable":                  {func(w *Input) { w.Members[0].State = fact.Unknown[MemberState]("no answer") }, true},
-		"unreachable without a role":   {func(w *Input) { editAll(w, roleless); w.Members[0].State = fact.Unknown[MemberState]("no answer") }, false},
+		"value unknown": {func(w *Input) { editState(w, 0, unknownTranquility) }, true},
+		"unreachable":   {func(w *Input) { w.Members[0].State = fact.Unknown[MemberState]("no answer") }, true},
+		"unreachable without a role": {
+			func(w *Input) { editAll(w, roleless); w.Members[0].State = fact.Unknown[MemberState]("no answer") }, false,
+		},
 		"value unknown without a role": {func(w *Input) { editAll(w, roleless); editState(w, 0, unknownTranquility) }, true},
 		"GarageNode deleted":           {func(w *Input) { w.Members = w.Members[1:] }, false},
 	} {
 		d := advanceTo(t, PhaseRemovingRole)
 		d.w.Request, d.w.Journal.Unthrottled = nil, []UnthrottledNode{{id(0), 2}}
 		c.change(&d.w)
-		if d.decide(); (d.plan.Journal != nil) != c.waits || c.waits && (d.plan.Gates[0].Name != GateTranquility || len(d.plan.Journal.Unthrottled) != 1) {
+		if d.decide(); (d.plan.Journal != nil) != c.waits ||
+			c.waits && (d.plan.Gates[0].Name != GateTranquility || len(d.plan.Journal.Unthrottled) != 1) {
 			t.Errorf("%s: %+v", name, d.plan)
 		}
 	}
@@ -166,7 +175,9 @@ func TestUnthrottleConditions(t *testing.T) {
 	}{
 		"busy worker":          {func(*Input) {}, SetTranquility},
 		"a block has an error": {func(w *Input) { editState(w, 0, bad) }, SetTranquility},
-		"a worker fails":       {func(w *Input) { editState(w, 0, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) }, SetTranquility},
+		"a worker fails": {
+			func(w *Input) { editState(w, 0, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) }, SetTranquility,
+		},
 		"throttled worker": {func(w *Input) {
 			editState(w, 0, func(s *MemberState) { s.Workers[0].State = adminapi.WorkerThrottled })
 		}, SetTranquility},
@@ -204,7 +215,9 @@ func TestUnthrottleConditions(t *testing.T) {
 func TestAllLaggingNodesAreUnthrottled(t *testing.T) {
 	d := laggingDrain(t)
 	editState(&d.w, 2, func(s *MemberState) {
-		s.Workers = append(s.Workers, adminapi.Worker{ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1))})
+		s.Workers = append(s.Workers, adminapi.Worker{
+			ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1)),
+		})
 	})
 	for _, i := range []int{0, 2} {
 		d.expect(unthrottleAfter, PhaseCopyingBlocks, SetTranquility, GateCopied)
@@ -224,7 +237,9 @@ func TestNoUnthrottlingAfterCompletion(t *testing.T) {
 	d := advanceTo(t, end)
 	editAll(&d.w, tranquility(2))
 	editState(&d.w, 0, func(s *MemberState) {
-		s.Workers = append(s.Workers, adminapi.Worker{ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1))})
+		s.Workers = append(s.Workers, adminapi.Worker{
+			ID: 8, Name: adminapi.ResyncWorker + "3", State: adminapi.WorkerBusy, QueueLength: fact.Known(uint64(1)),
+		})
 	})
 	d.expect(time.Hour, PhaseCopyingBlocks, "", GateCopied)
 	if d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Unthrottled != nil {
@@ -243,7 +258,9 @@ func TestUserTranquilityIsJournalled(t *testing.T) {
 }
 
 func TestZeroOrUnknownTranquilityIsKept(t *testing.T) {
-	for name, setting := range map[string]fact.Fact[uint64]{"none": fact.Known(uint64(0)), "not known": fact.Unknown[uint64]("absent")} {
+	for name, setting := range map[string]fact.Fact[uint64]{
+		"none": fact.Known(uint64(0)), "not known": fact.Unknown[uint64]("absent"),
+	} {
 		t.Run(name, func(t *testing.T) {
 			d := laggingDrain(t)
 			editState(&d.w, 0, func(s *MemberState) { s.Tranquility = setting })
@@ -264,7 +281,8 @@ func TestBusySource(t *testing.T) {
 	editState(&d.w, source, repaired(3))
 	d.expect(1, PhaseFlushingSource, "", GateQueue)
 	d.expect(unthrottleAfter, PhaseFlushingSource, SetTranquility, GateQueue)
-	if want := []UnthrottledNode{{id(source), 2}}; d.plan.Action.Node != id(source) || d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Unthrottled, want) {
+	if want := []UnthrottledNode{{id(source), 2}}; d.plan.Action.Node != id(source) ||
+		d.plan.Action.Tranquility != 0 || !cmp.Equal(d.plan.Journal.Unthrottled, want) {
 		t.Fatalf("%+v, %+v", d.plan.Action, d.plan.Journal.Unthrottled)
 	}
 	editState(&d.w, source, tranquility(0))

@@ -37,7 +37,8 @@ func (e *RefusedError) Error() string { return "Garage rejected the layout: " + 
 // and must journal a returned *RefusedError.
 func (a *Actor) Act(ctx context.Context, action Action) (outcome.Outcome, error) {
 	again := Decide(a.Reread(ctx)).Action
-	if again == nil || again.Kind != action.Kind || again.Writer != action.Writer || again.Version != action.Version || again.Hash != action.Hash {
+	if again == nil || again.Kind != action.Kind || again.Writer != action.Writer ||
+		again.Version != action.Version || again.Hash != action.Hash {
 		return outcome.Stale("cluster state changed before the layout was written"), nil
 	}
 	writer, err := a.Of(action.Writer)
@@ -78,7 +79,8 @@ func apply(ctx context.Context, writer API, action Action) error {
 	preview, err := writer.PreviewClusterLayoutChanges(ctx)
 	var answer *adminapi.Error
 	if errors.As(err, &answer) && answer.Class == adminapi.Refused {
-		return errors.Join(&RefusedError{Message: answer.Message}, withdraw(ctx, writer, Action{Version: action.Version - 1, Hash: action.Hash}))
+		return errors.Join(&RefusedError{Message: answer.Message},
+			withdraw(ctx, writer, Action{Version: action.Version - 1, Hash: action.Hash}))
 	}
 	if err != nil {
 		return err
@@ -110,7 +112,8 @@ func stage(ctx context.Context, writer API, action Action) (adminapi.Layout, err
 func within(part, of adminapi.LayoutChange) bool {
 	for _, role := range part.Roles {
 		if !slices.ContainsFunc(of.Roles, func(r adminapi.RoleChange) bool {
-			return same(adminapi.LayoutChange{Roles: []adminapi.RoleChange{r}}, adminapi.LayoutChange{Roles: []adminapi.RoleChange{role}})
+			return same(adminapi.LayoutChange{Roles: []adminapi.RoleChange{r}},
+				adminapi.LayoutChange{Roles: []adminapi.RoleChange{role}})
 		}) {
 			return false
 		}
@@ -161,6 +164,8 @@ func withdraw(ctx context.Context, writer API, action Action) error {
 // skip advances the layout trackers of dead nodes. The call cannot name the nodes, so the caller must have just checked
 // which are down.
 func skip(ctx context.Context, writer API, action Action) error {
-	_, err := writer.ClusterLayoutSkipDeadNodes(ctx, adminapi.SkipDeadNodes{Version: action.Version, AllowMissingData: action.AllowMissing})
+	_, err := writer.ClusterLayoutSkipDeadNodes(ctx, adminapi.SkipDeadNodes{
+		Version: action.Version, AllowMissingData: action.AllowMissing,
+	})
 	return err
 }

@@ -70,14 +70,19 @@ func (api *writer) RevertClusterLayout(context.Context) (adminapi.Layout, error)
 	return api.call("Revert", func() { api.b.stage(adminapi.LayoutChange{}) })
 }
 
-func (api *writer) ClusterLayoutSkipDeadNodes(_ context.Context, skip adminapi.SkipDeadNodes) (adminapi.SkippedNodes, error) {
-	_, err := api.call(fmt.Sprintf("Skip %d %t", skip.Version, skip.AllowMissingData), func() { api.b.history = adminapi.LayoutHistory{CurrentVersion: skip.Version} })
+func (api *writer) ClusterLayoutSkipDeadNodes(
+	_ context.Context, skip adminapi.SkipDeadNodes,
+) (adminapi.SkippedNodes, error) {
+	_, err := api.call(fmt.Sprintf("Skip %d %t", skip.Version, skip.AllowMissingData),
+		func() { api.b.history = adminapi.LayoutHistory{CurrentVersion: skip.Version} })
 	return adminapi.SkippedNodes{}, err
 }
 
 // next returns the layout that applying the staged changes would produce.
 func (api *writer) next() adminapi.Layout {
-	next := adminapi.Layout{Version: api.b.layout.Version + 1, Roles: slices.Clone(api.b.layout.Roles), Redundancy: api.b.layout.Redundancy}
+	next := adminapi.Layout{
+		Version: api.b.layout.Version + 1, Roles: slices.Clone(api.b.layout.Roles), Redundancy: api.b.layout.Redundancy,
+	}
 	if staged := api.b.layout.StagedRedundancy; staged != nil {
 		next.Redundancy = *staged
 	}
@@ -137,7 +142,8 @@ func TestActWritesTheLayout(t *testing.T) {
 			given: func(api *writer) { api.b.node(1).Role.Zone = "z2" }, version: 4, retries: true,
 		},
 		"aborts on foreign staging before the update": {
-			given: func(api *writer) { api.meanwhile["Get"] = func() { api.b.stage(someone) } }, calls: "Get", version: 4, staged: 1, retries: true,
+			given: func(api *writer) { api.meanwhile["Get"] = func() { api.b.stage(someone) } }, calls: "Get",
+			version: 4, staged: 1, retries: true,
 		},
 		"aborts on foreign staging after the update": {
 			given: func(api *writer) {
@@ -156,13 +162,16 @@ func TestActWritesTheLayout(t *testing.T) {
 		"keeps mixed staging after a concurrent apply": {
 			given: func(api *writer) {
 				api.meanwhile["Update"] = func() {
-					api.meanwhile["Get"] = func() { api.b.layout.Version, api.b.layout.Staged = 5, append(api.b.layout.Staged, someone.Roles...) }
+					api.meanwhile["Get"] = func() {
+						api.b.layout.Version, api.b.layout.Staged = 5, append(api.b.layout.Staged, someone.Roles...)
+					}
 				}
 			},
 			calls: "Get Update Get", version: 5, staged: 2, retries: true,
 		},
 		"does not stage after a concurrent apply": {
-			given: func(api *writer) { api.meanwhile["Get"] = func() { api.b.layout.Version = 5 } }, calls: "Get", version: 5, retries: true,
+			given: func(api *writer) { api.meanwhile["Get"] = func() { api.b.layout.Version = 5 } }, calls: "Get",
+			version: 5, retries: true,
 		},
 		"reverts a rejected change": {
 			given: func(api *writer) { api.refuses = "too few zones" }, calls: "Get Update Get Preview Get Revert", version: 4,
@@ -179,17 +188,21 @@ func TestActWritesTheLayout(t *testing.T) {
 			given: func(api *writer) {
 				api.meanwhile["Preview"] = func() { api.b.layout.Roles = api.b.layout.Roles[1:] }
 			},
-			calls: "Get Update Get Preview", version: 4, staged: 1, fails: "the layout preview does not match the requested change: the roles differ",
+			calls: "Get Update Get Preview", version: 4, staged: 1,
+			fails: "the layout preview does not match the requested change: the roles differ",
 		},
 		"fails on an unexpected preview version": {
 			given: func(api *writer) { api.meanwhile["Preview"] = func() { api.b.layout.Version = 7 } },
-			calls: "Get Update Get Preview", version: 7, staged: 1, fails: "the layout preview does not match the requested change: version 8 instead of 5",
+			calls: "Get Update Get Preview", version: 7, staged: 1,
+			fails: "the layout preview does not match the requested change: version 8 instead of 5",
 		},
 		"update reply lost": {
-			given: func(api *writer) { api.failsAfter["Update"] = errLost }, calls: "Get Update", version: 4, staged: 1, fails: "lost",
+			given: func(api *writer) { api.failsAfter["Update"] = errLost }, calls: "Get Update", version: 4,
+			staged: 1, fails: "lost",
 		},
 		"preview reply lost": {
-			given: func(api *writer) { api.failsAfter["Preview"] = errLost }, calls: "Get Update Get Preview", version: 4, staged: 1, fails: "lost",
+			given: func(api *writer) { api.failsAfter["Preview"] = errLost }, calls: "Get Update Get Preview",
+			version: 4, staged: 1, fails: "lost",
 		},
 		"read-back fails": {
 			given: func(api *writer) { api.meanwhile["Update"] = func() { api.failsBefore["Get"] = errLost } },
@@ -199,11 +212,14 @@ func TestActWritesTheLayout(t *testing.T) {
 			given: func(api *writer) { api.failsBefore["Get"] = errLost }, calls: "Get", version: 4, fails: "lost",
 		},
 		"apply reply lost": {
-			given: func(api *writer) { api.failsAfter["Apply"] = errLost }, calls: "Get Update Get Preview Apply", version: 5, fails: "lost",
+			given: func(api *writer) { api.failsAfter["Apply"] = errLost }, calls: "Get Update Get Preview Apply",
+			version: 5, fails: "lost",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			api := &writer{b: grown(), meanwhile: map[string]func(){}, failsBefore: map[string]error{}, failsAfter: map[string]error{}}
+			api := &writer{
+				b: grown(), meanwhile: map[string]func(){}, failsBefore: map[string]error{}, failsAfter: map[string]error{},
+			}
 			action := Decide(api.b.input()).Action
 			c.given(api)
 			out, err := api.act(t, *action)
@@ -211,7 +227,8 @@ func TestActWritesTheLayout(t *testing.T) {
 				t.Errorf("calls %q, want %q", got, c.calls)
 			}
 			if api.b.layout.Version != c.version || len(api.b.layout.Staged) != c.staged {
-				t.Errorf("version %d with %d staged, want %d with %d", api.b.layout.Version, len(api.b.layout.Staged), c.version, c.staged)
+				t.Errorf("version %d with %d staged, want %d with %d", api.b.layout.Version,
+					len(api.b.layout.Staged), c.version, c.staged)
 			}
 			if got := out.Kind() == outcome.KindRetry; got != c.retries {
 				t.Errorf("outcome %v", out)
@@ -250,10 +267,12 @@ func TestActWithdraws(t *testing.T) {
 			calls: "Get", staged: 2, retries: true,
 		},
 		"version changed": {
-			given: func(api *writer) { api.meanwhile["Get"] = func() { api.b.layout.Version = 5 } }, calls: "Get", staged: 1, retries: true,
+			given: func(api *writer) { api.meanwhile["Get"] = func() { api.b.layout.Version = 5 } }, calls: "Get",
+			staged: 1, retries: true,
 		},
 		"foreign staging before the action": {
-			given: func(api *writer) { api.b.layout.Staged = append(api.b.layout.Staged, adminapi.Remove(id(1))) }, staged: 2, retries: true,
+			given:  func(api *writer) { api.b.layout.Staged = append(api.b.layout.Staged, adminapi.Remove(id(1))) },
+			staged: 2, retries: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -110,7 +110,9 @@ var checks = []gates.Check[view]{
 	{Name: GateDrain, Blocks: func(v view) (string, bool) { return v.Drained + " is draining", v.Drained != "" }},
 	{Name: GateLost, Blocks: lost},
 	{Name: GateRoom, Blocks: full},
-	{Name: GateBlocks, Blocks: func(v view) (string, bool) { return v.PendingResync, v.PendingResync != "" && v.wanted() }},
+	{
+		Name: GateBlocks, Blocks: func(v view) (string, bool) { return v.PendingResync, v.PendingResync != "" && v.wanted() },
+	},
 }
 
 // withdrawChecks are the gates for reverting staged changes. A revert is cluster-wide, so all members must agree on the
@@ -174,7 +176,10 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	}
 	plan.Gates = gates.Closed(v, withdrawChecks)
 	if len(plan.Gates) == 0 {
-		plan.Action = &Action{Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, For: "the staged changes are no longer wanted"}
+		plan.Action = &Action{
+			Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash,
+			For: "the staged changes are no longer wanted",
+		}
 	}
 	return plan
 }
@@ -264,7 +269,9 @@ func (in Input) ready(additions []adminapi.RoleChange, names []string) (roles []
 }
 
 // compare returns the roles to update and the roles to add, each with the node names.
-func (in Input) compare(at adminapi.Layout) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
+func (in Input) compare(
+	at adminapi.Layout,
+) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
 	for _, node := range in.Nodes {
 		if node.ID == "" || node.Blocked != "" {
 			continue
@@ -313,7 +320,8 @@ func (in Input) lost(at adminapi.Layout) []string {
 // reachable reports whether the node responds or, if it is external, whether a member sees it as up.
 func (in Input) reachable(node Node) bool {
 	_, known := node.View.Get()
-	return known || node.External && slices.ContainsFunc(in.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
+	return known || node.External &&
+		slices.ContainsFunc(in.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
 }
 
 // smaller caps the wanted capacity at the current one, unless the node is currently a gateway.

@@ -49,7 +49,9 @@ func fresh(n int) *fixture {
 func settled(n int) *fixture {
 	b := fresh(n)
 	b.layout.Version = 4
-	b.history = adminapi.LayoutHistory{CurrentVersion: 4, MinAck: 4, Versions: []adminapi.LayoutVersion{{Version: 4, Status: adminapi.Current}}}
+	b.history = adminapi.LayoutHistory{
+		CurrentVersion: 4, MinAck: 4, Versions: []adminapi.LayoutVersion{{Version: 4, Status: adminapi.Current}},
+	}
 	for _, node := range b.Nodes {
 		b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: node.ID, Role: node.Role})
 	}
@@ -143,7 +145,11 @@ func TestDecide(t *testing.T) {
 		},
 		"a leaving node does not count towards the replication factor": {
 			given: func() *fixture { b := fresh(3); b.node(0).Leaving = true; return b },
-			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; add a node, or keep g-storage-0"}},
+			want: expected{
+				gates: []string{
+					"NodesIdentified: 2 nodes are fewer than the replication factor of 3; add a node, or keep g-storage-0",
+				},
+			},
 		},
 		"a leaving node may hold a newer layout": {
 			given: func() *fixture {
@@ -151,7 +157,9 @@ func TestDecide(t *testing.T) {
 				b.node(3).Leaving, b.node(3).Since, b.silent["g-storage-3"] = true, 5, "no answer"
 				return b
 			},
-			want: expected{gates: []string{"NodesIdentified: g-storage-3 is being removed and may hold a newer layout: no answer"}},
+			want: expected{
+				gates: []string{"NodesIdentified: g-storage-3 is being removed and may hold a newer layout: no answer"},
+			},
 		},
 		"the first layout includes zone redundancy": {
 			given: func() *fixture { b := fresh(3); b.Redundancy = atLeast2; return b },
@@ -277,7 +285,10 @@ func TestDecide(t *testing.T) {
 				return b
 			},
 			want: expected{
-				gates:   []string{"StagingOwn: g-storage-3 has staged layout changes that the operator did not make: removal of node 0101010101010101"},
+				gates: []string{
+					"StagingOwn: g-storage-3 has staged layout changes that the operator did not make: removal of " +
+						"node 0101010101010101",
+				},
 				foreign: []string{"removal of node 0101010101010101"},
 			},
 		},
@@ -491,7 +502,8 @@ func TestDecide(t *testing.T) {
 			},
 			want: expected{
 				gates: []string{
-					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: removal of node 0101010101010101; " +
+					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: removal of " +
+						"node 0101010101010101; " +
 						"g-storage-1 has staged layout changes that the operator did not make: removal of node 0101010101010101; " +
 						"g-storage-2 has staged layout changes that the operator did not make: removal of node 0101010101010101",
 				},
@@ -502,17 +514,23 @@ func TestDecide(t *testing.T) {
 			given: func() *fixture {
 				b := settled(2)
 				b.stage(adminapi.LayoutChange{Roles: []adminapi.RoleChange{
-					adminapi.Assign(id(8), adminapi.Role{Zone: "edge", Capacity: adminapi.Gateway()}), adminapi.Assign(id(7), role("z7", 5)),
+					adminapi.Assign(id(8), adminapi.Role{Zone: "edge", Capacity: adminapi.Gateway()}),
+					adminapi.Assign(id(7), role("z7", 5)),
 				}, Redundancy: &atLeast2})
 				return b
 			},
 			want: expected{
 				upToDate: true,
 				gates: []string{
-					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change; " +
-						"g-storage-1 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change",
+					"StagingOwn: g-storage-0 has staged layout changes that the operator did not make: node 0808080808080808 with " +
+						"5 bytes in zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change; " +
+						"g-storage-1 has staged layout changes that the operator did not make: node 0808080808080808 with 5 bytes in " +
+						"zone z7, node 0909090909090909 as a gateway in zone edge, a zone redundancy change",
 				},
-				foreign: []string{"node 0808080808080808 with 5 bytes in zone z7", "node 0909090909090909 as a gateway in zone edge", "a zone redundancy change"},
+				foreign: []string{
+					"node 0808080808080808 with 5 bytes in zone z7",
+					"node 0909090909090909 as a gateway in zone edge", "a zone redundancy change",
+				},
 			},
 		},
 		"foreign staging on one node": {
@@ -523,7 +541,10 @@ func TestDecide(t *testing.T) {
 				return b
 			},
 			want: expected{
-				gates:   []string{"StagingOwn: g-storage-1 has staged layout changes that the operator did not make: removal of node 0101010101010101"},
+				gates: []string{
+					"StagingOwn: g-storage-1 has staged layout changes that the operator did not make: removal of " +
+						"node 0101010101010101",
+				},
 				foreign: []string{"removal of node 0101010101010101"},
 			},
 		},
@@ -595,7 +616,10 @@ func TestDecide(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := c.given()
 			plan := Decide(b.input())
-			got := expected{gates: describeGates(plan.Gates), foreign: plan.Foreign, refused: plan.Refused, upToDate: !plan.Wanted, unsettled: !plan.Settled}
+			got := expected{
+				gates: describeGates(plan.Gates), foreign: plan.Foreign, refused: plan.Refused,
+				upToDate: !plan.Wanted, unsettled: !plan.Settled,
+			}
 			if plan.Action != nil {
 				got.does = fmt.Sprintf("%s %d: %s", plan.Action.Kind, plan.Action.Version, plan.Action.For)
 			}
@@ -619,7 +643,8 @@ func TestCapacityWaitsForExpansion(t *testing.T) {
 	}
 	b.node(3).Role.Capacity = adminapi.Bytes(gib / 2)
 	want := adminapi.LayoutChange{Roles: []adminapi.RoleChange{
-		adminapi.Assign(id(0), role("z2", 2*gib)), adminapi.Assign(id(1), role("z2", gib)), adminapi.Assign(id(2), role("z2", gib)), adminapi.Assign(id(3), role("z1", gib/2)),
+		adminapi.Assign(id(0), role("z2", 2*gib)), adminapi.Assign(id(1), role("z2", gib)),
+		adminapi.Assign(id(2), role("z2", gib)), adminapi.Assign(id(3), role("z1", gib/2)),
 	}}
 	if plan := Decide(b.input()); plan.Action == nil || !same(plan.Action.Change, want) {
 		t.Errorf("%+v", plan.Action)
@@ -631,8 +656,12 @@ func moved(sync uint64) adminapi.LayoutHistory {
 	const current = 4
 	return adminapi.LayoutHistory{
 		CurrentVersion: current, MinAck: current,
-		Versions: []adminapi.LayoutVersion{{Version: current, Status: adminapi.Current}, {Version: current - 1, Status: adminapi.Draining}},
-		Trackers: map[adminapi.NodeID]adminapi.Tracker{id(0): {Ack: current, Sync: current, SyncAck: current - 1}, id(1): {Ack: current, Sync: sync, SyncAck: current - 1}},
+		Versions: []adminapi.LayoutVersion{
+			{Version: current, Status: adminapi.Current}, {Version: current - 1, Status: adminapi.Draining},
+		},
+		Trackers: map[adminapi.NodeID]adminapi.Tracker{
+			id(0): {Ack: current, Sync: current, SyncAck: current - 1}, id(1): {Ack: current, Sync: sync, SyncAck: current - 1},
+		},
 	}
 }
 
@@ -641,7 +670,8 @@ func TestTheWriterIsInTheLayout(t *testing.T) {
 	b := settled(3)
 	b.Nodes = append([]Node{{Name: "g-new", ID: id(7), Role: role("z1", gib)}}, b.Nodes...)
 	b.own["g-new"] = func(v *View) { v.Layout = adminapi.Layout{} }
-	if plan := Decide(b.input()); plan.Action != nil || plan.Version != 0 || len(plan.Gates) != 1 || plan.Gates[0].Name != GateAgrees {
+	if plan := Decide(b.input()); plan.Action != nil || plan.Version != 0 || len(plan.Gates) != 1 ||
+		plan.Gates[0].Name != GateAgrees {
 		t.Errorf("want the change blocked until the new node has the current version: %+v", plan)
 	}
 	b.own["g-new"] = nil
@@ -671,17 +701,24 @@ func TestAtMost256StorageNodes(t *testing.T) {
 	for n, allowed := range map[int]bool{256: true, 257: false} {
 		b := settled(0)
 		for i := range n {
-			b.Nodes = append(b.Nodes, Node{Name: fmt.Sprintf("g-storage-%03d", i), ID: adminapi.NodeID(fmt.Sprintf("%064x", i+1)), Role: role("z1", gib)})
+			b.Nodes = append(b.Nodes, Node{
+				Name: fmt.Sprintf("g-storage-%03d", i), ID: adminapi.NodeID(fmt.Sprintf("%064x", i+1)), Role: role("z1", gib),
+			})
 		}
 		for _, node := range b.Nodes[:n-1] {
 			b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: node.ID, Role: node.Role})
 		}
-		b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{ID: id(254), Role: adminapi.Role{Zone: "edge", Capacity: adminapi.Gateway()}})
+		b.layout.Roles = append(b.layout.Roles, adminapi.NodeRole{
+			ID: id(254), Role: adminapi.Role{Zone: "edge", Capacity: adminapi.Gateway()},
+		})
 		plan := Decide(b.input())
 		if (plan.Action != nil) != allowed {
 			t.Errorf("%d storage nodes: %+v, %v", n, plan.Action, plan.Gates)
 		}
-		if !allowed && (len(plan.Gates) != 1 || plan.Gates[0] != (gates.Gate{Name: GateRoom, Why: "the layout would have 257 storage nodes, but Garage supports at most 256"})) {
+		if !allowed && (len(plan.Gates) != 1 ||
+			plan.Gates[0] != (gates.Gate{
+				Name: GateRoom, Why: "the layout would have 257 storage nodes, but Garage supports at most 256",
+			})) {
 			t.Errorf("gates %v", plan.Gates)
 		}
 	}
@@ -696,7 +733,8 @@ func TestPendingResyncBlocksChanges(t *testing.T) {
 	}
 	b.node(1).Role.Zone = "z2"
 	plan := Decide(b.input())
-	if plan.Action != nil || !plan.WaitsForBlocks() || plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.PendingResync}) {
+	if plan.Action != nil || !plan.WaitsForBlocks() ||
+		plan.Gates[0] != (gates.Gate{Name: GateBlocks, Why: b.PendingResync}) {
 		t.Errorf("with a change: %+v", plan)
 	}
 	b.PendingResync = ""
@@ -729,7 +767,9 @@ func TestHashDependsOnlyOnContent(t *testing.T) {
 	other.Redundancy = &adminapi.ZoneRedundancy{}
 	b.node(0).Role.Tags = []string{"x"}
 	seen := map[string]bool{}
-	for _, c := range []adminapi.LayoutChange{change, other, assigned(b, 0), assigned(b, 1), {Roles: []adminapi.RoleChange{adminapi.Remove(id(0))}}} {
+	for _, c := range []adminapi.LayoutChange{
+		change, other, assigned(b, 0), assigned(b, 1), {Roles: []adminapi.RoleChange{adminapi.Remove(id(0))}},
+	} {
 		seen[Hash(c)] = true
 	}
 	if len(seen) != 5 {
@@ -745,7 +785,9 @@ func TestSettled(t *testing.T) {
 		"one version":         {adminapi.LayoutHistory{CurrentVersion: 3}, true},
 		"all nodes synced":    {moved(4), true},
 		"one node not synced": {moved(3), false},
-		"empty trackers":      {adminapi.LayoutHistory{CurrentVersion: 3, Trackers: map[adminapi.NodeID]adminapi.Tracker{}}, false},
+		"empty trackers": {
+			adminapi.LayoutHistory{CurrentVersion: 3, Trackers: map[adminapi.NodeID]adminapi.Tracker{}}, false,
+		},
 	} {
 		if got := Settled(c.history); got != c.want {
 			t.Errorf("%s: %v", name, got)

@@ -14,7 +14,8 @@ func TestWriteRemovesRole(t *testing.T) {
 	if _, err := Write(t.Context(), api, Action{Kind: Apply, Change: change, Version: 5, Hash: Hash(change)}); err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Join(api.calls, " "); got != "Get Update Get Preview Apply" || api.b.layout.Version != 5 || adminapi.HasRole(api.b.layout.Roles, id(3)) {
+	if got := strings.Join(api.calls, " "); got != "Get Update Get Preview Apply" || api.b.layout.Version != 5 ||
+		adminapi.HasRole(api.b.layout.Roles, id(3)) {
 		t.Errorf("calls %q, and the layout is %+v", got, api.b.layout)
 	}
 }
@@ -59,13 +60,17 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 		"role removed":                 {func(*fixture) {}, "g-storage-3"},
 		"role removed in this version": {func(b *fixture) { b.node(3).Since = 4 }, "g-storage-3"},
 		"with a pending update":        {func(b *fixture) { b.node(1).Role.Zone = "z2" }, "g-storage-3"},
-		"with a new node":              {func(b *fixture) { b.node(2).Since, b.layout.Roles = 0, b.layout.Roles[:2] }, "g-storage-3"},
-		"two roles removed":            {func(b *fixture) { b.layout.Roles = b.layout.Roles[:2] }, "g-storage-2 g-storage-3"},
-		"role not applied yet":         {func(b *fixture) { b.node(3).Since = 5 }, ""},
-		"never had a role":             {func(b *fixture) { b.node(3).Since = 0 }, ""},
-		"external node":                {func(b *fixture) { b.node(3).External = true }, "g-storage-3"},
-		"all other nodes external":     {func(b *fixture) { b.node(0).External, b.node(1).External, b.node(2).External = true, true, true }, ""},
-		"no layout":                    {func(b *fixture) { b.layout = adminapi.Layout{} }, ""},
+		"with a new node": {
+			func(b *fixture) { b.node(2).Since, b.layout.Roles = 0, b.layout.Roles[:2] }, "g-storage-3",
+		},
+		"two roles removed":    {func(b *fixture) { b.layout.Roles = b.layout.Roles[:2] }, "g-storage-2 g-storage-3"},
+		"role not applied yet": {func(b *fixture) { b.node(3).Since = 5 }, ""},
+		"never had a role":     {func(b *fixture) { b.node(3).Since = 0 }, ""},
+		"external node":        {func(b *fixture) { b.node(3).External = true }, "g-storage-3"},
+		"all other nodes external": {
+			func(b *fixture) { b.node(0).External, b.node(1).External, b.node(2).External = true, true, true }, "",
+		},
+		"no layout": {func(b *fixture) { b.layout = adminapi.Layout{} }, ""},
 	} {
 		b := settled(4)
 		b.layout.Roles = b.layout.Roles[:3]

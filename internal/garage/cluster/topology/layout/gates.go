@@ -18,7 +18,8 @@ func (v view) counts(id adminapi.NodeID) bool {
 	if v.writer == nil {
 		return id != ""
 	}
-	return adminapi.HasRole(v.at.Roles, id) || slices.ContainsFunc(v.change.Roles, func(c adminapi.RoleChange) bool { return c.Node() == id })
+	return adminapi.HasRole(v.at.Roles, id) ||
+		slices.ContainsFunc(v.change.Roles, func(c adminapi.RoleChange) bool { return c.Node() == id })
 }
 
 // silent blocks until every member has reported its layout.
@@ -83,9 +84,11 @@ func differing(v view) (string, bool) {
 		switch {
 		case !known:
 		case seen.Layout.Version != v.at.Version:
-			why = append(why, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name, seen.Layout.Version, v.writer.Name, v.at.Version))
+			why = append(why, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name,
+				seen.Layout.Version, v.writer.Name, v.at.Version))
 		case !SameRoles(seen.Layout, v.at):
-			why = append(why, fmt.Sprintf("%s and %s report version %d with different roles", node.Name, v.writer.Name, v.at.Version))
+			why = append(why, fmt.Sprintf("%s and %s report version %d with different roles", node.Name,
+				v.writer.Name, v.at.Version))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0
@@ -106,7 +109,8 @@ func SameRoles(a, b adminapi.Layout) bool {
 
 // lost blocks while a role that was removed outside a drain has not been restored.
 func lost(v view) (string, bool) {
-	return msgfmt.Names(v.lost) + " lost its role outside a drain; the role is restored once the other nodes have copied its data", len(v.lost) > 0
+	return msgfmt.Names(v.lost) + " lost its role outside a drain; the role is restored once the other nodes have " +
+		"copied its data", len(v.lost) > 0
 }
 
 // disconnected blocks until every member is connected to every node that has or is getting a role.
@@ -189,7 +193,8 @@ func foreign(v view) (string, bool) {
 	for _, node := range v.Nodes {
 		seen, known := node.View.Get()
 		if staged := stagedIn(seen.Layout); known && !empty(staged) && !same(staged, v.change) {
-			why = append(why, fmt.Sprintf("%s has staged layout changes that the operator did not make: %s", node.Name, msgfmt.Names(describe(staged))))
+			why = append(why, fmt.Sprintf("%s has staged layout changes that the operator did not make: %s",
+				node.Name, msgfmt.Names(describe(staged))))
 		}
 	}
 	return msgfmt.Reasons(why), len(why) > 0

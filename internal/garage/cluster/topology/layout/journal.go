@@ -10,7 +10,9 @@ func JournalToStatus(journal *Journal) v1beta2.LayoutChange {
 	if journal == nil {
 		return v1beta2.LayoutChange{}
 	}
-	return v1beta2.LayoutChange{Version: int64(journal.Version), Hash: journal.Hash, Refused: msgfmt.Truncate(journal.Refused, 1024)}
+	return v1beta2.LayoutChange{
+		Version: int64(journal.Version), Hash: journal.Hash, Refused: msgfmt.Truncate(journal.Refused, 1024),
+	}
 }
 
 // JournalFromStatus reads the journal from status.layoutChange. It returns nil if no change is recorded.

@@ -52,7 +52,9 @@ func Evaluate(in Input) Verdict {
 	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
 	v.change, v.reason = in.next(v.at)
-	evaluator := map[RequestKind]func(view) Verdict{RequestRevert: evaluateRevert, RequestForce: evaluateForce, RequestSkip: evaluateSkip}[in.Request.Kind]
+	evaluator := map[RequestKind]func(view) Verdict{
+		RequestRevert: evaluateRevert, RequestForce: evaluateForce, RequestSkip: evaluateSkip,
+	}[in.Request.Kind]
 	return evaluator(v)
 }
 
@@ -88,7 +90,8 @@ func evaluateRevert(v view) Verdict {
 	if closed := gates.Closed(v, withdrawChecks); len(closed) > 0 {
 		return v.Request.refuseIfNew(closed[0].Why)
 	}
-	return v.Request.bindTo(Hash(staged), "the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
+	return v.Request.bindTo(Hash(staged),
+		"the staged changes were modified after the request was accepted: "+msgfmt.Names(describe(staged)))
 }
 
 func evaluateForce(v view) Verdict {
@@ -115,7 +118,9 @@ func evaluateSkip(v view) Verdict {
 	allow, current := v.Request.AllowMissing, v.at.Version
 	switch {
 	case allow != 0 && allow != current:
-		return Verdict{Refused: fmt.Sprintf("allow-missing-data names version %d, but the current layout version is %d", allow, current)}
+		return Verdict{
+			Refused: fmt.Sprintf("allow-missing-data names version %d, but the current layout version is %d", allow, current),
+		}
 	case len(v.behind()) == 0 && v.Request.Hash != "":
 		return Verdict{Done: true}
 	case len(v.behind()) == 0:
@@ -130,7 +135,9 @@ func evaluateSkip(v view) Verdict {
 // unskippable returns why skipping is unsafe now, or "".
 func (v view) unskippable() string {
 	dead := v.dead()
-	for _, check := range []func(view, map[adminapi.NodeID]string) string{liveMemberDisagrees, deadNodeAlive, deadNodeNeeded} {
+	for _, check := range []func(view, map[adminapi.NodeID]string) string{
+		liveMemberDisagrees, deadNodeAlive, deadNodeNeeded,
+	} {
 		if why := check(v, dead); why != "" {
 			return why
 		}
@@ -214,10 +221,12 @@ func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
 	if v.Request.AllowMissing != 0 {
 		return ""
 	}
-	const anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the current layout version"
+	const anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the " +
+		"current layout version"
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
 		if adminapi.HasRole(v.at.Roles, id) {
-			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" + v.removeRoleHint(id)
+			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" +
+				v.removeRoleHint(id)
 		}
 		for _, node := range v.Nodes {
 			if node.ID == id && node.MayReturn != "" {
@@ -233,7 +242,8 @@ func (v view) removeRoleHint(id adminapi.NodeID) string {
 	if StorageNodesExcept(v.at.Roles, id) < v.Factor {
 		return fmt.Sprintf(", and Garage requires at least %d storage nodes", v.Factor)
 	}
-	return fmt.Sprintf("; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove %.16s; /garage layout apply --version %d", id, v.at.Version+1)
+	return fmt.Sprintf("; if it is permanently lost, first remove its role from any Garage Pod: /garage layout "+
+		"remove %.16s; /garage layout apply --version %d", id, v.at.Version+1)
 }
 
 // skipHash identifies a skip by its version, its allow-missing-data value and the affected nodes.

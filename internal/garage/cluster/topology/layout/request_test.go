@@ -20,7 +20,8 @@ func losing() *fixture {
 	b.node(3).Blocked = "it is draining"
 	b.history = moved(4)
 	b.history.Trackers = map[adminapi.NodeID]adminapi.Tracker{
-		id(0): {Ack: 4, Sync: 3, SyncAck: 3}, id(1): {Ack: 4, Sync: 4, SyncAck: 3}, id(2): {Ack: 4, Sync: 4, SyncAck: 3}, id(3): {Ack: 3, Sync: 3, SyncAck: 3},
+		id(0): {Ack: 4, Sync: 3, SyncAck: 3}, id(1): {Ack: 4, Sync: 4, SyncAck: 3},
+		id(2): {Ack: 4, Sync: 4, SyncAck: 3}, id(3): {Ack: 3, Sync: 3, SyncAck: 3},
 	}
 	b.down(3)
 	return b
@@ -75,33 +76,45 @@ func TestEvaluate(t *testing.T) {
 
 		"revert foreign changes": {
 			given: func() *fixture { b := settled(3); b.stage(theirs); return b }, order: Request{Kind: RequestRevert},
-			want: "Withdraw 4: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
+			want:  "Withdraw 4: the staged changes are no longer wanted",
+			later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
 		"revert before the first layout": {
-			given: func() *fixture { b := fresh(4); b.stage(theirs); b.node(3).Blocked = "identity conflict"; return b }, order: Request{Kind: RequestRevert},
-			want: "Withdraw 0: the staged changes are no longer wanted", later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
+			given: func() *fixture { b := fresh(4); b.stage(theirs); b.node(3).Blocked = "identity conflict"; return b },
+			order: Request{Kind: RequestRevert},
+			want:  "Withdraw 0: the staged changes are no longer wanted",
+			later: "the staged changes were modified after the request was accepted: removal of node 0202020202020202",
 		},
-		"revert with nothing staged": {given: func() *fixture { return settled(3) }, order: Request{Kind: RequestRevert}, want: "done", later: "done"},
+		"revert with nothing staged": {
+			given: func() *fixture { return settled(3) }, order: Request{Kind: RequestRevert}, want: "done", later: "done",
+		},
 		"revert of the desired change": {
 			given: func() *fixture { b := grown(); b.stage(assigned(b, 3)); return b }, order: Request{Kind: RequestRevert},
-			want: "the staged changes match the spec and would be staged again", later: "the staged changes match the spec and would be staged again",
+			want:  "the staged changes match the spec and would be staged again",
+			later: "the staged changes match the spec and would be staged again",
 		},
 		"revert with an unreachable member": {
-			given: func() *fixture { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b }, order: Request{Kind: RequestRevert},
-			want: "g-storage-2: no answer", later: "waits",
+			given: func() *fixture { b := settled(3); b.stage(theirs); b.silent["g-storage-2"] = "no answer"; return b },
+			order: Request{Kind: RequestRevert},
+			want:  "g-storage-2: no answer", later: "waits",
 		},
 
 		"force without a missing node": {
-			given: func() *fixture { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b }, order: Request{Kind: RequestForce},
-			want: "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2", later: "the set of nodes for the initial layout changed after the request was accepted",
+			given: func() *fixture { b := fresh(4); b.node(3).ID, b.silent["g-storage-3"] = "", "no Pod"; return b },
+			order: Request{Kind: RequestForce},
+			want:  "Apply 1: initial layout with g-storage-0, g-storage-1, g-storage-2",
+			later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
 		"force without a blocked node": {
-			given: func() *fixture { b := fresh(4); b.node(1).Blocked = "identity conflict"; return b }, order: Request{Kind: RequestForce},
-			want: "Apply 1: initial layout with g-storage-0, g-storage-2, g-storage-3", later: "the set of nodes for the initial layout changed after the request was accepted",
+			given: func() *fixture { b := fresh(4); b.node(1).Blocked = "identity conflict"; return b },
+			order: Request{Kind: RequestForce},
+			want:  "Apply 1: initial layout with g-storage-0, g-storage-2, g-storage-3",
+			later: "the set of nodes for the initial layout changed after the request was accepted",
 		},
 		"force below the replication factor": {
-			given: func() *fixture { b := fresh(3); b.node(1).Blocked = "identity conflict"; return b }, order: Request{Kind: RequestForce},
-			want: "2 nodes are fewer than the replication factor of 3", later: "waits",
+			given: func() *fixture { b := fresh(3); b.node(1).Blocked = "identity conflict"; return b },
+			order: Request{Kind: RequestForce},
+			want:  "2 nodes are fewer than the replication factor of 3", later: "waits",
 		},
 		"force with foreign changes": {
 			given: func() *fixture {
@@ -109,7 +122,8 @@ func TestEvaluate(t *testing.T) {
 				b.own["g-storage-1"] = func(v *View) { v.Layout.Staged = theirs.Roles }
 				return b
 			}, order: Request{Kind: RequestForce},
-			want: "g-storage-1 has staged layout changes that the operator did not make: removal of node 0202020202020202", later: "waits",
+			want:  "g-storage-1 has staged layout changes that the operator did not make: removal of node 0202020202020202",
+			later: "waits",
 		},
 		"force after Garage rejected the layout": {
 			given: func() *fixture {
@@ -125,18 +139,25 @@ func TestEvaluate(t *testing.T) {
 		},
 
 		"skip a permanently lost node": {
-			given: losing, order: Request{Kind: RequestSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
+			given: losing, order: Request{Kind: RequestSkip},
+			want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip all lagging nodes with allow-missing-data": {
-			given: losing, order: Request{Kind: RequestSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
+			given: losing, order: Request{Kind: RequestSkip, AllowMissing: 4},
+			want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
 		"allow-missing-data for another version": {
-			given: losing, order: Request{Kind: RequestSkip, AllowMissing: 3}, want: "allow-missing-data names version 3, but the current layout version is 4",
+			given: losing, order: Request{Kind: RequestSkip, AllowMissing: 3},
+			want:  "allow-missing-data names version 3, but the current layout version is 4",
 			later: "allow-missing-data names version 3, but the current layout version is 4",
 		},
-		"skip on a settled layout": {given: func() *fixture { return settled(3) }, order: Request{Kind: RequestSkip}, want: "the layout is not waiting for any dead node", later: "done"},
+		"skip on a settled layout": {
+			given: func() *fixture { return settled(3) }, order: Request{Kind: RequestSkip},
+			want: "the layout is not waiting for any dead node", later: "done",
+		},
 		"skip when only live nodes lag": {
-			given: func() *fixture { b := settled(3); b.history = moved(3); return b }, order: Request{Kind: RequestSkip}, want: "the layout is not waiting for any dead node", later: "done",
+			given: func() *fixture { b := settled(3); b.history = moved(3); return b },
+			order: Request{Kind: RequestSkip}, want: "the layout is not waiting for any dead node", later: "done",
 		},
 		"skip when the dead node has acknowledged": {
 			given: func() *fixture {
@@ -152,15 +173,18 @@ func TestEvaluate(t *testing.T) {
 				b.history.Trackers[id(3)] = adminapi.Tracker{Ack: 4, Sync: 4, SyncAck: 3}
 				return b
 			},
-			order: Request{Kind: RequestSkip, AllowMissing: 4}, want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101", later: nodes,
+			order: Request{Kind: RequestSkip, AllowMissing: 4},
+			want:  "Skip 4 missing: continuing without acknowledgement from 0101010101010101", later: nodes,
 		},
 		"skip a node that may return": {
-			given: func() *fixture { b := losing(); b.node(3).MayReturn = "its Pod still exists"; return b }, order: Request{Kind: RequestSkip},
-			want: "g-storage-3 could come back: its Pod still exists" + anyway, later: "waits",
+			given: func() *fixture { b := losing(); b.node(3).MayReturn = "its Pod still exists"; return b },
+			order: Request{Kind: RequestSkip},
+			want:  "g-storage-3 could come back: its Pod still exists" + anyway, later: "waits",
 		},
 		"skip a node that may return with allow-missing-data": {
-			given: func() *fixture { b := losing(); b.node(3).MayReturn = "its Pod still exists"; return b }, order: Request{Kind: RequestSkip, AllowMissing: 4},
-			want: "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
+			given: func() *fixture { b := losing(); b.node(3).MayReturn = "its Pod still exists"; return b },
+			order: Request{Kind: RequestSkip, AllowMissing: 4},
+			want:  "Skip 4 missing: continuing without acknowledgement from 0101010101010101, 0404040404040404", later: nodes,
 		},
 		"skip a node with a role": {
 			given: func() *fixture {
@@ -170,7 +194,9 @@ func TestEvaluate(t *testing.T) {
 				return b
 			},
 			order: Request{Kind: RequestSkip},
-			want:  "g-storage-3 still has a role in the current layout, so skipping it would not unblock the layout; if it is permanently lost, first remove its role from any Garage Pod: /garage layout remove 0404040404040404; /garage layout apply --version 5", later: "waits",
+			want: "g-storage-3 still has a role in the current layout, so skipping it would not unblock the " +
+				"layout; if it is permanently lost, first remove its role from any Garage Pod: /garage layout " +
+				"remove 0404040404040404; /garage layout apply --version 5", later: "waits",
 		},
 		"skip a node needed for the replication factor": {
 			given: func() *fixture {
@@ -180,7 +206,8 @@ func TestEvaluate(t *testing.T) {
 				return b
 			},
 			order: Request{Kind: RequestSkip},
-			want:  "g-storage-2 still has a role in the current layout, so skipping it would not unblock the layout, and Garage requires at least 3 storage nodes", later: "waits",
+			want: "g-storage-2 still has a role in the current layout, so skipping it would not unblock the " +
+				"layout, and Garage requires at least 3 storage nodes", later: "waits",
 		},
 		"skip a node without a GarageNode": {
 			given: func() *fixture { b := losing(); b.Nodes = b.Nodes[:3]; return b }, order: Request{Kind: RequestSkip},
@@ -195,25 +222,30 @@ func TestEvaluate(t *testing.T) {
 			order: Request{Kind: RequestSkip}, want: "g-storage-2 sees g-storage-3, which g-storage-0 does not", later: "waits",
 		},
 		"skip a reachable node": {
-			given: func() *fixture { b := losing(); delete(b.silent, "g-storage-3"); return b }, order: Request{Kind: RequestSkip},
-			want: "g-storage-3 is reachable, but disconnected from the other nodes", later: "waits",
+			given: func() *fixture { b := losing(); delete(b.silent, "g-storage-3"); return b },
+			order: Request{Kind: RequestSkip},
+			want:  "g-storage-3 is reachable, but disconnected from the other nodes", later: "waits",
 		},
 		"skip with an unreachable member": {
-			given: func() *fixture { b := losing(); b.silent["g-storage-1"] = "no answer"; return b }, order: Request{Kind: RequestSkip, AllowMissing: 4},
-			want: "g-storage-1: no answer", later: "waits",
+			given: func() *fixture { b := losing(); b.silent["g-storage-1"] = "no answer"; return b },
+			order: Request{Kind: RequestSkip, AllowMissing: 4},
+			want:  "g-storage-1: no answer", later: "waits",
 		},
 		"skip ignores joining nodes": {
 			given: func() *fixture {
 				b := losing()
-				b.Nodes = append(b.Nodes, Node{Name: "g-new", ID: id(7), Role: role("z1", gib), Blocked: "later"}, Node{Name: "g-far", ID: id(8), External: true, Blocked: "later"})
+				b.Nodes = append(b.Nodes, Node{Name: "g-new", ID: id(7), Role: role("z1", gib), Blocked: "later"},
+					Node{Name: "g-far", ID: id(8), External: true, Blocked: "later"})
 				b.silent["g-new"] = "no answer"
 				return b
 			},
-			order: Request{Kind: RequestSkip}, want: "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
+			order: Request{Kind: RequestSkip},
+			want:  "Skip 4: continuing without acknowledgement from 0404040404040404", later: nodes,
 		},
 		"skip with differing versions": {
-			given: func() *fixture { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b }, order: Request{Kind: RequestSkip},
-			want: "g-storage-1 and g-storage-0 report different layouts", later: "waits",
+			given: func() *fixture { b := losing(); b.sees(1, func(v *View) { v.Layout.Version = 3 }); return b },
+			order: Request{Kind: RequestSkip},
+			want:  "g-storage-1 and g-storage-0 report different layouts", later: "waits",
 		},
 		"skip with differing roles": {
 			given: func() *fixture {
@@ -328,7 +360,8 @@ func TestActRevertsOnRequest(t *testing.T) {
 	api := &writer{b: settled(3), meanwhile: map[string]func(){}}
 	api.b.stage(theirs)
 	api.b.Request = &Request{Kind: RequestRevert, Hash: Hash(theirs)}
-	if _, err := api.act(t, *Decide(api.b.input()).Action); err != nil || strings.Join(api.calls, " ") != "Get Revert" || len(api.b.layout.Staged) != 0 {
+	if _, err := api.act(t, *Decide(api.b.input()).Action); err != nil ||
+		strings.Join(api.calls, " ") != "Get Revert" || len(api.b.layout.Staged) != 0 {
 		t.Errorf("%v: %v", api.calls, err)
 	}
 }

@@ -18,14 +18,20 @@ func annotatedNodeSnapshot(t *testing.T) (observe.Snapshot, observe.Node) {
 	cluster.Spec.Replication.Factor = 3
 	snap := observe.Snapshot{Cluster: cluster}
 	var err error
-	if snap.Plan, err = render.NewPlan(render.Input{Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0", RPC: render.SecretKey{Name: "s", Key: "k"}, Admin: render.SecretKey{Name: "s", Key: "k"}}); err != nil {
+	if snap.Plan, err = render.NewPlan(render.Input{
+		Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0", RPC: render.SecretKey{Name: "s", Key: "k"},
+		Admin: render.SecretKey{Name: "s", Key: "k"},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	size := resource.MustParse("1Gi")
 	node := observe.Node{GarageNode: &v1beta1.GarageNode{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n", Annotations: map[string]string{v1beta2.AnnotationDrain: "true"}},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "n", Annotations: map[string]string{v1beta2.AnnotationDrain: "true"},
+		},
 		Spec: v1beta1.GarageNodeSpec{
-			ClusterRef: v1beta1.ClusterReference{Name: "garage"}, Zone: "z", Capacity: &size, NodeID: "0a", External: &v1beta1.ExternalNode{Address: "n"},
+			ClusterRef: v1beta1.ClusterReference{Name: "garage"}, Zone: "z", Capacity: &size, NodeID: "0a",
+			External: &v1beta1.ExternalNode{Address: "n"},
 		},
 	}}
 	snap.Nodes = observe.Nodes{node}

@@ -45,11 +45,15 @@ func (a *Actor) Guard(ctx context.Context, objects Objects, guards []Guard) erro
 
 func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 	if guard.Node == "" {
-		return a.patch(ctx, objects.Cluster, func(cluster client.Object) { controllerutil.AddFinalizer(cluster, v1beta2.FinalizerGarageCluster) })
+		return a.patch(ctx, objects.Cluster, func(cluster client.Object) {
+			controllerutil.AddFinalizer(cluster, v1beta2.FinalizerGarageCluster)
+		})
 	}
 	node, _ := objects.Nodes.Get(guard.Node)
 	if guard.PVC == "" {
-		return a.patch(ctx, node.GarageNode, func(node client.Object) { controllerutil.AddFinalizer(node, v1beta2.FinalizerGarageNode) })
+		return a.patch(ctx, node.GarageNode, func(node client.Object) {
+			controllerutil.AddFinalizer(node, v1beta2.FinalizerGarageNode)
+		})
 	}
 	return a.patch(ctx, node.PVC(guard.PVC), func(claim client.Object) {
 		controllerutil.AddFinalizer(claim, v1beta2.FinalizerClaim)
@@ -73,7 +77,9 @@ func (a *Actor) Act(ctx context.Context, action Action) (done bool, err error) {
 
 func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Action) error {
 	if action.Kind == FinalizeCluster {
-		return a.patch(ctx, objects.Cluster, func(cluster client.Object) { controllerutil.RemoveFinalizer(cluster, v1beta2.FinalizerGarageCluster) })
+		return a.patch(ctx, objects.Cluster, func(cluster client.Object) {
+			controllerutil.RemoveFinalizer(cluster, v1beta2.FinalizerGarageCluster)
+		})
 	}
 	node, _ := objects.Nodes.Get(action.Node)
 	switch action.Kind {
@@ -81,8 +87,10 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 		marked := node.GarageNode.DeepCopy()
 		marked.Status.TeardownSince, marked.Status.Connected = &a.Now, new(false)
 		meta.SetStatusCondition(&marked.Status.Conditions, metav1.Condition{
-			Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse, Reason: v1beta1.ReasonReconcileFailed, ObservedGeneration: marked.Generation,
-			Message: "GarageCluster " + marked.Spec.ClusterRef.Name + " does not exist or is being deleted, so the operator no longer manages this node.",
+			Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse, Reason: v1beta1.ReasonReconcileFailed,
+			ObservedGeneration: marked.Generation,
+			Message: "GarageCluster " + marked.Spec.ClusterRef.Name +
+				" does not exist or is being deleted, so the operator no longer manages this node.",
 		})
 		if err := a.Applier.Client.Status().Update(ctx, marked); err != nil {
 			return fmt.Errorf("marking GarageNode %s: %w", marked.Name, err)
@@ -108,7 +116,9 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 			}
 		})
 	default:
-		return a.patch(ctx, node.GarageNode, func(node client.Object) { controllerutil.RemoveFinalizer(node, v1beta2.FinalizerGarageNode) })
+		return a.patch(ctx, node.GarageNode, func(node client.Object) {
+			controllerutil.RemoveFinalizer(node, v1beta2.FinalizerGarageNode)
+		})
 	}
 }
 
@@ -119,7 +129,8 @@ func (a *Actor) patch(ctx context.Context, object client.Object, change func(cli
 	if err != nil {
 		return fmt.Errorf("determining the kind of %s: %w", object.GetName(), err)
 	}
-	if err := apply.Edit(ctx, a.Applier.Client, object, change, client.FieldOwner(a.Applier.Owner+"-finalizers")); err != nil {
+	if err := apply.Edit(ctx, a.Applier.Client, object, change,
+		client.FieldOwner(a.Applier.Owner+"-finalizers")); err != nil {
 		return fmt.Errorf("writing the finalizers of %s %s: %w", gvk.Kind, object.GetName(), err)
 	}
 	return nil

@@ -197,16 +197,18 @@ func (in Input) mayBeForeign(claim PVC) bool {
 // a role.
 func (in Input) empty(action Action) bool {
 	return slices.ContainsFunc(in.Nodes, func(node Node) bool {
-		return node.Name == action.Node && (node.Proved() || !node.EverInLayout && slices.ContainsFunc(node.PVCs, func(claim PVC) bool {
-			return claim.Name == action.PVC && !in.mayBeForeign(claim)
-		}))
+		return node.Name == action.Node &&
+			(node.Proved() || !node.EverInLayout && slices.ContainsFunc(node.PVCs, func(claim PVC) bool {
+				return claim.Name == action.PVC && !in.mayBeForeign(claim)
+			}))
 	})
 }
 
 func (in Input) teardownComplete() bool {
-	return in.Cluster != nil && in.Cluster.Deleting && in.Cluster.Guarded && !slices.ContainsFunc(in.Nodes, func(node Node) bool {
-		return node.Owned || !node.Orphaned && (node.HasWorkload || node.HasPod)
-	})
+	return in.Cluster != nil && in.Cluster.Deleting && in.Cluster.Guarded &&
+		!slices.ContainsFunc(in.Nodes, func(node Node) bool {
+			return node.Owned || !node.Orphaned && (node.HasWorkload || node.HasPod)
+		})
 }
 
 // blocker explains why a deleted node cannot be finalized, or returns "" if that loses no data.
@@ -215,21 +217,27 @@ func (in Input) blocker(node Node) string {
 		return ""
 	}
 	role, unknown := in.role(node)
-	command := fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace, v1beta2.AnnotationDrain)
+	command := fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace,
+		v1beta2.AnnotationDrain)
 	switch {
 	case role:
-		return "the node has a layout role and may store the only replica of some data. It keeps running until you drain it: " + command
+		return "the node has a layout role and may store the only replica of some data. " +
+			"It keeps running until you drain it: " + command
 	case len(unknown) > 0:
 		return "cannot determine whether the node has a layout role: " + msgfmt.Reasons(unknown)
 	case node.ID == "" && in.mayOwnRole(node):
-		return "the node uses an existing disk and has not reported its ID, so it may own a layout role that matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
+		return "the node uses an existing disk and has not reported its ID, so it may own a layout role that " +
+			"matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
 	case node.Proved(), node.lost() && node.LossAccepted:
 		return ""
 	case node.EverInLayout && node.lost():
-		return "the node had a layout role, is unreachable, and was not drained. If it is permanently lost, accept the loss of any data stored only there: " +
-			fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace, v1beta2.AnnotationAllowMissingData)
+		return "the node had a layout role, is unreachable, and was not drained. " +
+			"If it is permanently lost, accept the loss of any data stored only there: " +
+			fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace,
+				v1beta2.AnnotationAllowMissingData)
 	case node.EverInLayout:
-		return "the node had a layout role, and its data is not verified on the other nodes. It keeps running until you drain it: " + command
+		return "the node had a layout role, and its data is not verified on the other nodes. " +
+			"It keeps running until you drain it: " + command
 	}
 	return ""
 }

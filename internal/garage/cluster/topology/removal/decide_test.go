@@ -16,7 +16,9 @@ func id(c string) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(c, 64)
 func layoutOf(ids ...string) fact.Fact[adminapi.Layout] {
 	layout := adminapi.Layout{Version: 2}
 	for _, c := range ids {
-		layout.Roles = append(layout.Roles, adminapi.NodeRole{ID: id(c), Role: adminapi.Role{Tags: []string{"cluster-uid:u"}}})
+		layout.Roles = append(layout.Roles, adminapi.NodeRole{
+			ID: id(c), Role: adminapi.Role{Tags: []string{"cluster-uid:u"}},
+		})
 	}
 	return fact.Known(layout)
 }
@@ -26,8 +28,12 @@ func twoMembers(change func(in *Input)) Input {
 	in := Input{Cluster: &Cluster{UID: "u", Guarded: true}}
 	for _, c := range []string{"a", "b"} {
 		in.Nodes = append(in.Nodes, Node{
-			Name: c, Namespace: "ns", Owned: true, Guarded: true, ID: id(c), EverInLayout: true, Layout: layoutOf("a", "b"), HasWorkload: true, HasPod: true,
-			PVCs: []PVC{{Name: "data-" + c, Guarded: true, Recorded: true, ClusterUID: "u"}, {Name: "metadata-" + c, Guarded: true, Recorded: true, ClusterUID: "u"}},
+			Name: c, Namespace: "ns", Owned: true, Guarded: true, ID: id(c), EverInLayout: true,
+			Layout: layoutOf("a", "b"), HasWorkload: true, HasPod: true,
+			PVCs: []PVC{
+				{Name: "data-" + c, Guarded: true, Recorded: true, ClusterUID: "u"},
+				{Name: "metadata-" + c, Guarded: true, Recorded: true, ClusterUID: "u"},
+			},
 		})
 	}
 	if change != nil {
@@ -48,10 +54,13 @@ func deletingB(change func(in *Input, b *Node)) Input {
 }
 
 const (
-	inLayout = "the node has a layout role and may store the only replica of some data. It keeps running until you drain it: kubectl annotate garagenode b -n ns garage.rajsingh.info/drain=true"
-	unproved = "the node had a layout role, and its data is not verified on the other nodes. It keeps running until you drain it: kubectl annotate garagenode b -n ns garage.rajsingh.info/drain=true"
-	noName   = "the node uses an existing disk and has not reported its ID, so it may own a layout role that matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
-	silent   = "cannot determine whether the node has a layout role: a: no answer"
+	inLayout = "the node has a layout role and may store the only replica of some data. " +
+		"It keeps running until you drain it: kubectl annotate garagenode b -n ns garage.rajsingh.info/drain=true"
+	unproved = "the node had a layout role, and its data is not verified on the other nodes. " +
+		"It keeps running until you drain it: kubectl annotate garagenode b -n ns garage.rajsingh.info/drain=true"
+	noName = "the node uses an existing disk and has not reported its ID, so it may own a layout role that " +
+		"matches no GarageNode. Deletion continues when it reports its ID or that role is removed"
+	silent = "cannot determine whether the node has a layout role: a: no answer"
 )
 
 func TestDecide(t *testing.T) {
@@ -78,7 +87,11 @@ func TestDecide(t *testing.T) {
 				b.Guarded, b.Layout = false, unknown
 				b.PVCs = []PVC{{Name: "data-b"}, {Name: "metadata-b", ClusterUID: "was"}}
 			}),
-			want: Plan{Guards: []Guard{{Node: "b"}, {Node: "b", PVC: "data-b", ClusterUID: "u"}, {Node: "b", PVC: "metadata-b", ClusterUID: "was"}}},
+			want: Plan{
+				Guards: []Guard{
+					{Node: "b"}, {Node: "b", PVC: "data-b", ClusterUID: "u"}, {Node: "b", PVC: "metadata-b", ClusterUID: "was"},
+				},
+			},
 		},
 		"PVC adopted with its role": {
 			world: twoMembers(func(in *Input) { in.Nodes[1].PVCs[0].ClusterUID = "was" }),
@@ -87,7 +100,9 @@ func TestDecide(t *testing.T) {
 		"role from another cluster": {
 			world: twoMembers(func(in *Input) {
 				in.Nodes[1].PVCs[0].ClusterUID = "was"
-				in.Nodes[1].Layout = fact.Known(adminapi.Layout{Roles: []adminapi.NodeRole{{ID: id("b"), Role: adminapi.Role{Tags: []string{"cluster-uid:was"}}}}})
+				in.Nodes[1].Layout = fact.Known(adminapi.Layout{
+					Roles: []adminapi.NodeRole{{ID: id("b"), Role: adminapi.Role{Tags: []string{"cluster-uid:was"}}}},
+				})
 			}),
 		},
 		"role of another node": {
@@ -104,7 +119,9 @@ func TestDecide(t *testing.T) {
 		},
 		"blocked node's PVCs get finalizers": {
 			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].PVCs[1] = true, PVC{Name: "metadata-b"} }),
-			want:  Plan{Blocked: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}}},
+			want: Plan{
+				Blocked: map[string]string{"b": inLayout}, Guards: []Guard{{Node: "b", PVC: "metadata-b", ClusterUID: "u"}},
+			},
 		},
 		"drained node's PVCs get none": {
 			world: deletingB(func(in *Input, b *Node) {
@@ -114,7 +131,8 @@ func TestDecide(t *testing.T) {
 			}), want: held(silent),
 		},
 		"proof, but a peer shows the role": {
-			world: deletingB(func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = id("b"), layoutOf("a", "b") }), want: held(inLayout),
+			world: deletingB(func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = id("b"), layoutOf("a", "b") }),
+			want:  held(inLayout),
 		},
 		"proof, but the node shows the role": {
 			world: deletingB(func(_ *Input, b *Node) { b.Proof, b.Layout = id("b"), layoutOf("a", "b") }), want: held(inLayout),
@@ -126,25 +144,39 @@ func TestDecide(t *testing.T) {
 		"lost node needs the annotation": {
 			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.Unreachable = unknown, true }),
 			want: held("the node had a layout role, is unreachable, and was not drained. If it is permanently lost, " +
-				"accept the loss of any data stored only there: kubectl annotate garagenode b -n ns garage.rajsingh.info/allow-missing-data=true"),
+				"accept the loss of any data stored only there: kubectl annotate garagenode b -n ns " +
+				"garage.rajsingh.info/allow-missing-data=true"),
 		},
-		"loss accepted":                    {world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted, b.Unreachable = unknown, true, true }), want: does(Stop, "b")},
-		"loss accepted, down only briefly": {world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted = unknown, true }), want: held(unproved)},
-		"loss accepted, node responds":     {world: deletingB(func(_ *Input, b *Node) { b.LossAccepted = true }), want: held(unproved)},
+		"loss accepted": {
+			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted, b.Unreachable = unknown, true, true }),
+			want:  does(Stop, "b"),
+		},
+		"loss accepted, down only briefly": {
+			world: deletingB(func(_ *Input, b *Node) { b.Layout, b.LossAccepted = unknown, true }), want: held(unproved),
+		},
+		"loss accepted, node responds": {
+			world: deletingB(func(_ *Input, b *Node) { b.LossAccepted = true }), want: held(unproved),
+		},
 		"loss accepted, role remains": {world: deletingB(func(in *Input, b *Node) {
 			b.Layout, b.LossAccepted, in.Nodes[0].Layout = unknown, true, layoutOf("a", "b")
 		}), want: held(inLayout)},
-		"loss accepted, role unknown": {world: deletingB(func(in *Input, b *Node) { b.Layout, b.LossAccepted, in.Nodes[0].Layout = unknown, true, unknown }), want: held(silent)},
-		"proof for another ID":        {world: deletingB(func(_ *Input, b *Node) { b.Proof = id("c") }), want: held(unproved)},
-		"empty ID and empty proof":    {world: deletingB(func(_ *Input, b *Node) { b.ID = "" }), want: held(unproved)},
-		"drained node is stopped":     {world: deletingB(proved), want: does(Stop, "b")},
+		"loss accepted, role unknown": {
+			world: deletingB(func(in *Input, b *Node) {
+				b.Layout, b.LossAccepted, in.Nodes[0].Layout = unknown, true, unknown
+			}), want: held(silent),
+		},
+		"proof for another ID":     {world: deletingB(func(_ *Input, b *Node) { b.Proof = id("c") }), want: held(unproved)},
+		"empty ID and empty proof": {world: deletingB(func(_ *Input, b *Node) { b.ID = "" }), want: held(unproved)},
+		"drained node is stopped":  {world: deletingB(proved), want: does(Stop, "b")},
 		"unresponsive drained node is stopped": {
 			world: deletingB(func(_ *Input, b *Node) { b.Proof, b.Layout = id("b"), unknown }), want: does(Stop, "b"),
 		},
 		"ignores an external peer": {
 			world: deletingB(func(in *Input, b *Node) {
 				b.Proof = id("b")
-				in.Nodes = append(in.Nodes, Node{Name: "c", External: true, Guarded: true, EverInLayout: true, ID: id("c"), Layout: unknown})
+				in.Nodes = append(in.Nodes, Node{
+					Name: "c", External: true, Guarded: true, EverInLayout: true, ID: id("c"), Layout: unknown,
+				})
 			}), want: does(Stop, "b"),
 		},
 		"ignores a peer that never had a role": {
@@ -167,29 +199,41 @@ func TestDecide(t *testing.T) {
 			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b) }), want: does(FinalizePVC, "b", "data-b"),
 		},
 		"finalizes the second PVC": {
-			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.PVCs[0].Guarded = false }), want: does(FinalizePVC, "b", "metadata-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.PVCs[0].Guarded = false }),
+			want:  does(FinalizePVC, "b", "metadata-b"),
 		},
 		"deletes a PVC": {
-			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs = true }), want: does(DeletePVC, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs = true }),
+			want:  does(DeletePVC, "b", "data-b"),
 		},
 		"finalizes a deleted PVC": {
-			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Deleting = true, true }),
-			want:  does(FinalizePVC, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) {
+				proved(in, b)
+				stopped(b)
+				b.DeletePVCs, b.PVCs[0].Deleting = true, true
+			}),
+			want: does(FinalizePVC, "b", "data-b"),
 		},
 		"retains an unrecorded PVC": {
-			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Recorded = true, false }),
-			want:  does(FinalizePVC, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) {
+				proved(in, b)
+				stopped(b)
+				b.DeletePVCs, b.PVCs[0].Recorded = true, false
+			}),
+			want: does(FinalizePVC, "b", "data-b"),
 		},
 		"deletes a drained pre-existing PVC": {
 			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Older = true, true }),
 			want:  does(DeletePVC, "b", "data-b"),
 		},
 		"finalizes the node": {
-			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.PVCs = nil }), want: does(FinalizeNode, "b"),
+			world: deletingB(func(in *Input, b *Node) { proved(in, b); stopped(b); b.PVCs = nil }),
+			want:  does(FinalizeNode, "b"),
 		},
 		"never had a role": {world: deletingB(never), want: does(Stop, "b")},
 		"never had a role, deletes PVCs": {
-			world: deletingB(func(in *Input, b *Node) { never(in, b); stopped(b); b.DeletePVCs = true }), want: does(DeletePVC, "b", "data-b"),
+			world: deletingB(func(in *Input, b *Node) { never(in, b); stopped(b); b.DeletePVCs = true }),
+			want:  does(DeletePVC, "b", "data-b"),
 		},
 		"never had a role, retains a pre-existing PVC": {
 			world: deletingB(func(in *Input, b *Node) { never(in, b); stopped(b); b.DeletePVCs, b.PVCs[0].Older = true, true }),
@@ -217,7 +261,8 @@ func TestDecide(t *testing.T) {
 			want: held(noName),
 		},
 		"no ID, all roles matched": {
-			world: deletingB(func(in *Input, b *Node) { never(in, b); b.ID, b.Layout, b.UserMetadata = "", unknown, true }), want: does(Stop, "b"),
+			world: deletingB(func(in *Input, b *Node) { never(in, b); b.ID, b.Layout, b.UserMetadata = "", unknown, true }),
+			want:  does(Stop, "b"),
 		},
 		"no finalizer": {
 			world: twoMembers(func(in *Input) { in.Nodes[1].Deleting, in.Nodes[1].Guarded = true, false }),
@@ -235,14 +280,20 @@ func TestKeepRunning(t *testing.T) {
 		change func(in *Input, b *Node)
 		want   bool
 	}{
-		"not drained":                         {func(*Input, *Node) {}, true},
-		"not drained, peer unresponsive":      {func(in *Input, _ *Node) { in.Nodes[0].Layout = unknown }, true},
-		"drained":                             {func(_ *Input, b *Node) { b.Proof = b.ID }, false},
-		"drained, peer unresponsive":          {func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = b.ID, unknown }, false},
-		"drained, role still visible":         {func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = b.ID, layoutOf("a", "b") }, false},
-		"never had a role":                    {func(_ *Input, b *Node) { b.EverInLayout = false }, false},
-		"never had a role, peer unresponsive": {func(in *Input, b *Node) { b.EverInLayout, in.Nodes[0].Layout = false, unknown }, false},
-		"unrecorded role":                     {func(in *Input, b *Node) { b.EverInLayout, in.Nodes[0].Layout = false, layoutOf("a", "b") }, true},
+		"not drained":                    {func(*Input, *Node) {}, true},
+		"not drained, peer unresponsive": {func(in *Input, _ *Node) { in.Nodes[0].Layout = unknown }, true},
+		"drained":                        {func(_ *Input, b *Node) { b.Proof = b.ID }, false},
+		"drained, peer unresponsive":     {func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = b.ID, unknown }, false},
+		"drained, role still visible": {
+			func(in *Input, b *Node) { b.Proof, in.Nodes[0].Layout = b.ID, layoutOf("a", "b") }, false,
+		},
+		"never had a role": {func(_ *Input, b *Node) { b.EverInLayout = false }, false},
+		"never had a role, peer unresponsive": {
+			func(in *Input, b *Node) { b.EverInLayout, in.Nodes[0].Layout = false, unknown }, false,
+		},
+		"unrecorded role": {
+			func(in *Input, b *Node) { b.EverInLayout, in.Nodes[0].Layout = false, layoutOf("a", "b") }, true,
+		},
 		"unrecorded role, peer unresponsive": {func(in *Input, b *Node) {
 			b.EverInLayout, b.Layout, in.Nodes[0].Layout = false, layoutOf("a", "b"), unknown
 		}, true},
@@ -280,15 +331,19 @@ func TestClusterTeardownSequence(t *testing.T) {
 		if plan.Action == nil {
 			continue
 		}
-		steps = append(steps, strings.TrimSpace(strings.Join([]string{string(plan.Action.Kind), plan.Action.Node, plan.Action.PVC}, " ")))
+		steps = append(steps, strings.TrimSpace(strings.Join([]string{
+			string(plan.Action.Kind), plan.Action.Node, plan.Action.PVC,
+		}, " ")))
 		if plan.Action.Kind == FinalizeCluster {
 			break
 		}
 		simulate(&in, *plan.Action)
 	}
 	want := []string{
-		"Mark a", "DeleteNode a", "Stop a", "the Pod of a is terminating", "Mark b", "DeletePVC a data-a", "FinalizePVC a data-a", "DeletePVC a metadata-a",
-		"FinalizePVC a metadata-a", "FinalizeNode a", "Stop b", "the Pod of b is terminating", "FinalizePVC b data-b", "FinalizeCluster",
+		"Mark a", "DeleteNode a", "Stop a", "the Pod of a is terminating", "Mark b", "DeletePVC a data-a",
+		"FinalizePVC a data-a", "DeletePVC a metadata-a",
+		"FinalizePVC a metadata-a", "FinalizeNode a", "Stop b", "the Pod of b is terminating",
+		"FinalizePVC b data-b", "FinalizeCluster",
 	}
 	if diff := cmp.Diff(want, steps); diff != "" {
 		t.Errorf("steps (-want +got):\n%s", diff)
@@ -303,10 +358,12 @@ func TestPreexistingPVCsAreRetained(t *testing.T) {
 		change func(b *Node)
 		want   Kind
 	}{
-		"role from this cluster":            {func(*Node) {}, DeletePVC},
-		"no role":                           {func(b *Node) { b.EverInLayout = false }, FinalizePVC},
-		"role from a previous cluster":      {func(b *Node) { b.PVCs[0].ClusterUID = "was" }, FinalizePVC},
-		"node outlived a previous cluster":  {func(b *Node) { b.PVCs[0].ClusterUID, b.PVCs[0].Older = "was", false }, FinalizePVC},
+		"role from this cluster":       {func(*Node) {}, DeletePVC},
+		"no role":                      {func(b *Node) { b.EverInLayout = false }, FinalizePVC},
+		"role from a previous cluster": {func(b *Node) { b.PVCs[0].ClusterUID = "was" }, FinalizePVC},
+		"node outlived a previous cluster": {
+			func(b *Node) { b.PVCs[0].ClusterUID, b.PVCs[0].Older = "was", false }, FinalizePVC,
+		},
 		"other PVC from a previous cluster": {func(b *Node) { b.PVCs[1].ClusterUID = "was" }, FinalizePVC},
 		"created for the node":              {func(b *Node) { b.EverInLayout, b.PVCs[0].Older = false, false }, DeletePVC},
 		"drained":                           {func(b *Node) { b.PVCs[0].ClusterUID, b.Proof = "was", b.ID }, DeletePVC},
@@ -328,15 +385,19 @@ func TestEmpty(t *testing.T) {
 		change func(in *Input, b *Node)
 		want   bool
 	}{
-		"had a role":                            {func(*Input, *Node) {}, false},
-		"drained":                               {func(_ *Input, b *Node) { b.Proof = b.ID }, true},
-		"proof for another ID":                  {func(_ *Input, b *Node) { b.Proof = id("c") }, false},
-		"never had a role":                      {func(_ *Input, b *Node) { b.EverInLayout = false }, true},
-		"no role, PVC not annotated":            {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].ClusterUID = false, "" }, true},
-		"no role, cluster gone":                 {func(in *Input, b *Node) { in.Cluster, b.EverInLayout = nil, false }, false},
-		"no role, pre-existing PVC":             {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].Older = false, true }, false},
-		"no role, PVC of another cluster":       {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].ClusterUID = false, "was" }, false},
-		"no role, other PVC of another cluster": {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[1].ClusterUID = false, "was" }, true},
+		"had a role":                 {func(*Input, *Node) {}, false},
+		"drained":                    {func(_ *Input, b *Node) { b.Proof = b.ID }, true},
+		"proof for another ID":       {func(_ *Input, b *Node) { b.Proof = id("c") }, false},
+		"never had a role":           {func(_ *Input, b *Node) { b.EverInLayout = false }, true},
+		"no role, PVC not annotated": {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].ClusterUID = false, "" }, true},
+		"no role, cluster gone":      {func(in *Input, b *Node) { in.Cluster, b.EverInLayout = nil, false }, false},
+		"no role, pre-existing PVC":  {func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].Older = false, true }, false},
+		"no role, PVC of another cluster": {
+			func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[0].ClusterUID = false, "was" }, false,
+		},
+		"no role, other PVC of another cluster": {
+			func(_ *Input, b *Node) { b.EverInLayout, b.PVCs[1].ClusterUID = false, "was" }, true,
+		},
 	} {
 		in := twoMembers(func(in *Input) { c.change(in, &in.Nodes[1]) })
 		if got := in.empty(Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); got != c.want {
@@ -384,13 +445,21 @@ func TestOrphanedNodes(t *testing.T) {
 		world Input
 		want  *Action
 	}{
-		"is marked":                                  {world: gone(func(b *Node) { b.Marked = false }), want: &Action{Kind: Mark, Node: "b"}},
-		"keeps running":                              {world: gone(func(*Node) {})},
-		"user-created node keeps running":            {world: gone(func(b *Node) { b.Orphaned = false })},
-		"deleted node is stopped":                    {world: gone(func(b *Node) { b.Deleting = true }), want: &Action{Kind: Stop, Node: "b"}},
-		"cluster recreated: is marked":               {world: there(func(b *Node) { b.Marked = false }), want: &Action{Kind: Mark, Node: "b"}},
-		"cluster recreated: keeps running":           {world: there(func(*Node) {})},
-		"cluster recreated: deleted node is stopped": {world: there(func(b *Node) { b.Deleting = true }), want: &Action{Kind: Stop, Node: "b"}},
+		"is marked": {
+			world: gone(func(b *Node) { b.Marked = false }), want: &Action{Kind: Mark, Node: "b"},
+		},
+		"keeps running":                   {world: gone(func(*Node) {})},
+		"user-created node keeps running": {world: gone(func(b *Node) { b.Orphaned = false })},
+		"deleted node is stopped": {
+			world: gone(func(b *Node) { b.Deleting = true }), want: &Action{Kind: Stop, Node: "b"},
+		},
+		"cluster recreated: is marked": {
+			world: there(func(b *Node) { b.Marked = false }), want: &Action{Kind: Mark, Node: "b"},
+		},
+		"cluster recreated: keeps running": {world: there(func(*Node) {})},
+		"cluster recreated: deleted node is stopped": {
+			world: there(func(b *Node) { b.Deleting = true }), want: &Action{Kind: Stop, Node: "b"},
+		},
 	} {
 		plan := Decide(c.world)
 		if diff := cmp.Diff(Plan{Action: c.want}, plan, cmpopts.EquateEmpty()); diff != "" {

@@ -28,7 +28,9 @@ func TestUnlabelledObjectsAreFinalized(t *testing.T) {
 	volume := v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{Size: &size}}
 	now := metav1.Now()
 	node := &v1beta1.GarageNode{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "n", Finalizers: []string{v1beta2.FinalizerGarageNode}, DeletionTimestamp: &now},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "n", Finalizers: []string{v1beta2.FinalizerGarageNode}, DeletionTimestamp: &now,
+		},
 		Spec: v1beta1.GarageNodeSpec{
 			ClusterRef: v1beta1.ClusterReference{Name: "garage"}, Storage: &v1beta1.NodeStorage{Metadata: volume, Data: &volume},
 		},
@@ -36,30 +38,39 @@ func TestUnlabelledObjectsAreFinalized(t *testing.T) {
 	}
 	node.UID = "uid"
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "ns", Name: "n", OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(node, v1beta1.GroupVersion.WithKind("GarageNode"))},
+		Namespace: "ns", Name: "n", OwnerReferences: []metav1.OwnerReference{
+			*metav1.NewControllerRef(node, v1beta1.GroupVersion.WithKind("GarageNode")),
+		},
 	}}
 	claim := func(name, finalizer string) client.Object {
-		return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Finalizers: []string{finalizer}}}
+		return &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Finalizers: []string{finalizer}},
+		}
 	}
 	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme)); err != nil {
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme),
+		v1beta2.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(node, set,
-		claim("data-n-0", v1beta2.FinalizerClaim), claim("metadata-n-0", "kubernetes.io/pvc-protection"), claim("data-m-0", v1beta2.FinalizerClaim)).Build()
+		claim("data-n-0", v1beta2.FinalizerClaim), claim("metadata-n-0", "kubernetes.io/pvc-protection"),
+		claim("data-m-0", v1beta2.FinalizerClaim)).Build()
 	env := step.Env{
 		Client: api, Live: api, Clock: clock.RealClock{}, Backing: statefulset.Backing{},
 		Applier: &apply.Applier{Client: api, Reader: api, Owner: "test"},
 	}
 	actor := teardownActor(env, client.ObjectKey{Namespace: "ns", Name: "garage"})
-	for _, want := range []Action{{Kind: Stop, Node: "n"}, {Kind: FinalizePVC, Node: "n", PVC: "data-n-0"}, {Kind: FinalizeNode, Node: "n"}} {
+	for _, want := range []Action{
+		{Kind: Stop, Node: "n"}, {Kind: FinalizePVC, Node: "n", PVC: "data-n-0"}, {Kind: FinalizeNode, Node: "n"},
+	} {
 		if done, err := actor.Act(t.Context(), want); !done || err != nil {
 			t.Fatalf("%+v: %t, %v", want, done, err)
 		}
 	}
 	for name, want := range map[string]int{"data-n-0": 0, "metadata-n-0": 1, "data-m-0": 1} {
 		var claim corev1.PersistentVolumeClaim
-		if err := api.Get(t.Context(), client.ObjectKey{Namespace: "ns", Name: name}, &claim); err != nil || len(claim.Finalizers) != want {
+		if err := api.Get(t.Context(), client.ObjectKey{Namespace: "ns", Name: name}, &claim); err != nil ||
+			len(claim.Finalizers) != want {
 			t.Errorf("%s: %v, %v", name, claim.Finalizers, err)
 		}
 	}
@@ -110,7 +121,9 @@ func TestRetentionPolicySelection(t *testing.T) {
 			node := &v1beta1.GarageNode{
 				ObjectMeta: metav1.ObjectMeta{
 					Namespace: "ns", Name: "garage-storage-3", Labels: map[string]string{v1beta2.LabelAutoNodeSlot: "3"},
-					OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))},
+					OwnerReferences: []metav1.OwnerReference{
+						*metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)),
+					},
 				},
 				Spec:   v1beta1.GarageNodeSpec{ClusterRef: v1beta1.ClusterReference{Name: "garage"}},
 				Status: v1beta1.GarageNodeStatus{NodeID: "id"},

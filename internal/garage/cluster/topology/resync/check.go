@@ -66,7 +66,9 @@ func oneReplicaStays(snap observe.Snapshot, layoutVersion uint64) bool {
 	return factor > 1 && joined < factor
 }
 
-func queryMember(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, progress Progress) Member {
+func queryMember(
+	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, progress Progress,
+) Member {
 	var (
 		api *adminapi.Client
 		err error
@@ -89,7 +91,9 @@ func queryMember(ctx context.Context, env step.Env, snap observe.Snapshot, node 
 	return member
 }
 
-func queryWorkers(ctx context.Context, api *adminapi.Client, id adminapi.NodeID, awaitIdle bool) fact.Fact[MemberState] {
+func queryWorkers(
+	ctx context.Context, api *adminapi.Client, id adminapi.NodeID, awaitIdle bool,
+) fact.Fact[MemberState] {
 	list, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
 		return awaitIdle && slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
 			return w.State != adminapi.WorkerIdle

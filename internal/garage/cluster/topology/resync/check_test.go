@@ -30,7 +30,11 @@ func TestOneReplicaStays(t *testing.T) {
 		cluster.Spec.Replication.Factor = c.factor
 		var nodes observe.Nodes
 		for _, since := range c.since {
-			nodes = append(nodes, observe.Node{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: v1beta1.GarageNodeStatus{RoleVersion: since}}})
+			nodes = append(nodes, observe.Node{
+				GarageNode: &v1beta1.GarageNode{
+					ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: v1beta1.GarageNodeStatus{RoleVersion: since},
+				},
+			})
 		}
 		if got := oneReplicaStays(observe.Snapshot{Cluster: cluster, Nodes: nodes}, c.version); got != c.stays {
 			t.Errorf("%s: %t", name, got)

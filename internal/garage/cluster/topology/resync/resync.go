@@ -123,7 +123,8 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) string {
 	case s.offloadedAt.IsZero():
 		return "is offloading metadata or has just started"
 	case state.Untransferred > 0:
-		return "failed to transfer blocks that may have no other replica. Expand the other nodes' volumes if they are full. Garage retries within " +
+		return "failed to transfer blocks that may have no other replica. Expand the other nodes' volumes if they " +
+			"are full. Garage retries within " +
 			"about an hour; to retry now, run /garage block retry-now --all in its Pod"
 	case len(workers) == 0:
 		return "reported no resync workers"

@@ -44,7 +44,8 @@ func TestDecide(t *testing.T) {
 	quiet, nothing := table(idle, 0), resyncWorker(1, idle, 0)
 	for name, observations := range map[string][]observation{
 		"nothing to move after the startup grace period": {
-			{0, "1", withWorkers(quiet, nothing), offloading}, {29, "1", withWorkers(quiet, nothing), offloading}, {30, "1", withWorkers(quiet, nothing), ""},
+			{0, "1", withWorkers(quiet, nothing), offloading}, {29, "1", withWorkers(quiet, nothing), offloading},
+			{30, "1", withWorkers(quiet, nothing), ""},
 		},
 		"blocks move ten minutes after the last row": {
 			{0, "1", withWorkers(table(busy, 0), nothing), offloading},
@@ -59,7 +60,10 @@ func TestDecide(t *testing.T) {
 		},
 		"one of two workers is always busy": {
 			{0, "1", withWorkers(quiet), offloading},
-			{30, "1", withWorkers(quiet, resyncWorker(1, idle, 9), resyncWorker(2, idle, 9)), "a may have blocks to move until 12:11:10"},
+			{
+				30, "1", withWorkers(quiet, resyncWorker(1, idle, 9), resyncWorker(2, idle, 9)),
+				"a may have blocks to move until 12:11:10",
+			},
 			{700, "1", withWorkers(quiet, resyncWorker(1, idle, 9), resyncWorker(2, busy, 9)), "a is still resyncing blocks"},
 			{701, "1", withWorkers(quiet, resyncWorker(1, busy, 9), resyncWorker(2, idle, 9)), ""},
 		},
@@ -79,8 +83,10 @@ func TestDecide(t *testing.T) {
 			{900, "1", MemberState{Workers: []adminapi.Worker{quiet, nothing}, Untransferred: 1}, "a failed to transfer blocks"},
 			{901, "1", withWorkers(quiet, nothing), ""},
 		},
-		"no resync workers": {{0, "1", withWorkers(quiet), offloading}, {30, "1", withWorkers(quiet), "a reported no resync workers"}},
-		"no table workers":  {{0, "1", withWorkers(nothing), offloading}, {30, "1", withWorkers(nothing), offloading}},
+		"no resync workers": {
+			{0, "1", withWorkers(quiet), offloading}, {30, "1", withWorkers(quiet), "a reported no resync workers"},
+		},
+		"no table workers": {{0, "1", withWorkers(nothing), offloading}, {30, "1", withWorkers(nothing), offloading}},
 	} {
 		progress := Progress{}
 		for _, l := range observations {
@@ -96,14 +102,18 @@ func TestDecide(t *testing.T) {
 }
 
 func TestRPCTimeoutExtendsDelay(t *testing.T) {
-	member := Member{Name: "a", Incarnation: "1", RPCTimeout: 10 * time.Minute, State: fact.Known(withWorkers(table(idle, 0), resyncWorker(1, busy, 9)))}
+	member := Member{
+		Name: "a", Incarnation: "1", RPCTimeout: 10 * time.Minute,
+		State: fact.Known(withWorkers(table(idle, 0), resyncWorker(1, busy, 9))),
+	}
 	progress := Progress{}
 	for _, c := range []struct {
 		at   int
 		due  bool
 		want string
 	}{
-		{0, false, offloading}, {30, false, "a may have blocks to move until 12:21:00"}, {1259, false, "a may have blocks to move until 12:21:00"}, {1260, true, "a is still resyncing blocks"},
+		{0, false, offloading}, {30, false, "a may have blocks to move until 12:21:00"},
+		{1259, false, "a may have blocks to move until 12:21:00"}, {1260, true, "a is still resyncing blocks"},
 	} {
 		if due := progress.Due(member, at(c.at)); due != c.due {
 			t.Errorf("after %d s: Due = %t", c.at, due)

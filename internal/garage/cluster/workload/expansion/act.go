@@ -22,7 +22,9 @@ var errChanged = errors.New("the PVC changed since it was read")
 
 // Act raises one PVC's storage request and returns the patched PVC. It fails if the live PVC no longer matches the
 // decision.
-func (a *Actor) Act(ctx context.Context, in Input, resize Resize, namespace string) (*corev1.PersistentVolumeClaim, error) {
+func (a *Actor) Act(
+	ctx context.Context, in Input, resize Resize, namespace string,
+) (*corev1.PersistentVolumeClaim, error) {
 	live := &corev1.PersistentVolumeClaim{}
 	if err := a.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: resize.PVC.Name}, live); err != nil {
 		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, err)

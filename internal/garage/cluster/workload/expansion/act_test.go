@@ -37,13 +37,17 @@ func TestAct(t *testing.T) {
 			live := claim("data-a", "1Gi", "1Gi")
 			b := &fixture{T: t, store: fake.NewClientBuilder().WithObjects(&live).Build()}
 			b.change(func(*corev1.PersistentVolumeClaim) {}) // assigns a resourceVersion
-			in := Input{Nodes: []Node{node("0"), node("a", b.claim())}, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}}
+			in := Input{
+				Nodes: []Node{node("0"), node("a", b.claim())}, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)},
+			}
 			plan := Decide(in)
 			if c.before != nil {
 				c.before(b)
 			}
 			actor := Actor{Live: b.store, Client: interceptor.NewClient(b.store, interceptor.Funcs{
-				Patch: func(ctx context.Context, under client.WithWatch, obj client.Object, patch client.Patch, options ...client.PatchOption) error {
+				Patch: func(
+					ctx context.Context, under client.WithWatch, obj client.Object, patch client.Patch, options ...client.PatchOption,
+				) error {
 					if c.meanwhile != nil {
 						c.meanwhile(b)
 					}
@@ -70,7 +74,8 @@ type fixture struct {
 
 func (b *fixture) claim() corev1.PersistentVolumeClaim {
 	var live corev1.PersistentVolumeClaim
-	if err := b.store.Get(b.Context(), client.ObjectKey{Namespace: "ns", Name: "data-a"}, &live); client.IgnoreNotFound(err) != nil {
+	if err := b.store.Get(b.Context(), client.ObjectKey{Namespace: "ns", Name: "data-a"},
+		&live); client.IgnoreNotFound(err) != nil {
 		b.Fatal(err)
 	}
 	return live

@@ -76,7 +76,9 @@ func Decide(in Input) Plan {
 		case one.at == blocked || one.at == failing:
 			plan.Stuck = append(plan.Stuck, one.why)
 		case one.at == due && one.node == turn:
-			plan.Grow = append(plan.Grow, Resize{Node: one.node, PVC: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage()})
+			plan.Grow = append(plan.Grow, Resize{
+				Node: one.node, PVC: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage(),
+			})
 			plan.Growing = append(plan.Growing, one.why)
 		case one.at == due && failed != "":
 			plan.Stuck = append(plan.Stuck, one.why+", once "+failed+" has finished expanding")
@@ -95,7 +97,8 @@ func (p *Plan) share(all []volume) {
 	has, wanted := map[string]float64{}, map[string]float64{}
 	for _, one := range all {
 		if one.claim.Data && one.live != nil {
-			has[one.node] += min(one.live.Status.Capacity.Storage().AsApproximateFloat64(), one.claim.Size.AsApproximateFloat64())
+			has[one.node] += min(one.live.Status.Capacity.Storage().AsApproximateFloat64(),
+				one.claim.Size.AsApproximateFloat64())
 		}
 		if one.claim.Data {
 			wanted[one.node] += one.claim.Size.AsApproximateFloat64()
@@ -149,7 +152,8 @@ func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVol
 		}
 		return due, fmt.Sprintf("PVC %s will expand from %s to %s", claim.Name, requested, &claim.Size)
 	case 1:
-		return blocked, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the current request", claim.Name, requested, &claim.Size, claim.Path)
+		return blocked, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the "+
+			"current request", claim.Name, requested, &claim.Size, claim.Path)
 	}
 	if hasCapacity(claim, live) {
 		return complete, ""
@@ -176,14 +180,16 @@ func (in Input) blocker(node Node, live *corev1.PersistentVolumeClaim) string {
 	case !known:
 		return fmt.Sprintf("cannot read StorageClass %s: %s", class, in.Classes[class].Why())
 	case !expandable:
-		return fmt.Sprintf("StorageClass %s does not allow expansion; set allowVolumeExpansion if its driver supports it", class)
+		return fmt.Sprintf("StorageClass %s does not allow expansion; set allowVolumeExpansion if its driver supports it",
+			class)
 	}
 	return ""
 }
 
 // hasCapacity is false while a file system resize is pending, whatever capacity the PVC reports.
 func hasCapacity(claim render.PVC, live *corev1.PersistentVolumeClaim) bool {
-	return live != nil && live.Status.Capacity.Storage().Cmp(claim.Size) >= 0 && condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
+	return live != nil && live.Status.Capacity.Storage().Cmp(claim.Size) >= 0 &&
+		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
 }
 
 func resizeProgress(live *corev1.PersistentVolumeClaim) (state, string) {
@@ -192,25 +198,32 @@ func resizeProgress(live *corev1.PersistentVolumeClaim) (state, string) {
 	}
 	status := live.Status.AllocatedResourceStatuses[corev1.ResourceStorage]
 	detail := ""
-	for _, kind := range []corev1.PersistentVolumeClaimConditionType{corev1.PersistentVolumeClaimControllerResizeError, corev1.PersistentVolumeClaimNodeResizeError} {
+	for _, kind := range []corev1.PersistentVolumeClaimConditionType{
+		corev1.PersistentVolumeClaimControllerResizeError, corev1.PersistentVolumeClaimNodeResizeError,
+	} {
 		if found := condition(live, kind); found != nil && found.Message != "" {
 			detail = ": " + msgfmt.Truncate(found.Message, 256)
 		}
 	}
 	switch {
-	case status == corev1.PersistentVolumeClaimControllerResizeInfeasible || status == corev1.PersistentVolumeClaimNodeResizeInfeasible:
+	case status == corev1.PersistentVolumeClaimControllerResizeInfeasible ||
+		status == corev1.PersistentVolumeClaimNodeResizeInfeasible:
 		return failing, "the storage driver cannot provide that size" + detail
-	case status == corev1.PersistentVolumeClaimNodeResizePending || status == corev1.PersistentVolumeClaimNodeResizeInProgress ||
+	case status == corev1.PersistentVolumeClaimNodeResizePending ||
+		status == corev1.PersistentVolumeClaimNodeResizeInProgress ||
 		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) != nil:
 		return growing, "waiting for the kubelet to resize the file system; some drivers need a Pod restart" + detail
-	case status == corev1.PersistentVolumeClaimControllerResizeInProgress || condition(live, corev1.PersistentVolumeClaimResizing) != nil:
+	case status == corev1.PersistentVolumeClaimControllerResizeInProgress ||
+		condition(live, corev1.PersistentVolumeClaimResizing) != nil:
 		return growing, "the storage driver is resizing the volume" + detail
 	}
 	return growing, "waiting for the storage driver to start the resize" + detail
 }
 
 // condition returns the condition of the given type if it is true, or nil.
-func condition(live *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType) *corev1.PersistentVolumeClaimCondition {
+func condition(
+	live *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType,
+) *corev1.PersistentVolumeClaimCondition {
 	for i := range live.Status.Conditions {
 		if found := &live.Status.Conditions[i]; found.Type == kind && found.Status == corev1.ConditionTrue {
 			return found

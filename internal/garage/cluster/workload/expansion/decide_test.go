@@ -18,7 +18,9 @@ func storage(size string) corev1.ResourceList {
 }
 
 func claim(name, requested, has string, changes ...func(*corev1.PersistentVolumeClaim)) corev1.PersistentVolumeClaim {
-	live := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, UID: types.UID("uid-" + name)}}
+	live := corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, UID: types.UID("uid-" + name)},
+	}
 	live.Spec.StorageClassName = new("fast")
 	live.Spec.Resources.Requests = storage(requested)
 	live.Status.Phase, live.Status.Capacity = corev1.ClaimBound, storage(has)
@@ -48,9 +50,13 @@ func status(word corev1.ClaimResourceStatus) func(*corev1.PersistentVolumeClaim)
 	}
 }
 
-func withCondition(kind corev1.PersistentVolumeClaimConditionType, value corev1.ConditionStatus, message string) func(*corev1.PersistentVolumeClaim) {
+func withCondition(
+	kind corev1.PersistentVolumeClaimConditionType, value corev1.ConditionStatus, message string,
+) func(*corev1.PersistentVolumeClaim) {
 	return func(c *corev1.PersistentVolumeClaim) {
-		c.Status.Conditions = append(c.Status.Conditions, corev1.PersistentVolumeClaimCondition{Type: kind, Status: value, Message: message})
+		c.Status.Conditions = append(c.Status.Conditions, corev1.PersistentVolumeClaimCondition{
+			Type: kind, Status: value, Message: message,
+		})
 	}
 }
 
@@ -61,7 +67,9 @@ func node(name string, live ...corev1.PersistentVolumeClaim) Node {
 }
 
 func withMetadata(n Node) Node {
-	n.PVCs = append([]render.PVC{{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")}}, n.PVCs...)
+	n.PVCs = append([]render.PVC{
+		{Name: "metadata-" + n.Name, Volume: "metadata", Size: resource.MustParse("1Gi")},
+	}, n.PVCs...)
 	return n
 }
 
@@ -109,10 +117,16 @@ func TestDecide(t *testing.T) {
 		"user-supplied PVC": {nodes: []Node{{Name: "a", PVCs: []render.PVC{{Name: "mine", Existing: true, Data: true}}}}},
 		"too small": {
 			nodes: one(owned("StatefulSet")),
-			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
+			want: expected{
+				grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due},
+				cramped: map[string]string{"a": "a" + due},
+			},
 		},
 		"one node at a time": {
-			nodes: []Node{node("0", claim("data-0", "2Gi", "2Gi")), node("a", claim("data-a", "1Gi", "1Gi")), node("b", claim("data-b", "1Gi", "1Gi"))},
+			nodes: []Node{
+				node("0", claim("data-0", "2Gi", "2Gi")), node("a", claim("data-a", "1Gi", "1Gi")),
+				node("b", claim("data-b", "1Gi", "1Gi")),
+			},
 			want: expected{
 				grow:    []string{"a data-a uid-data-a 1Gi 2Gi"},
 				growing: []string{"a" + due, "b: PVC data-b will expand from 1Gi to 2Gi"},
@@ -123,7 +137,8 @@ func TestDecide(t *testing.T) {
 			nodes: []Node{withMetadata(node("a", claim("metadata-a", "512Mi", "512Mi"), claim("data-a", "1Gi", "1Gi")))},
 			want: expected{
 				grow:    []string{"a metadata-a uid-metadata-a 512Mi 1Gi", "a data-a uid-data-a 1Gi 2Gi"},
-				growing: []string{"a: PVC metadata-a will expand from 512Mi to 1Gi", "a" + due}, cramped: map[string]string{"a": "a" + due},
+				growing: []string{"a: PVC metadata-a will expand from 512Mi to 1Gi", "a" + due},
+				cramped: map[string]string{"a": "a" + due},
 			},
 		},
 		"first problem is reported": {
@@ -136,8 +151,14 @@ func TestDecide(t *testing.T) {
 		"running expansion goes first": {
 			nodes: append(asked(), node("b", claim("data-b", "1Gi", "1Gi"))),
 			want: expected{
-				growing: []string{"a: PVC data-a has 1Gi of 2Gi: waiting for the storage driver to start the resize", "b: PVC data-b will expand from 1Gi to 2Gi"},
-				cramped: map[string]string{"a": "a: PVC data-a has 1Gi of 2Gi: waiting for the storage driver to start the resize", "b": "b: PVC data-b will expand from 1Gi to 2Gi"},
+				growing: []string{
+					"a: PVC data-a has 1Gi of 2Gi: waiting for the storage driver to start the resize",
+					"b: PVC data-b will expand from 1Gi to 2Gi",
+				},
+				cramped: map[string]string{
+					"a": "a: PVC data-a has 1Gi of 2Gi: waiting for the storage driver to start the resize",
+					"b": "b: PVC data-b will expand from 1Gi to 2Gi",
+				},
 			},
 		},
 		"blocked node is skipped": {
@@ -145,42 +166,73 @@ func TestDecide(t *testing.T) {
 			want: expected{
 				grow:    []string{"b data-b uid-data-b 1Gi 2Gi"},
 				growing: []string{"b: PVC data-b will expand from 1Gi to 2Gi"},
-				stuck:   []string{"a: PVC data-a cannot expand from 1Gi to 2Gi: StorageClass slow does not allow expansion; set allowVolumeExpansion if its driver supports it"},
+				stuck: []string{
+					"a: PVC data-a cannot expand from 1Gi to 2Gi: StorageClass slow does not allow expansion; " +
+						"set allowVolumeExpansion if its driver supports it",
+				},
 				cramped: map[string]string{
-					"a": "a: PVC data-a cannot expand from 1Gi to 2Gi: StorageClass slow does not allow expansion; set allowVolumeExpansion if its driver supports it",
+					"a": "a: PVC data-a cannot expand from 1Gi to 2Gi: StorageClass slow does not allow expansion; " +
+						"set allowVolumeExpansion if its driver supports it",
 					"b": "b: PVC data-b will expand from 1Gi to 2Gi",
 				},
 			},
 		},
 		"driver failure stops other nodes": {
-			nodes: append(asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible)), node("b", claim("data-b", "1Gi", "1Gi"))),
+			nodes: append(asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible)),
+				node("b", claim("data-b", "1Gi", "1Gi"))),
 			want: expected{
-				stuck:   []string{"a: PVC data-a has 1Gi of 2Gi: " + no, "b: PVC data-b will expand from 1Gi to 2Gi, once a has finished expanding"},
-				cramped: map[string]string{"a": "a: PVC data-a has 1Gi of 2Gi: " + no, "b": "b: PVC data-b will expand from 1Gi to 2Gi"},
+				stuck: []string{
+					"a: PVC data-a has 1Gi of 2Gi: " + no, "b: PVC data-b will expand from 1Gi to 2Gi, once a has finished expanding",
+				},
+				cramped: map[string]string{
+					"a": "a: PVC data-a has 1Gi of 2Gi: " + no, "b": "b: PVC data-b will expand from 1Gi to 2Gi",
+				},
 			},
 		},
 
 		"after a user-supplied PVC": {
-			nodes: []Node{{Name: "a", Live: one()[0].Live, PVCs: append([]render.PVC{{Name: "mine", Existing: true}}, one()[0].PVCs...)}},
-			want:  expected{grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due}, cramped: map[string]string{"a": "a" + due}},
+			nodes: []Node{
+				{Name: "a", Live: one()[0].Live, PVCs: append([]render.PVC{{Name: "mine", Existing: true}}, one()[0].PVCs...)},
+			},
+			want: expected{
+				grow: []string{"a data-a uid-data-a 1Gi 2Gi"}, growing: []string{"a" + due},
+				cramped: map[string]string{"a": "a" + due},
+			},
 		},
 
 		"class not read":   {nodes: one(class("other")), want: held("cannot read StorageClass other: not read")},
 		"class unreadable": {nodes: one(class("lost")), want: held("cannot read StorageClass lost: no answer")},
-		"no class":         {nodes: one(class("")), want: held("the PVC has no StorageClass, and only dynamically provisioned volumes can expand")},
-		"unbound":          {nodes: one(unbound), want: held("the PVC is not bound")},
-		"terminating":      {nodes: one(func(c *corev1.PersistentVolumeClaim) { c.DeletionTimestamp = &metav1.Time{} }), want: held("the PVC is being deleted")},
-		"foreign owner":    {nodes: one(owned("Database")), want: held("the PVC is controlled by Database other")},
-		"node blocked":     {nodes: []Node{leave(one()[0])}, want: held("its node is being deleted")},
+		"no class": {
+			nodes: one(class("")),
+			want:  held("the PVC has no StorageClass, and only dynamically provisioned volumes can expand"),
+		},
+		"unbound": {nodes: one(unbound), want: held("the PVC is not bound")},
+		"terminating": {
+			nodes: one(func(c *corev1.PersistentVolumeClaim) { c.DeletionTimestamp = &metav1.Time{} }),
+			want:  held("the PVC is being deleted"),
+		},
+		"foreign owner": {nodes: one(owned("Database")), want: held("the PVC is controlled by Database other")},
+		"node blocked":  {nodes: []Node{leave(one()[0])}, want: held("its node is being deleted")},
 		"larger than the spec": {
 			nodes: []Node{node("a", claim("data-a", "3Gi", "3Gi"))},
-			want:  expected{stuck: []string{"a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at least the current request"}},
+			want: expected{
+				stuck: []string{
+					"a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at " +
+						"least the current request",
+				},
+			},
 		},
 		"larger request, smaller capacity": {
 			nodes: []Node{node("a", claim("data-a", "3Gi", "1Gi"))},
 			want: expected{
-				stuck:   []string{"a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at least the current request"},
-				cramped: map[string]string{"a": "a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at least the current request"},
+				stuck: []string{
+					"a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size to at " +
+						"least the current request",
+				},
+				cramped: map[string]string{
+					"a": "a: PVC data-a already requests 3Gi and cannot shrink to 2Gi: set spec.storage.data.size " +
+						"to at least the current request",
+				},
 			},
 		},
 		"new unbound PVC": {
@@ -191,22 +243,47 @@ func TestDecide(t *testing.T) {
 			},
 		},
 
-		"resize not started":            {nodes: asked(), want: grows("waiting for the storage driver to start the resize")},
-		"Resizing is true":              {nodes: asked(withCondition(resizing, yes, "")), want: grows("the storage driver is resizing the volume")},
-		"Resizing is false":             {nodes: asked(withCondition(resizing, corev1.ConditionFalse, "")), want: grows("waiting for the storage driver to start the resize")},
-		"controller resize in progress": {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInProgress)), want: grows("the storage driver is resizing the volume")},
-		"file system resize pending":    {nodes: asked(withCondition(resizing, yes, ""), withCondition(pending, yes, "")), want: grows(kubelet)},
-		"node resize pending":           {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizePending)), want: grows(kubelet)},
-		"node resize in progress":       {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInProgress)), want: grows(kubelet)},
-		"controller error":              {nodes: asked(withCondition(corev1.PersistentVolumeClaimControllerResizeError, yes, "quota")), want: grows("waiting for the storage driver to start the resize: quota")},
-		"node error":                    {nodes: asked(withCondition(pending, yes, "wait"), withCondition(corev1.PersistentVolumeClaimNodeResizeError, yes, "busy")), want: grows(kubelet + ": busy")},
-		"error without a message":       {nodes: asked(withCondition(corev1.PersistentVolumeClaimNodeResizeError, yes, "")), want: grows("waiting for the storage driver to start the resize")},
-		"controller resize infeasible":  {nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible), withCondition(corev1.PersistentVolumeClaimControllerResizeError, yes, "full")), want: fails(no + ": full")},
-		"node resize infeasible":        {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInfeasible)), want: fails(no)},
+		"resize not started": {nodes: asked(), want: grows("waiting for the storage driver to start the resize")},
+		"Resizing is true": {
+			nodes: asked(withCondition(resizing, yes, "")), want: grows("the storage driver is resizing the volume"),
+		},
+		"Resizing is false": {
+			nodes: asked(withCondition(resizing, corev1.ConditionFalse, "")),
+			want:  grows("waiting for the storage driver to start the resize"),
+		},
+		"controller resize in progress": {
+			nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInProgress)),
+			want:  grows("the storage driver is resizing the volume"),
+		},
+		"file system resize pending": {
+			nodes: asked(withCondition(resizing, yes, ""), withCondition(pending, yes, "")), want: grows(kubelet),
+		},
+		"node resize pending": {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizePending)), want: grows(kubelet)},
+		"node resize in progress": {
+			nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInProgress)), want: grows(kubelet),
+		},
+		"controller error": {
+			nodes: asked(withCondition(corev1.PersistentVolumeClaimControllerResizeError, yes, "quota")),
+			want:  grows("waiting for the storage driver to start the resize: quota"),
+		},
+		"node error": {
+			nodes: asked(withCondition(pending, yes, "wait"),
+				withCondition(corev1.PersistentVolumeClaimNodeResizeError, yes, "busy")), want: grows(kubelet + ": busy"),
+		},
+		"error without a message": {
+			nodes: asked(withCondition(corev1.PersistentVolumeClaimNodeResizeError, yes, "")),
+			want:  grows("waiting for the storage driver to start the resize"),
+		},
+		"controller resize infeasible": {
+			nodes: asked(status(corev1.PersistentVolumeClaimControllerResizeInfeasible),
+				withCondition(corev1.PersistentVolumeClaimControllerResizeError, yes, "full")), want: fails(no + ": full"),
+		},
+		"node resize infeasible": {nodes: asked(status(corev1.PersistentVolumeClaimNodeResizeInfeasible)), want: fails(no)},
 		"capacity reported before file system resize": {
 			nodes: []Node{node("a", claim("data-a", "2Gi", "2Gi", withCondition(pending, yes, "")))},
 			want: expected{
-				growing: []string{"a: PVC data-a has 2Gi of 2Gi: " + kubelet}, cramped: map[string]string{"a": "a: PVC data-a has 2Gi of 2Gi: " + kubelet},
+				growing: []string{"a: PVC data-a has 2Gi of 2Gi: " + kubelet},
+				cramped: map[string]string{"a": "a: PVC data-a has 2Gi of 2Gi: " + kubelet},
 			},
 		},
 	} {
@@ -216,7 +293,8 @@ func TestDecide(t *testing.T) {
 			}})
 			got := expected{growing: plan.Growing, stuck: plan.Stuck, cramped: plan.Undersized}
 			for _, one := range plan.Grow {
-				got.grow = append(got.grow, one.Node+" "+one.PVC.Name+" "+string(one.UID)+" "+one.From.String()+" "+one.PVC.Size.String())
+				got.grow = append(got.grow,
+					one.Node+" "+one.PVC.Name+" "+string(one.UID)+" "+one.From.String()+" "+one.PVC.Size.String())
 			}
 			if c.want.cramped == nil {
 				c.want.cramped = map[string]string{}
@@ -230,8 +308,14 @@ func TestDecide(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	two := []Node{node("a", claim("data-a", "1Gi", "1Gi")), node("b", claim("data-b", "1Gi", "1Gi"))}
-	plan := Decide(Input{Nodes: two, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)}, Refused: map[string]string{"data-a": "exceeded quota"}})
-	want := []string{"a: PVC data-a cannot expand from 1Gi to 2Gi: exceeded quota", "b: PVC data-b will expand from 1Gi to 2Gi, once a has finished expanding"}
+	plan := Decide(Input{
+		Nodes: two, Classes: map[string]fact.Fact[bool]{"fast": fact.Known(true)},
+		Refused: map[string]string{"data-a": "exceeded quota"},
+	})
+	want := []string{
+		"a: PVC data-a cannot expand from 1Gi to 2Gi: exceeded quota",
+		"b: PVC data-b will expand from 1Gi to 2Gi, once a has finished expanding",
+	}
 	if diff := cmp.Diff(want, plan.Stuck); diff != "" || len(plan.Grow)+len(plan.Growing) > 0 {
 		t.Errorf("grow %v, growing %v, stuck (-want +got):\n%s", plan.Grow, plan.Growing, diff)
 	}
@@ -240,7 +324,8 @@ func TestRefused(t *testing.T) {
 func TestShare(t *testing.T) {
 	slow := node("a", claim("data-a", "1Gi", "1Gi", class("slow")))
 	classes := map[string]fact.Fact[bool]{"fast": fact.Known(true), "slow": fact.Known(false)}
-	paths := withMetadata(node("c", claim("metadata-c", "1Gi", "1Gi"), claim("data-c", "2Gi", "3Gi"), claim("x", "1Gi", "1Gi", class("slow"))))
+	paths := withMetadata(node("c", claim("metadata-c", "1Gi", "1Gi"), claim("data-c", "2Gi", "3Gi"),
+		claim("x", "1Gi", "1Gi", class("slow"))))
 	paths.PVCs = append(paths.PVCs, render.PVC{Name: "x", Size: resource.MustParse("2Gi"), Data: true})
 	unbound := node("d", claim("data-d", "2Gi", "2Gi", unbound))
 	for name, c := range map[string]struct {
@@ -259,8 +344,10 @@ func TestShare(t *testing.T) {
 }
 
 func TestClasses(t *testing.T) {
-	n := node("a", claim("data-a", "1Gi", "1Gi"), claim("x", "1Gi", "1Gi", class("x")), claim("whole", "2Gi", "2Gi", class("whole")),
-		claim("none", "1Gi", "1Gi", class("")), claim("unset", "1Gi", "1Gi", func(c *corev1.PersistentVolumeClaim) { c.Spec.StorageClassName = nil }))
+	n := node("a", claim("data-a", "1Gi", "1Gi"), claim("x", "1Gi", "1Gi", class("x")),
+		claim("whole", "2Gi", "2Gi", class("whole")),
+		claim("none", "1Gi", "1Gi", class("")),
+		claim("unset", "1Gi", "1Gi", func(c *corev1.PersistentVolumeClaim) { c.Spec.StorageClassName = nil }))
 	for _, name := range []string{"whole", "none", "unset", "not-there"} {
 		n.PVCs = append(n.PVCs, render.PVC{Name: name, Size: resource.MustParse("2Gi")})
 	}

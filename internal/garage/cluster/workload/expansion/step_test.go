@@ -33,10 +33,15 @@ func TestDiskCapacityIsCappedAtActualSize(t *testing.T) {
 		return out
 	}
 	node := observe.Node{
-		GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}, Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{DataPaths: []v1beta1.NodeDataPath{
-			disk("10Gi", ""), disk("10Gi", "8Gi"), disk("10Gi", "1Gi"), disk("10Gi", ""), disk("10Gi", ""), disk("", "5Gi"),
-		}}}},
-		PVCs: []corev1.PersistentVolumeClaim{claim(0, "2Gi"), claim(1, "2Gi"), claim(2, "2Gi"), claim(3, "11Gi"), claim(4, ""), claim(5, "1Gi")},
+		GarageNode: &v1beta1.GarageNode{
+			ObjectMeta: metav1.ObjectMeta{Name: "n"},
+			Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{DataPaths: []v1beta1.NodeDataPath{
+				disk("10Gi", ""), disk("10Gi", "8Gi"), disk("10Gi", "1Gi"), disk("10Gi", ""), disk("10Gi", ""), disk("", "5Gi"),
+			}}},
+		},
+		PVCs: []corev1.PersistentVolumeClaim{
+			claim(0, "2Gi"), claim(1, "2Gi"), claim(2, "2Gi"), claim(3, "11Gi"), claim(4, ""), claim(5, "1Gi"),
+		},
 	}
 	var got []string
 	for _, path := range withActualCapacity(node).Spec.Storage.DataPaths {
