@@ -18,11 +18,11 @@ var (
 	decisionPackages = regexp.MustCompile(`^internal/(\w+/cluster|nats/(settled|grants)|kit/(gates|fact))/`)
 	wiringPackages   = regexp.MustCompile(`/controller/`)
 
-	// impure matches the package members that read the clock, use randomness, log, or start I/O. A client call needs
+	// impure matches the functions that read the clock, use randomness, log, or start I/O. A client call needs
 	// a context, so forbidding new contexts forbids client calls.
 	impure = regexp.MustCompile(`^(time\.(Now|Since|Until|After|AfterFunc|Tick|NewTimer|NewTicker|Sleep)` +
 		`|context\.(Background|T\w+)|(rand|os|log|slog|klog|logr|clock)\.\w+|net\.(Dial|Listen|Lookup)\w*` +
-		`|http\.(Get|Post|NewRequest|DefaultClient)|metav1\.Now|.*\.[cC]lock\.\w+)$`)
+		`|http\.(Get|Post|NewRequest|DefaultClient\.\w+)|metav1\.Now|.*\.[cC]lock\.\w+)$`)
 )
 
 // A decisionFile holds the decision code of one file: every declaration except types and the functions that take a
@@ -79,10 +79,10 @@ func (r *repo) checkPurity() error {
 	for _, file := range files {
 		for _, decl := range file.decls {
 			ast.Inspect(decl, func(n ast.Node) bool {
-				if selector, ok := n.(*ast.SelectorExpr); ok && impure.MatchString(types.ExprString(selector)) {
+				if call, ok := n.(*ast.CallExpr); ok && impure.MatchString(types.ExprString(call.Fun)) {
 					problems = append(problems, fmt.Errorf(
 						"%s:%d: %s in decision code: pass the value in, or move the call to a function with a context",
-						file.path, file.positions.Position(n.Pos()).Line, types.ExprString(selector)))
+						file.path, file.positions.Position(n.Pos()).Line, types.ExprString(call.Fun)))
 				}
 				literal, ok := n.(*ast.FuncLit)
 				return !ok || !takesContext(literal.Type)

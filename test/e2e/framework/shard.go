@@ -29,7 +29,7 @@ func Main(m *testing.M) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second interrupt exits immediately
-	runCtx = ctx
+	runCtx = ctx                 //nolint:fatcontext // assigned once
 	m.Run()
 }
 

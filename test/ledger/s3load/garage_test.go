@@ -197,7 +197,7 @@ func onGarage(t *testing.T, g *garage) {
 	t.Run("restarts under load", func(t *testing.T) { restarts(t, s, g) })
 }
 
-// restarts restarts the server under load, first with SIGTERM and then with SIGKILL.
+// restarts interrupts the server under load, first with SIGTERM and then with SIGKILL.
 func restarts(t *testing.T, s *service, g *garage) {
 	t.Helper()
 	client := s.startRun(t, nil)

@@ -36,7 +36,7 @@ func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *snaps
 	switch {
 	case step != nil: // PVC ownership must be updated before the Pod is deleted
 	case foreign:
-		step = fmt.Errorf("Pod %s-0 exists and has another controller", set.Name)
+		step = fmt.Errorf("the Pod %s-0 exists and has another controller", set.Name)
 	case pod == nil && replicas == 1:
 		step = k.createPod(ctx, set, revision, w)
 	case pod != nil && pod.DeletionTimestamp == nil && (replicas == 0 || outdated(set, pod, revision)):

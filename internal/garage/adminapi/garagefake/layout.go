@@ -138,7 +138,7 @@ func (n *node) zones(text json.RawMessage) (*int, error) {
 		return &zones.AtLeast, nil
 	}
 	if err := json.Unmarshal(text, &zones); err != nil {
-		return nil, badRequest{err}
+		return nil, badRequestError{err}
 	}
 	if factor := n.cluster.options.ReplicationFactor; zones.AtLeast > factor {
 		return nil, badRequestf("The zone redundancy must be smaller or equal to the replication factor (%d).", factor)

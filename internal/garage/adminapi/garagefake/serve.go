@@ -18,10 +18,10 @@ func (r refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
-func badRequestf(format string, args ...any) error { return badRequest{refuse(format, args...)} }
+func badRequestf(format string, args ...any) error { return badRequestError{refuse(format, args...)} }
 
-// badRequest is reported with status 400. All other errors get status 500.
-type badRequest struct{ error }
+// badRequestError is reported with status 400. All other errors get status 500.
+type badRequestError struct{ error }
 
 // endpoint is one call of the Admin API.
 type endpoint struct {
@@ -99,7 +99,7 @@ func (n *node) execute(w http.ResponseWriter, r *http.Request, of endpoint) {
 	}
 	value, err := of.serve(n, body)
 	code, status, text := "", 0, ""
-	if _, isBad := errors.AsType[badRequest](err); isBad {
+	if _, isBad := errors.AsType[badRequestError](err); isBad {
 		code, status, text = "InvalidRequest", http.StatusBadRequest, "Bad request: "+err.Error()
 	} else if err != nil {
 		code, status, text = "InternalError", http.StatusInternalServerError, "Internal error: "+err.Error()
@@ -134,7 +134,7 @@ func (n *node) fail(w http.ResponseWriter, status int, code, message string) {
 func parse[T any](body []byte) (T, error) {
 	var value T
 	if err := json.Unmarshal(body, &value); err != nil {
-		return value, badRequest{fmt.Errorf("invalid JSON: %w", err)}
+		return value, badRequestError{fmt.Errorf("invalid JSON: %w", err)}
 	}
 	return value, nil
 }

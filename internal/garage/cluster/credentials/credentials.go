@@ -317,12 +317,18 @@ func observe(ctx context.Context, live client.Reader, cluster *v1beta2.GarageClu
 
 // create creates the Secret. It is immutable, so that a restarted container reads the same values.
 func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.GarageCluster, action Action) error {
+	// Garage requires an RPC secret to be 32 bytes in hexadecimal.
+	random := func() []byte {
+		var bytes [32]byte
+		_, _ = rand.Read(bytes[:]) // never fails
+		return hex.AppendEncode(nil, bytes[:])
+	}
 	data := action.Data
 	switch action.Kind {
 	case GenerateRPC:
-		data = map[string][]byte{render.KeyRPCSecret: []byte(random())}
+		data = map[string][]byte{render.KeyRPCSecret: random()}
 	case GenerateAdmin:
-		data = map[string][]byte{render.KeyAdminToken: []byte(random())}
+		data = map[string][]byte{render.KeyAdminToken: random()}
 	case CopyRPC, Publish:
 	}
 	return applier.ApplyAt(ctx, cluster, &corev1.Secret{
@@ -332,11 +338,4 @@ func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.Garage
 		Immutable:  new(true),
 		Data:       data,
 	}, apply.Precondition{})
-}
-
-// random returns 32 random bytes in hexadecimal, the format that Garage requires for an RPC secret.
-func random() string {
-	var bytes [32]byte
-	_, _ = rand.Read(bytes[:]) // never fails
-	return hex.EncodeToString(bytes[:])
 }

@@ -22,7 +22,7 @@ import (
 // reportGarage prints the result tables and returns an error if any check failed.
 func reportGarage(out io.Writer, report ledger.Report, changes []*garageChange) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "\nCHANGE\tNODE\tNODE ID\tVERSION\tPOD BEFORE\tPOD AFTER\tPARTITIONS BEFORE\tPARTITIONS AFTER\n")
+	fmt.Fprint(table, "\nCHANGE\tNODE\tID\tVERSION\tPOD BEFORE\tPOD AFTER\tPARTITIONS BEFORE\tPARTITIONS AFTER\n")
 	var problems []string
 	for _, a := range changes {
 		problems = append(problems, a.rows(table)...)

@@ -161,7 +161,7 @@ func (s Step) act(ctx context.Context, snap observe.Snapshot, action Action) (ou
 		return s.Rebuild(ctx, live), nil
 	})
 	if err != nil {
-		return outcome.Stale(err.Error()), nil //nolint:nilerr // the next reconcile decides again
+		return outcome.Stale(err.Error()), nil // the next reconcile decides again
 	}
 	actor := Actor{
 		Reread: func(context.Context) Input { return in },

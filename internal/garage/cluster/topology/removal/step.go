@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -39,7 +41,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Report, step
 	if err != nil {
 		return Report{}, step.Fail(snap.Cluster, err)
 	}
-	actor := newActor(env, func(ctx context.Context) (observed, error) {
+	actor := newActor(env.Applier, env.Clock.Now(), func(ctx context.Context) (observed, error) {
 		live, _, err := step.Reread(ctx, env, snap, build)
 		if errors.Is(err, step.ErrClusterChanged) {
 			return observed{}, nil // the empty input allows no action
@@ -94,7 +96,7 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingF
 }
 
 func teardownActor(env step.Env, key client.ObjectKey) *Actor {
-	return newActor(env, func(ctx context.Context) (observed, error) {
+	return newActor(env.Applier, env.Clock.Now(), func(ctx context.Context) (observed, error) {
 		var (
 			snap    observe.Snapshot
 			cluster v1beta2.GarageCluster
@@ -114,10 +116,10 @@ func teardownActor(env step.Env, key client.ObjectKey) *Actor {
 	})
 }
 
-func newActor(env step.Env, read func(context.Context) (observed, error)) *Actor {
+func newActor(applier *apply.Applier, now time.Time, read func(context.Context) (observed, error)) *Actor {
 	return &Actor{
-		Applier: env.Applier,
-		Now:     metav1.NewTime(env.Clock.Now()),
+		Applier: applier,
+		Now:     metav1.NewTime(now),
 		Reread: func(ctx context.Context) (Input, Objects, error) {
 			live, err := read(ctx)
 			return live.input, live.objects, err
