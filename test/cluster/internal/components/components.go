@@ -2,6 +2,8 @@
 package components
 
 import (
+	"strings"
+
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 )
 
@@ -33,7 +35,7 @@ func Etcd(c *layout.Cluster) Process {
 
 // APIServer returns the kube-apiserver process. It reaches kubelets by IP, because node names do not resolve.
 func APIServer(c *layout.Cluster) Process {
-	return hub(c, "kube-apiserver", c.Program(kubernetes, "kube-apiserver"),
+	p := hub(c, "kube-apiserver", c.Program(kubernetes, "kube-apiserver"),
 		"--etcd-servers=http://127.0.0.1:2379",
 		"--advertise-address="+layout.HubIP,
 		"--service-cluster-ip-range="+layout.ServiceNet,
@@ -48,6 +50,12 @@ func APIServer(c *layout.Cluster) Process {
 		"--kubelet-preferred-address-types=InternalIP",
 		"--allow-privileged",
 	)
+	// WatchList needs progress notifications, which the prebuilt etcd lacks. With it enabled, a watch without a
+	// resourceVersion fails with "Too large resource version".
+	if strings.HasPrefix(c.Version, "1.34.") {
+		p.Args = append(p.Args, "--feature-gates=WatchList=false")
+	}
+	return p
 }
 
 // ControllerManager returns the kube-controller-manager process. Leader election is off for a faster start. Pod CIDRs

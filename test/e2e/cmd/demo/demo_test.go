@@ -296,3 +296,15 @@ func TestDrainWaitsOnTimer(t *testing.T) {
 		})
 	}
 }
+
+func TestHeadlineDropsDetailsAndAdvice(t *testing.T) {
+	for message, want := range map[string]string{
+		"restarting demo-2 (1 of 3); waiting for Ready. No action is needed": "restarting demo-2 (1 of 3)",
+		"from v2.3.0 to v2.4.1. The rollout waits for this node: a; b":       "from v2.3.0 to v2.4.1",
+		"0 of 3 nodes are ready.": "0 of 3 nodes are ready",
+	} {
+		if got := (view{message: message}).headline(); got != want {
+			t.Errorf("headline of %q is %q, want %q", message, got, want)
+		}
+	}
+}

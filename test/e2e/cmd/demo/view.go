@@ -70,11 +70,11 @@ func (p view) String() string {
 	return text.String()
 }
 
-// headline returns the message without the details of the current wait.
+// headline returns the first clause of the message, without details or advice.
 func (p view) headline() string {
-	before, wait, _ := strings.Cut(strings.Replace(p.message, "Waiting for ", "waiting for ", 1), "waiting for ")
-	gate, _, _ := strings.Cut(wait, ":")
-	return before + gate
+	sentence, _, _ := strings.Cut(p.message, ". ")
+	clause, _, _ := strings.Cut(sentence, "; ")
+	return strings.TrimSuffix(clause, ".")
 }
 
 // duration returns the time that the restart took, or has taken so far.

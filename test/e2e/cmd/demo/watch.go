@@ -70,7 +70,7 @@ func newDisplay(quit func()) (show func(view), finish func()) {
 	return printLines(), func() {}
 }
 
-// printLines prints a view's message whenever its headline changes.
+// printLines prints a view's headline whenever it changes.
 func printLines() func(view) {
 	last, outage := "", ""
 	return func(p view) {
@@ -79,7 +79,7 @@ func printLines() func(view) {
 			outage = p.outage
 		}
 		if headline := p.headline(); headline != last {
-			logf("%s", p.message)
+			logf("%s", headline)
 			last = headline
 		}
 	}
