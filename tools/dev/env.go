@@ -19,8 +19,8 @@ type server struct{ version, tool string }
 // servers are the server builds that integration tests run, oldest first.
 type servers struct{ nats, garage []server }
 
-// selectServers returns every version of the system's servers for a full run. Otherwise it returns only the newest,
-// and for Garage its test build, so that Garage is compiled once.
+// selectServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
+// the newest version, so that Garage is compiled once.
 func selectServers(full bool, system string) servers {
 	var s servers
 	for _, version := range toolbox.NATSServers {
@@ -28,9 +28,6 @@ func selectServers(full bool, system string) servers {
 	}
 	for _, version := range toolbox.GarageServers {
 		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
-	}
-	if !full {
-		s.nats = s.nats[len(s.nats)-1:]
 	}
 	if !full || !inSystem("garage", system) {
 		s.garage = []server{{toolbox.Newest(toolbox.GarageServers), toolbox.GarageShortDelay}}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // row tests one behaviour of Garage.
@@ -69,6 +70,7 @@ func TestContract(t *testing.T) {
 					continue
 				}
 				t.Run(g.name, func(t *testing.T) {
+					skipIfSlow(t, b, g)
 					t.Parallel()
 					n := g.runOn(t, b)
 					mu.Lock()
@@ -141,4 +143,12 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 		}
 	}
 	t.Logf("the contract has %d rows and covers %d of %d pitfalls and %d calls", rows, len(covered), pitfalls, len(called))
+}
+
+// skipIfSlow leaves the groups that wait on real servers' timers to make test-full.
+func skipIfSlow(t *testing.T, b backend, g group) {
+	t.Helper()
+	if strings.HasPrefix(b.name, "real") && g.name != "before the first layout" && g.name != "steady state" {
+		tier.FullOnly(t)
+	}
 }

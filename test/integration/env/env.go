@@ -6,6 +6,7 @@
 package env
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -138,6 +139,11 @@ func start() (*Env, error) {
 	api.Configure().Disable("disable-admission-plugins")
 	// The default range allows only 254 Services.
 	api.Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
+	// WatchList needs progress notifications, which the prebuilt etcd lacks. With it enabled, a watch without a
+	// resourceVersion fails with "Too large resource version".
+	if version, _ := exec.Command(api.Path, "--version").Output(); bytes.Contains(version, []byte("v1.34.")) {
+		api.Configure().Set("feature-gates", "WatchList=false")
+	}
 	if e.Config, err = e.plane.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting the API server: %w", err), e.plane.Stop())
 	}

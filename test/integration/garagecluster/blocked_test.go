@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // With an empty metadata volume, Garage silently generates a new node ID. That process must get no role and no
@@ -100,6 +101,7 @@ func TestForeignStagingBlocksLayoutChange(t *testing.T) {
 
 // In steady state the only writes are updates of disk usage.
 func TestSteadyStateWritesNothing(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A drainFixture is a four-node cluster with objects and shortened drain delays.
@@ -214,6 +215,7 @@ func TestCancelledDrainRestoresRole(t *testing.T) {
 // A manually removed role is restored after the other nodes have copied their blocks, with no loss even at replication
 // factor 1.
 func TestManuallyRemovedRoleIsRestored(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
 	version := l.settledAt(4)

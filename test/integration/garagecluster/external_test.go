@@ -16,10 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // With AssumeConsistent, an external node is drained through the other members and can then be deleted.
 func TestExternalNodeIsDrained(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.LayoutManagement.Drain = &v1beta2.DrainSpec{

@@ -19,12 +19,14 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // The image, zone and replica count change while a proxy corrupts Admin API responses: first one read of one member per
 // observation, then the layout writes. Meanwhile no Pod may stop, no layout may be applied, and the status must name
 // the error. The change completes once the responses are valid.
 func TestInvalidResponsesBlockChanges(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	const another = "docker.io/" + image
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))

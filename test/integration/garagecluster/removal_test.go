@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // usePolicy installs the DELETE policy for the test's namespace and waits until it rejects deleting node.
@@ -170,6 +171,7 @@ func (l *fixture) removeRole(id adminapi.NodeID) {
 // Deleting a cluster removes everything except its PVCs, even with the DELETE policy installed. A new cluster with the
 // same name adopts them, with the same node IDs, layout and objects.
 func TestRecreatedClusterAdoptsPVCs(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	known := l.withToken()

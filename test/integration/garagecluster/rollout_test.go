@@ -125,6 +125,7 @@ func TestAnImageAndAConfigurationRollOut(t *testing.T) {
 // ready, so no node lists the objects deleted meanwhile. No other node restarts before that check, since a restart
 // would sync the tables anyway.
 func TestMissingImageStopsRollout(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken())

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // closed is a MonitorAPI that always fails. With system credentials the controller must not depend on it.
@@ -178,6 +179,7 @@ func TestScaleUpByReload(t *testing.T) {
 
 // A formerly standalone server has no routes to the new servers and must be queried directly.
 func TestScaleUpFromOne(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -250,6 +252,7 @@ func TestTrustChanges(t *testing.T) {
 // Without a PVC a restarted server loses the pushed accounts and must sync them before the next restart. No client
 // connects meanwhile, because that would also fetch the account.
 func TestAccountsOutliveRestarts(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // selfSigned returns a TLS Secret for host and a pool that trusts it.
@@ -88,6 +89,7 @@ func (l *lab) poke(service string) {
 
 // The controller waits for a missing certificate Secret, before and after creation, and rolls out a renewed one.
 func TestClientCertificate(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	host := "relay." + l.namespace + ".svc"

@@ -12,10 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // With system credentials, the controller connects to the client port while TLS is being turned on or off on it.
 func TestToggleClientTLS(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
 	l.create(tlsSecret("demo-client", pair(t, newAuthority(t), "demo."+l.namespace+".svc", time.Hour)))
@@ -36,6 +38,7 @@ func TestToggleClientTLS(t *testing.T) {
 // Users often delete the old Secret as soon as they reference a new one. The servers stay reachable if the CA is the
 // same, or once one server presents the new certificate.
 func TestOldCertificateSecretDeleted(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
 	host := "demo." + l.namespace + ".svc"

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // The data of a standalone JetStream server can be reused only by another standalone server.
@@ -98,6 +99,7 @@ func (l *lab) labelled(list client.ObjectList) []string {
 // Documents the nats-server behaviour that justifies blocking this change. If a later version keeps the streams, this
 // test fails and the restriction can be lifted.
 func TestOneServerToThreeLosesStreams(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	dir := t.TempDir()
 	ports := freePorts(t, 6)

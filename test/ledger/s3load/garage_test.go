@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const garagesVariable = "HOLDFAST_GARAGE_SERVERS"
@@ -183,6 +185,7 @@ func (g *garage) callAdmin(ctx context.Context, call string, body, reply any) er
 
 // TestGarage runs the in-memory scenarios against real servers.
 func TestGarage(t *testing.T) {
+	tier.FullOnly(t)
 	for version, binary := range garagePrograms(t) {
 		t.Run(version, func(t *testing.T) { onGarage(t, startGarage(t, binary)) })
 	}

@@ -76,14 +76,17 @@ func (p *pipeline) converge(ctx context.Context, retained workload.Retained) {
 	inputs := topology.Inputs{Env: p.env, Memory: p.memory, Volumes: volumes, ScanImage: p.scanImage}
 	layoutPlan := layout.Decide(inputs.Layout(ctx, p.snap))
 	p.out.setLayout(layoutPlan)
+	// Connecting peers and tuning workers may use only the time that the rollout does not need.
+	spare, cancel := step.Reserve(ctx, rollout.TimeNeeded(p.snap, p.queryTime))
+	defer cancel()
 	if !p.drainNode(ctx, inputs, layoutPlan) || !p.syncNodes(ctx, objects, retained, layoutPlan) ||
-		!p.connectPeers(ctx) || !p.runOperations(ctx, inputs) {
+		!p.connectPeers(spare) || !p.runOperations(ctx, inputs) {
 		return
 	}
 	if layoutPlan, ok = p.changeLayout(ctx, inputs, layoutPlan); !ok || !p.syncServiceMembership(ctx) {
 		return
 	}
-	p.tuneWorkers(ctx)
+	p.out.proceed(tuning.Run(spare, p.env, p.snap))
 	p.rollOut(ctx, inputs, layoutPlan, secrets.Static)
 }
 
@@ -211,13 +214,6 @@ func (p *pipeline) changeLayout(ctx context.Context, inputs topology.Inputs, pla
 func (p *pipeline) syncServiceMembership(ctx context.Context) bool {
 	p.routing.synced = true
 	return p.out.proceed(serving.Run(ctx, p.env, p.snap, p.routing.identities, p.routing.leaving))
-}
-
-// tuneWorkers uses only the time that the rollout does not need.
-func (p *pipeline) tuneWorkers(ctx context.Context) {
-	ctx, cancel := step.Reserve(ctx, rollout.TimeNeeded(p.snap, p.queryTime))
-	defer cancel()
-	p.out.proceed(tuning.Run(ctx, p.env, p.snap))
 }
 
 // rollOut replaces at most one Pod, lets a restarted node catch up, and prunes unused configuration.

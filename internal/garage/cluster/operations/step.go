@@ -31,7 +31,7 @@ func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOp
 	}
 	last := plan.Last
 	if err := r.Journal.Record(ctx, last); err != nil {
-		return last, step.Abort(err)
+		return nil, step.Abort(err) // the operation has not started, so the final status must not record it
 	}
 	if plan.Step == Record {
 		return last, step.Requeue(step.WhenActed, "an operation was recorded")
@@ -43,6 +43,9 @@ func (r Runner) Run(ctx context.Context, snap observe.Snapshot) (*v1beta2.LastOp
 		clientFor := func(name string) (API, error) { return r.Env.Admin.ByName(ctx, snap.Nodes, name) }
 		failure := ""
 		if err := Run(ctx, clientFor, plan.Request, in.Reachable()); err != nil {
+			if ctx.Err() != nil { // interrupted, not failed: the next reconcile continues as after a crash
+				return last, step.Abort(err)
+			}
 			failure = err.Error()
 		}
 		last = Ended(last, failure)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 var program string
@@ -135,6 +136,7 @@ func expect(t *testing.T, report ledger.Report, reasons []string, findings ...le
 
 // The ledger must report nothing for a clean run, and exactly the injected fault otherwise.
 func TestThreeServers(t *testing.T) {
+	tier.FullOnly(t)
 	all := startServers(t, 3, nil)
 	js := all.client(t)
 

@@ -194,7 +194,7 @@ func checkVersions(p *proof) (string, bool) {
 		case !responded:
 			continue // reported by GateAnswers
 		case !known:
-			why = append(why, m.Name+": "+state.Info.Version.Why())
+			why = append(why, m.Name+": "+state.Info.Version.Why()+"; set spec.image to a Garage release, 2.3 or later")
 			continue
 		case version.Compare(minVersion) < 0:
 			why = append(why, fmt.Sprintf("%s runs Garage %s, but a drain needs the row counts of 2.3 or later",

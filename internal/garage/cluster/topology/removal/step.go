@@ -69,7 +69,7 @@ const maxTeardownActions = 64
 // TearDown finalizes a GarageCluster that is being deleted, or the nodes of one that no longer exists. It returns
 // what the deletion is waiting for, if anything. It reads only live objects and never queries Garage.
 func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingFor string, out outcome.Outcome) {
-	actor := teardownActor(env, key)
+	actor := teardownActor(env, key, env.Clock.Now())
 	for range maxTeardownActions {
 		in, objects, err := actor.Reread(ctx)
 		if err != nil {
@@ -95,8 +95,8 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) (waitingF
 	return "", outcome.Retry(step.WhenActed, "the cluster is being deleted")
 }
 
-func teardownActor(env step.Env, key client.ObjectKey) *Actor {
-	return newActor(env.Applier, env.Clock.Now(), func(ctx context.Context) (observed, error) {
+func teardownActor(env step.Env, key client.ObjectKey, now time.Time) *Actor {
+	return newActor(env.Applier, now, func(ctx context.Context) (observed, error) {
 		var (
 			snap    observe.Snapshot
 			cluster v1beta2.GarageCluster

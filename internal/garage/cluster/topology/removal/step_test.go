@@ -59,7 +59,7 @@ func TestUnlabelledObjectsAreFinalized(t *testing.T) {
 		Client: api, Live: api, Clock: clock.RealClock{}, Backing: statefulset.Backing{},
 		Applier: &apply.Applier{Client: api, Reader: api, Owner: "test"},
 	}
-	actor := teardownActor(env, client.ObjectKey{Namespace: "ns", Name: "garage"})
+	actor := teardownActor(env, client.ObjectKey{Namespace: "ns", Name: "garage"}, env.Clock.Now())
 	for _, want := range []Action{
 		{Kind: Stop, Node: "n"}, {Kind: FinalizePVC, Node: "n", PVC: "data-n-0"}, {Kind: FinalizeNode, Node: "n"},
 	} {
