@@ -137,23 +137,15 @@ func stableName(object string) string {
 	return object
 }
 
-// newInjector crashes the controller before and after each mutating call, and drops the reply to each call. When
-// sampling, it applies one of those three faults per mutating call and drops one in 32 reads.
+// newInjector crashes the controller before and after each mutating call, and drops the reply to each call.
 func newInjector() *crashinject.Injector {
 	return crashinject.New(crashinject.Options{
 		Anytime: occursInAnyStep, Part: currentStep, Named: stableName,
 		Ends: func(c crashinject.Call, _ string) []crashinject.Ending {
-			due := []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
-			switch {
-			case !isMutating(c):
-				if crashinject.Every() || c.Number()%32 == 0 {
-					return due[2:]
-				}
-				return nil
-			case crashinject.Every():
-				return due
+			if !isMutating(c) {
+				return []crashinject.Ending{crashinject.Lost}
 			}
-			return c.One(due)
+			return []crashinject.Ending{crashinject.Before, crashinject.After, crashinject.Lost}
 		},
 	})
 }

@@ -84,7 +84,7 @@ func TestDrainKilledAtEveryCall(t *testing.T) {
 		})
 		l.expectLayoutVersion(version+1, 3)
 		l.expectReadable(0, 1, 2)
-		if !crashinject.Every() || allCrashesFired(r) || round == 3 {
+		if allCrashesFired(r) || round == 3 {
 			break
 		}
 		stop := l.startController(o)

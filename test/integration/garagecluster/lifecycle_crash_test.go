@@ -63,7 +63,7 @@ func TestLifecycleKilledAtEveryCall(t *testing.T) {
 			g.Expect(l.remainingObjects()).To(gomega.ConsistOf("token"))
 			g.Expect(l.pvcs()).To(gomega.BeEmpty())
 		})
-		if !crashinject.Every() || allCrashesFired(r) || round == 3 {
+		if allCrashesFired(r) || round == 3 {
 			break
 		}
 	}

@@ -121,19 +121,15 @@ func (l *lab) waitSteadyOrDead(dead <-chan struct{}) {
 	})
 }
 
-// Repeats reloads and rolling restarts until the controller has crashed before and after every call, or at one sampled
-// point per call. A new controller resumes each time. Reloads must not restart a server, and restarts must not overlap.
+// Repeats reloads and rolling restarts until the controller has crashed before and after every call.
+// A new controller resumes each time. Reloads must not restart a server, and restarts must not overlap.
 func TestKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
 	l.stopControllers()
-	r := newInjector("", func(c crashinject.Call, _ string) []crashinject.Ending {
-		due := []crashinject.Ending{crashinject.Before, crashinject.After}
-		if crashinject.Every() {
-			return due
-		}
-		return c.One(due)
+	r := newInjector("", func(crashinject.Call, string) []crashinject.Ending {
+		return []crashinject.Ending{crashinject.Before, crashinject.After}
 	})
 	from, violations := l.mark(), []string(nil)
 	for round, ended := 0, 1; ended > 0 || !allInjected(r); round++ {
