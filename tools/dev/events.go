@@ -81,7 +81,7 @@ func (t *tally) add(other tally) {
 	maps.Copy(t.messages, other.messages)
 }
 
-// reader turns events into a tally. It prints the output of failed tests, and one line per package or test.
+// reader turns events into a tally. It prints the output of failed tests, and one line per package or slow test.
 type reader struct {
 	out  io.Writer
 	each bool
@@ -162,7 +162,7 @@ func (r *reader) end(id testID, e event) {
 		r.tally.passed = append(r.tally.passed, id)
 		r.inPkg[id.pkg]++
 	}
-	if r.each && e.Action == "pass" {
+	if r.each && e.Action == "pass" && e.Elapsed >= 1 {
 		fmt.Fprintf(r.out, "%-4s %s %s\n", e.Action, id.test, seconds(e.Elapsed))
 	}
 }

@@ -297,7 +297,10 @@ func (l *load) writeUnanswered(
 	return o
 }
 
-func TestUnansweredWrites(t *testing.T) { unanswered(t, inMemory(t)) }
+func TestUnansweredWrites(t *testing.T) {
+	tier.FullOnly(t)
+	unanswered(t, inMemory(t))
+}
 
 // A write that succeeds on retry freezes its key, because the first attempt may still be in flight.
 func TestRetriedWriteFreezesKey(t *testing.T) {

@@ -29,7 +29,7 @@ func (in Input) downgradeReason(node Node) string {
 	if least == (adminapi.Version{}) {
 		return "" // no version to compare with
 	}
-	has := "a version of Garage that is not known, since " + node.Runs.Why()
+	has := "an unknown Garage version, because " + node.Runs.Why()
 	if runs, known := node.Runs.Get(); known {
 		if runs.Major > least.Major || runs.Major == least.Major && runs.Minor >= least.Minor {
 			return ""
