@@ -501,13 +501,13 @@ func TestDowngradeReason(t *testing.T) {
 		"a minor version on":   {"2.4.0 2.3.0 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
 		"no number after one": {
 			"- 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1",
-			"it runs a version of Garage that is not known, since \"-\" has no version in it, after 2.4.1",
+			"it runs an unknown Garage version, because \"-\" has no version in it, after 2.4.1",
 		},
 		"others try a later one":           {"2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
 		"nothing on record, and others go": {"2.3.0 2.3.0 2.4.1", "- - -", "it runs Garage 2.3.0, after 2.4.1"},
 		"nor with the others":              {"2.3.0 - -", "- - -", ""},
 		"nothing on record, and the same":  {"2.4.0 2.4.1 2.3.0", "- - -", ""},
-		"the others are all there is":      {"- 2.4.1 -", "- - -", "it runs a version of Garage that is not known"},
+		"the others are all there is":      {"- 2.4.1 -", "- - -", "it runs an unknown Garage version"},
 	} {
 		in := three()
 		in.runs(c.now, c.record)

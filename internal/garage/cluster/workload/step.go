@@ -23,7 +23,7 @@ import (
 type Retained struct {
 	// PVCs are all such PVCs.
 	PVCs []corev1.PersistentVolumeClaim
-	// Adoptable is the set of desired nodes that do not exist yet and will adopt such a PVC.
+	// Adoptable is the set of desired nodes that do not exist yet and will adopt a retained PVC.
 	Adoptable map[string]bool
 	// Orphaned names the PVCs that belong to no existing or desired node.
 	Orphaned []string

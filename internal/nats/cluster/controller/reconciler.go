@@ -44,7 +44,7 @@ type System interface {
 // SystemAccounts returns the connection cached under key, dialing if needed. trust is the CA bundle of options.TLS.
 type SystemAccounts func(ctx context.Context, key string, options sysapi.Options, trust []byte) (System, error)
 
-// Pooled returns a SystemAccounts backed by pool.
+// Pooled returns a SystemAccounts that reuses the pool's connection to each cluster's NATS system account.
 func Pooled(pool *sysapi.Pool) SystemAccounts {
 	return func(ctx context.Context, key string, options sysapi.Options, trust []byte) (System, error) {
 		client, err := pool.Get(ctx, key, options, trust)
