@@ -45,9 +45,8 @@ func checkFreeSpace(p *proof) (string, bool) {
 		most = min(most, blocks.RCEntries*size)
 	}
 	return fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free. "+
-		"Expand their volumes or delete objects. If the estimate is too high, remove the role "+
-		"from inside its Pod and the drain will continue: /garage layout remove %.16s; /garage layout apply --version %d",
-		p.j.Name, approximateSize(most), approximateSize(free), p.j.ID, p.latest.Version+1), responded && known && most > free
+		"Expand their volumes or delete objects",
+		p.j.Name, approximateSize(most), approximateSize(free)), responded && known && most > free
 }
 
 // approximateSize rounds down by at most an eighth, so that the message does not change with every write.

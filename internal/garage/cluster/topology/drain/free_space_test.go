@@ -1,6 +1,7 @@
 package drain
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -48,6 +49,23 @@ func TestPreflightNeedsFreeSpace(t *testing.T) {
 		}
 		if c.holds == "" && held != "" || c.holds != "" && !strings.HasPrefix(held, GateFreeSpace+": "+c.holds) {
 			t.Errorf("%s: %q, want %q", name, held, c.holds)
+		}
+	}
+}
+
+func TestManualRemovalIsOfferedOnlyIfFreeSpaceAloneBlocks(t *testing.T) {
+	for version, offered := range map[string]bool{"v2.4.1": true, "v2.2.0": false, "git:23647ad-modified": false} {
+		w := newInput()
+		editAll(&w, func(s *MemberState) {
+			s.Info.Version = adminapi.ParseVersion(version)
+			s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{RCEntries: 1000})
+			for i := range s.Status.Nodes {
+				s.Status.Nodes[i].Data = fact.Known(adminapi.Space{Total: 1 << 30})
+			}
+		})
+		got := fmt.Sprint(Decide(w, start).Gates)
+		if !strings.Contains(got, GateFreeSpace) || strings.Contains(got, "layout remove") != offered {
+			t.Errorf("%s: got %s, want manual removal offered: %v", version, got, offered)
 		}
 	}
 }

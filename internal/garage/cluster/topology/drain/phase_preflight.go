@@ -50,6 +50,17 @@ var preflightChecks = []gates.Check[*proof]{
 	{Name: GateHealthy, Blocks: checkHealthy},
 }
 
+// preflight returns the preflight gates that block. It offers the manual override of the free-space estimate only if
+// nothing else blocks: otherwise the user would remove the role of a node that cannot be drained.
+func (p *proof) preflight() []gates.Gate {
+	closed := gates.Closed(p, preflightChecks)
+	if len(closed) == 1 && closed[0].Name == GateFreeSpace {
+		closed[0].Why += fmt.Sprintf(". If the estimate is too high, remove the role from inside its Pod and the drain "+
+			"will continue: /garage layout remove %.16s; /garage layout apply --version %d", p.j.ID, p.latest.Version+1)
+	}
+	return closed
+}
+
 // begin decides when there is no journal. It restores a lost role first, and otherwise starts the first requested drain
 // that passes preflight.
 func begin(w Input, now time.Time) Plan {
@@ -74,7 +85,7 @@ func begin(w Input, now time.Time) Plan {
 
 func beginWith(w Input, target Request, now time.Time) Plan {
 	p := startProof(w, target, now)
-	plan := Plan{Step: PhasePreflight, Gates: gates.Closed(p, preflightChecks), RequeueAfter: pollInterval}
+	plan := Plan{Step: PhasePreflight, Gates: p.preflight(), RequeueAfter: pollInterval}
 	if len(plan.Gates) == 0 {
 		plan.Step, plan.Journal, plan.RequeueAfter = PhaseRemovingRole, p.j, requeueAfterAction
 	}

@@ -34,7 +34,7 @@ func (p *proof) remove() (plan Plan, applied bool) {
 		p.rebase()
 		p.j.Refused = ""
 	}
-	plan.Gates = gates.Closed(p, preflightChecks)
+	plan.Gates = p.preflight()
 	if p.source != nil && p.source.Serves {
 		plan.Gates = append(plan.Gates, gates.Gate{Name: GateServes, Why: p.j.Name + " is still in the S3 Service"})
 	}
