@@ -150,7 +150,8 @@ func (k kubeContext) installed(ctx context.Context, wanted []operator) ([]operat
 		if slices.Contains(strings.Fields(releases), op.chart()) {
 			found = append(found, op)
 		} else {
-			fmt.Fprintf(k.repo.out, "Helm release %s is not installed.\n", op.chart())
+			k.repo.printf("Helm release %s is not installed in this namespace. "+
+				"To find it, run helm list --all-namespaces, then set NAMESPACE.", op.chart())
 		}
 	}
 	return found, nil
