@@ -144,7 +144,8 @@ func (in *installation) run() *replica {
 		if in.Failed() {
 			in.Logf("%v wrote:\n%s", r.cmd.Args, output)
 		}
-		if strings.Contains(output, "forbidden") {
+		// An API server without WatchList uses the same word, and the client then falls back to a plain list.
+		if strings.Contains(strings.ReplaceAll(output, "sendInitialEvents is forbidden", ""), "forbidden") {
 			in.Errorf("the controller lacks RBAC permissions:\n%s", output)
 		}
 	})
