@@ -66,7 +66,7 @@ func TestAdmitted(t *testing.T) {
 				s.From[0].Group = "auth.nats.mikluko.io"
 			}),
 		},
-		"a grant in the referrer's own": {grant: grant("apps", nil)},
+		"grant in referrer's namespace": {grant: grant("apps", nil)},
 		"a grant in a third namespace":  {grant: grant("other", nil)},
 		"the second of several pairs counts": {grant: grant("nats-system", func(s *natsv1beta1.NatsReferenceGrantSpec) {
 			s.From = append([]natsv1beta1.ReferenceGrantFrom{{Group: "g", Kind: "k", Namespace: "n"}}, s.From...)

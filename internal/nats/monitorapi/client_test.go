@@ -26,7 +26,7 @@ func answering(t *testing.T, status int, body string) (base string, asked *[]url
 	return server.URL, asked
 }
 
-func TestJszAsksForOnePageOfEverything(t *testing.T) {
+func TestJszRequestsOnePageWithAllDetails(t *testing.T) {
 	base, asked := answering(t, http.StatusOK, `{"server_id":"A","total":3,"unheard_of":{}}`)
 	got, err := Client{}.Jsz(t.Context(), base+"/", 1024, 512)
 	if err != nil {
@@ -109,14 +109,14 @@ func TestWantedReplicas(t *testing.T) {
 		"own number": {
 			stream: three, consumer: &ConsumerConfig{Durable: "d", Replicas: 1}, wantStream: 3, wantOfConsumer: 1,
 		},
-		"ephemeral with an own number": {
+		"ephemeral with explicit replicas": {
 			stream: three, consumer: &ConsumerConfig{Replicas: 2}, wantStream: 3, wantOfConsumer: 2,
 		},
 		"never more than the stream": {
 			stream: &StreamConfig{Replicas: 1, Retention: "limits"}, consumer: &ConsumerConfig{Replicas: 3},
 			wantStream: 1, wantOfConsumer: 1,
 		},
-		"standalone servers write no number": {
+		"standalone server omits replicas": {
 			stream: &StreamConfig{Retention: "limits"}, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 1,
 			wantOfConsumer: 1,
 		},

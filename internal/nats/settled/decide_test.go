@@ -104,14 +104,14 @@ func TestJudge(t *testing.T) {
 				Silent: []string{"b", "c", "d"}, Cause: "; c: too much", MetaLeader: "a",
 			},
 		},
-		"silence is worse than a group without a leader": {
+		"a silent server outranks a leaderless group": {
 			servers: []Server{silent("c"), up("a", groupReport(metaGroup, "")), silent("b")},
 			want: Verdict{
 				Reason: v1beta1.ReasonServersSilent, Message: "c, b do not answer", Silent: []string{"c", "b"},
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
-		"as many are silent as a message names": {
+		"silent servers at the message limit": {
 			servers: []Server{
 				up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"),
 			},
@@ -120,7 +120,7 @@ func TestJudge(t *testing.T) {
 				Silent: []string{"b", "c", "d", "e", "f"}, MetaLeader: "a",
 			},
 		},
-		"many are silent": {
+		"silent servers above the message limit": {
 			servers: []Server{
 				up("a", groupReport(metaGroup, "a")), silent("b"), silent("c"), silent("d"), silent("e"), silent("f"), silent("g"),
 			},
@@ -138,7 +138,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: all}},
 			},
 		},
-		"all name a meta leader that is no target": {
+		"reported meta leader is not a target": {
 			servers: []Server{
 				up("a", groupReport(metaGroup, "x")), up("b", groupReport(metaGroup, "x")), up("c", groupReport(metaGroup, "x")),
 			},
@@ -147,14 +147,14 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: all}},
 			},
 		},
-		"two servers claim the meta group": {
+		"two servers report meta leadership": {
 			servers: []Server{up("a", groupReport(metaGroup, "a", good("b"))), up("b", groupReport(metaGroup, "b", good("a")))},
 			want: Verdict{
 				Reason: v1beta1.ReasonGroupsLeaderless, Message: "1 Raft group has no leader",
 				Groups: []Unsettled{{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a", "b"}}},
 			},
 		},
-		"followers name a leader that does not say so": {
+		"leader reported only by its followers": {
 			servers: three([]Report{groupReport(ordersStream, "b", good("b"))},
 				[]Report{groupReport(ordersStream, "a", good("a"))}, nil),
 			want: Verdict{
@@ -171,7 +171,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
-		"a starting server's claim does not displace the leader": {
+		"a starting server does not displace the leader": {
 			servers: three([]Report{{Group: ordersStream, AccountName: "shop", Replicas: 3, Leader: "a"}},
 				[]Report{groupReport(ordersStream, "b", good("a"), good("c"))}, nil),
 			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
@@ -199,7 +199,7 @@ func TestJudge(t *testing.T) {
 				},
 			},
 		},
-		"streams of one name in two accounts of one name": {
+		"same stream name in two accounts with the same name": {
 			servers: three([]Report{groupReport(ordersStream, "a", good("b"))},
 				[]Report{groupReport(Group{Account: "A2", Stream: "ORDERS"}, "b", good("a"))}, nil),
 			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: whole, MetaLeader: "a"},
@@ -211,7 +211,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonMembersOffline, Servers: []string{"c"}}},
 			},
 		},
-		"a member that is no target counts in a stream, not in the meta group": {
+		"a non-target member counts for streams but not for the meta group": {
 			servers: []Server{
 				up("a", groupReport(metaGroup, "a", offline("x"), behind("y")),
 					groupReport(ordersStream, "a", behind("y"), behind("x"))),
@@ -240,7 +240,7 @@ func TestJudge(t *testing.T) {
 				},
 			},
 		},
-		"members have more than the leader had when it was asked": {
+		"members are ahead of the leader's observed sequence": {
 			servers: three([]Report{
 				groupReport(ordersStream, "a", good("b"), good("c")).withLastSeq(9),
 			}, []Report{follows(ordersStream, "a").withLastSeq(9)}, []Report{follows(ordersStream, "a").withLastSeq(10)}),
@@ -268,7 +268,7 @@ func TestJudge(t *testing.T) {
 				},
 			},
 		},
-		"a leader is current and online whatever its own list says": {
+		"a leader is current and online regardless of its member list": {
 			servers: three([]Report{groupReport(ordersStream, "a", offline("a"), good("b"), behind("c"))}, nil, nil),
 			want: Verdict{
 				Reason:  v1beta1.ReasonGroupsCatchingUp,
@@ -276,7 +276,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"c"}}},
 			},
 		},
-		"the worst first, then meta group, streams and consumers by name": {
+		"sorted by severity, then kind, then name": {
 			servers: []Server{
 				up("c", groupReport(metaGroup, "c", offline("a"), good("b")),
 					groupReport(Group{Account: "A1", Stream: "Z"}, "c", behind("b"))),
@@ -331,7 +331,7 @@ func TestJudge(t *testing.T) {
 				Groups: []Unsettled{{Group: "stream shop/ORDERS", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}},
 			},
 		},
-		"JetStream is up on none of several": {
+		"JetStream is down on all servers": {
 			servers: []Server{down("a"), down("b")},
 			want: Verdict{
 				Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on a, b", Down: []string{"a", "b"},
@@ -347,15 +347,15 @@ func TestJudge(t *testing.T) {
 			servers: []Server{down("a")},
 			want:    Verdict{Reason: v1beta1.ReasonMembersOffline, Message: "JetStream is not up on a", Down: []string{"a"}},
 		},
-		"no JetStream is wanted": {
+		"JetStream disabled": {
 			servers: []Server{down("a"), down("b")}, noJetStream: true,
 			want: Verdict{Settled: true, Reason: v1beta1.ReasonAllGroupsCurrent, Message: "every server answers"},
 		},
-		"no JetStream is wanted and a server is silent": {
+		"JetStream disabled, one silent server": {
 			servers: []Server{down("a"), silent("b")}, noJetStream: true,
 			want: Verdict{Reason: v1beta1.ReasonServersSilent, Message: "b does not answer", Silent: []string{"b"}},
 		},
-		"servers answer that the meta leader does not list": {
+		"responding servers missing from the meta leader's list": {
 			servers: []Server{
 				up("a", follows(metaGroup, "b")), up("b", groupReport(metaGroup, "b", good("d"))),
 				up("c", follows(metaGroup, "b")), up("d", follows(metaGroup, "b")),

@@ -29,7 +29,7 @@ func TestMerge(t *testing.T) {
 		}}
 	}
 	cases := map[string]struct{ earlier, later, want Observation }{
-		"each current once": {
+		"members current in different polls": {
 			led("a", "2", good("b"), behind("c")), led("a", "2", behind("b"), good("c")), led("a", "2", good("b"), good("c")),
 		},
 		"never current": {
@@ -41,7 +41,7 @@ func TestMerge(t *testing.T) {
 		"the member was restarted": {
 			led("a", "2", good("b"), good("c")), led("a", "9", behind("b"), good("c")), led("a", "9", behind("b"), good("c")),
 		},
-		"a follower's opinion is not carried": {
+		"a follower's view does not carry over": {
 			led("c", "2", good("a"), good("b")), led("c", "2", good("a"), behind("b")), led("c", "2", good("a"), good("b")),
 		},
 	}
@@ -131,13 +131,13 @@ func TestCheck(t *testing.T) {
 		looks   int
 	}{
 		"settled at once": {[][]Member{{good("b"), good("c")}}, false, true, 1},
-		"each current once": {
+		"members current in different polls": {
 			[][]Member{{good("b"), behind("c")}, {behind("b"), behind("c")}, {behind("b"), good("c")}}, false, true, 3,
 		},
 		"one is never current": {[][]Member{{good("b"), behind("c")}}, false, false, maxPolls},
 		"a leader is elected":  {[][]Member{nil, nil, {good("b"), good("c")}}, false, true, 3},
 		"no leader is elected": {[][]Member{nil}, false, false, maxPolls},
-		"one goes offline meanwhile": {
+		"member disconnects between polls": {
 			[][]Member{{good("b"), behind("c")}, {offline("b"), good("c")}}, false, false, 2,
 		},
 		"a silent server stops the polling": {[][]Member{{good("b"), behind("c")}}, true, false, 1},
@@ -171,6 +171,6 @@ func (clock) Varz(_ context.Context, base string) (monitorapi.Varz, error) {
 func TestUptimeIsNeverNegative(t *testing.T) {
 	answer, known := Observe(t.Context(), clock{}, []Target{{Name: "b", At: "b"}}, false).Servers[0].Answer.Get()
 	if !known || answer.Uptime != 0 {
-		t.Errorf("it has been up for %s, known: %t", answer.Uptime, known)
+		t.Errorf("uptime = %s, known = %t", answer.Uptime, known)
 	}
 }

@@ -58,7 +58,7 @@ func page(total int, accounts ...string) monitorapi.Jsz {
 	return reply
 }
 
-func TestServersThatAreSilent(t *testing.T) {
+func TestObserveDetectsSilentServers(t *testing.T) {
 	itself := monitorapi.Varz{ID: "id", Name: "a"}
 	for name, tc := range map[string]struct {
 		script script
@@ -76,13 +76,13 @@ func TestServersThatAreSilent(t *testing.T) {
 		},
 		"no address":           {noURL: true, why: "no address"},
 		"/varz fails":          {script: script{fails: 1}, why: "connection refused"},
-		"it is another server": {script: script{varz: monitorapi.Varz{ID: "id", Name: "b"}}, why: `answers as "b"`},
+		"wrong server name":    {script: script{varz: monitorapi.Varz{ID: "id", Name: "b"}}, why: `answers as "b"`},
 		"the first page fails": {script: script{varz: itself, fails: 2}, asked: []string{"0+2"}, why: "connection refused"},
 		"the second page fails": {
 			script: script{varz: itself, fails: 3, pages: []monitorapi.Jsz{page(3, "A", "B")}},
 			asked:  []string{"0+2", "2+2"}, why: "connection refused",
 		},
-		"it is another process": {
+		"server process changed": {
 			script: script{varz: monitorapi.Varz{ID: "other", Name: "a"}, pages: []monitorapi.Jsz{page(0)}},
 			asked:  []string{"0+2"}, why: "replaced",
 		},
@@ -185,7 +185,7 @@ func TestJetStreamIsNotUp(t *testing.T) {
 	}
 }
 
-func TestWithoutJetStreamGroupsAreNotAskedFor(t *testing.T) {
+func TestObserveSkipsGroupsWithoutJetStream(t *testing.T) {
 	api := scripted{"a": {varz: monitorapi.Varz{ID: "id", Name: "a"}}}
 	o := Observe(t.Context(), api, []Target{{Name: "a", At: "a"}}, false)
 	if v := Judge(o); !v.Settled || len(api["a"].asked) > 0 {
@@ -221,7 +221,7 @@ func TestObserveBoundsConcurrency(t *testing.T) {
 		go func() { done <- Observe(t.Context(), api, targets, false) }()
 		synctest.Wait()
 		if got := api.waiting.Load(); got != maxConcurrent {
-			t.Errorf("%d servers are asked at once, want %d", got, maxConcurrent)
+			t.Errorf("%d concurrent requests, want %d", got, maxConcurrent)
 		}
 		close(api.release)
 		for i, server := range (<-done).Servers {
@@ -260,7 +260,7 @@ func TestStreams(t *testing.T) {
 		unknown string
 	}{
 		"none": {servers: []Server{up("a"), up("b")}, want: nil},
-		"each once, sorted": {
+		"deduplicated and sorted": {
 			servers: []Server{
 				up("a", stream("b", "s"), stream("a", "s"), consumer), up("b", stream("a", "s"), stream("a", "r")),
 			}, want: []string{"a/r", "a/s", "b/s"},

@@ -226,7 +226,7 @@ func TestSettledOnlyWithoutAnyFault(t *testing.T) {
 			t.Fatalf("%d servers are silent, want %d", got, want)
 		}
 		if diff := gocmp.Diff(v, observe(rapid.IntRange(1, 5).Draw(t, "page"))); diff != "" {
-			t.Fatalf("page boundaries matter: -whole +paged\n%s", diff)
+			t.Fatalf("result depends on page boundaries (-unpaged +paged):\n%s", diff)
 		}
 	})
 }

@@ -23,11 +23,11 @@ func TestSettledExcept(t *testing.T) {
 		"exempt server is silent":     {Verdict{Known: true, Silent: []string{"demo-1"}}, "demo-1", true},
 		"silent server, none exempt":  {Verdict{Known: true, Silent: []string{"demo-1"}}, "", false},
 		"another is silent too":       {Verdict{Known: true, Silent: []string{"demo-1", "demo-2"}}, "demo-1", false},
-		"its JetStream is down":       {Verdict{Known: true, Down: []string{"demo-1"}}, "demo-1", true},
+		"exempt JetStream is down":    {Verdict{Known: true, Down: []string{"demo-1"}}, "demo-1", true},
 		"another's JetStream is down": {Verdict{Known: true, Down: []string{"demo-0"}}, "demo-1", false},
-		"it is behind":                {Verdict{Known: true, Groups: behind("demo-1")}, "demo-1", true},
+		"exempt server is behind":     {Verdict{Known: true, Groups: behind("demo-1")}, "demo-1", true},
 		"another is behind too":       {Verdict{Known: true, Groups: behind("demo-1", "demo-2")}, "demo-1", false},
-		"a group that only it holds has no leader": {
+		"leaderless group only on the exempt server": {
 			Verdict{Known: true, Groups: []Unsettled{{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-1"}}}},
 			"demo-1", false},
 	}

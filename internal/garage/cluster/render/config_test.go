@@ -276,7 +276,7 @@ func TestConfigMaps(t *testing.T) {
 	own.Spec.Network.RPCPublicAddr = "c:3"
 	three := rendered(t, p, own)
 	if three.Shared || three.ConfigMap.Name == one.ConfigMap.Name {
-		t.Errorf("a node with an address of its own shares %s", three.ConfigMap.Name)
+		t.Errorf("a node with its own address shares ConfigMap %s", three.ConfigMap.Name)
 	}
 	other := rendered(t, plan(t,
 		with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) { spec.Replication.Factor = 2 })), auto(t, p, 0))

@@ -385,7 +385,7 @@ func TestOrdinalRejectsMismatchedLabel(t *testing.T) {
 	}
 	node.Labels[v1beta2.LabelAutoNodeSlot] = "9"
 	if number, mine := render.Ordinal(node); mine {
-		t.Errorf("%s is number %d", node.Name, number)
+		t.Errorf("%s has ordinal %d", node.Name, number)
 	}
 }
 
@@ -397,7 +397,7 @@ func TestAutoNodes(t *testing.T) {
 	}
 	for i, node := range nodes {
 		if number, mine := render.Ordinal(node); number != i || !mine || node.Name != render.NodeName("demo", i) {
-			t.Errorf("%s is number %d", node.Name, number)
+			t.Errorf("%s has ordinal %d", node.Name, number)
 		}
 	}
 	manual := with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {

@@ -490,24 +490,24 @@ func (in *Input) runs(now, record string) {
 // A node counts as downgraded only if its version decreased, not if other nodes were upgraded first.
 func TestDowngradeReason(t *testing.T) {
 	for name, c := range map[string]struct{ now, record, want string }{
-		"nothing is known":     {"- - -", "- - -", ""},
+		"all versions unknown": {"- - -", "- - -", ""},
 		"the same":             {"2.4.1 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
-		"a patch version back": {"2.4.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
-		"a minor version back": {
+		"patch downgrade":      {"2.4.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
+		"minor downgrade": {
 			"2.3.9 2.4.0 2.4.1", "2.4.0 2.4.0 2.4.1", "it runs Garage 2.3.9, after 2.4.0 (b runs 2.4.0, c runs 2.4.1)",
 		},
-		"a major version back": {"2.9.0 3.0.0 3.0.0", "3.0.0 3.0.0 3.0.0", "it runs Garage 2.9.0, after 3.0.0"},
-		"a major version on":   {"3.0.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
-		"a minor version on":   {"2.4.0 2.3.0 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
-		"no number after one": {
+		"major downgrade": {"2.9.0 3.0.0 3.0.0", "3.0.0 3.0.0 3.0.0", "it runs Garage 2.9.0, after 3.0.0"},
+		"major upgrade":   {"3.0.0 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1", ""},
+		"minor upgrade":   {"2.4.0 2.3.0 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
+		"unknown version after a known one": {
 			"- 2.4.1 2.4.1", "2.4.1 2.4.1 2.4.1",
 			"it runs an unknown Garage version, because \"-\" has no version in it, after 2.4.1",
 		},
-		"others try a later one":           {"2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
-		"nothing on record, and others go": {"2.3.0 2.3.0 2.4.1", "- - -", "it runs Garage 2.3.0, after 2.4.1"},
-		"nor with the others":              {"2.3.0 - -", "- - -", ""},
-		"nothing on record, and the same":  {"2.4.0 2.4.1 2.3.0", "- - -", ""},
-		"the others are all there is":      {"- 2.4.1 -", "- - -", "it runs an unknown Garage version"},
+		"peer runs a newer version":         {"2.3.0 2.4.1 2.3.0", "2.3.0 2.3.0 2.3.0", ""},
+		"no history, newer peer":            {"2.3.0 2.3.0 2.4.1", "- - -", "it runs Garage 2.3.0, after 2.4.1"},
+		"no history, peer versions unknown": {"2.3.0 - -", "- - -", ""},
+		"no history, same minor as peer":    {"2.4.0 2.4.1 2.3.0", "- - -", ""},
+		"only a peer's version is known":    {"- 2.4.1 -", "- - -", "it runs an unknown Garage version"},
 	} {
 		in := three()
 		in.runs(c.now, c.record)

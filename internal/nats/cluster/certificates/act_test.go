@@ -147,11 +147,11 @@ func TestEnsureReadsOnlyReferencedSecrets(t *testing.T) {
 		"route TLS off": {
 			change: func(s *v1beta1.NatsClusterSpec) { s.Routes.TLS.Enabled = new(false) },
 		},
-		"a route certificate is named": {
+		"referenced route certificate": {
 			change: func(s *v1beta1.NatsClusterSpec) { s.Routes.TLS.SecretRef.Name = "mine" },
 			reads:  []string{"mine"}, waits: []string{v1beta1.ReasonRouteCertificateNotReady},
 		},
-		"one server, both named": {
+		"one server, both certificates referenced": {
 			change: func(s *v1beta1.NatsClusterSpec) {
 				s.Replicas = 1
 				s.Routes.TLS.SecretRef.Name = "mine"
@@ -231,7 +231,7 @@ func TestEnsureResumesAfterCrash(t *testing.T) {
 func TestEnsureWithTwoLeaders(t *testing.T) {
 	for name, before := range map[string]func(*fixture){
 		"both create the CA": func(*fixture) {},
-		"both replace a damaged one": func(b *fixture) {
+		"both replace a damaged Secret": func(b *fixture) {
 			b.mustEnsure()
 			damaged := b.secret(caName)
 			damaged.Data[corev1.TLSPrivateKeyKey] = []byte("x")

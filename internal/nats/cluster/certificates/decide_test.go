@@ -31,16 +31,16 @@ func TestSelfSignedCertificate(t *testing.T) {
 			given: func(l *lab) { *l = *newLab(l.fataler) }, want: kinds(CreateCA, Issue), roots: 1,
 		},
 		"in steady state": {given: func(*lab) {}, roots: 1},
-		"a moment before a third is left": {
+		"just before renewal is due": {
 			given: func(l *lab) { l.now = l.renewalTime().Add(-time.Nanosecond) }, roots: 1,
 		},
-		"a third is left": {
+		"certificate due for renewal": {
 			given: func(l *lab) { l.now = l.renewalTime() }, want: kinds(Issue), roots: 1,
 		},
 		"expired": {
 			given: func(l *lab) { l.now = l.now.Add(leafLifetime + time.Second) }, want: kinds(Issue), roots: 1,
 		},
-		"a third of the CA's life is left": {
+		"CA due for renewal": {
 			given: func(l *lab) { l.now = startTime.Add(caLifetime * 2 / 3) }, want: kinds(RenewCA, Issue), roots: 1,
 		},
 		"the CA is due, the certificate is not": {
@@ -53,14 +53,14 @@ func TestSelfSignedCertificate(t *testing.T) {
 		"the CA has expired": {
 			given: func(l *lab) { l.now = startTime.Add(caLifetime + time.Second) }, want: kinds(RenewCA, Issue), roots: 1,
 		},
-		"a crash after the CA was made": {
+		"crash after CA creation": {
 			given: func(l *lab) {
 				*l = *newLab(l.fataler)
 				l.step()
 			},
 			want: kinds(Issue), roots: 1,
 		},
-		"a crash after the CA was renewed": {
+		"crash after CA renewal": {
 			given: func(l *lab) {
 				l.now = startTime.Add(caLifetime * 2 / 3)
 				l.step()
@@ -70,7 +70,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 		"the certificate is lost": {
 			given: func(l *lab) { l.tls = nil }, want: kinds(Issue), roots: 1,
 		},
-		"the certificate is no PEM": {
+		"certificate is not valid PEM": {
 			given: func(l *lab) { l.tls.Data[corev1.TLSCertKey] = []byte("x") }, want: kinds(Issue), roots: 1,
 		},
 		"mismatched key": {
@@ -111,7 +111,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 		"the CA is replaced by a user": {
 			given: func(l *lab) { l.ca = running(l.fataler).ca }, want: kinds(Trust), roots: 2,
 		},
-		"a crash after the lost CA's successor was made": {
+		"crash after replacing a lost CA": {
 			given: func(l *lab) {
 				l.ca = nil
 				l.step()
@@ -152,7 +152,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 			},
 			want: kinds(Issue), roots: 2,
 		},
-		"due with the old CA still in ca.crt, all servers on the new": {
+		"renewal due, old CA in ca.crt, all servers updated": {
 			given: func(l *lab) {
 				lost(l)
 				l.start(2, 1, 0)
@@ -162,7 +162,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 			},
 			want: kinds(Issue), roots: 1,
 		},
-		"due with the old CA still in ca.crt, a server behind": {
+		"renewal due, old CA in ca.crt, one server outdated": {
 			given: func(l *lab) {
 				lost(l)
 				l.start(2, 1, 0)
@@ -192,7 +192,7 @@ func TestSelfSignedCertificate(t *testing.T) {
 			},
 			want: kinds(CreateCA, Issue), roots: 1,
 		},
-		"none yet, the servers run with a named certificate": {
+		"no Secrets yet, servers use a referenced certificate": {
 			given: func(l *lab) {
 				l.ca, l.tls = nil, nil
 				l.each(func(s *simulated) { s.mounts = "mine" })
@@ -236,7 +236,7 @@ func waitsForRoutes(t *testing.T, result Result, want string) {
 	t.Helper()
 	if len(result.Waiting) != 1 || result.Waiting[0].Reason != v1beta1.ReasonRouteCertificateNotReady ||
 		!strings.Contains(result.Waiting[0].Message, want) || result.Routes != nil {
-		t.Errorf("result %+v, want a wait that says %q", result, want)
+		t.Errorf("result %+v, want wait message %q", result, want)
 	}
 }
 
@@ -259,7 +259,7 @@ func TestUnreadableOrForeignSecretBlocks(t *testing.T) {
 			waits: "Secret demo-routes-tls cannot be read: forbidden",
 		},
 		"the CA foreign": {given: func(l *lab, _ *Input) { l.ca.OwnerReferences = nil }, foreign: []string{caName}},
-		"an earlier cluster's": {
+		"owned by an earlier cluster": {
 			given: func(l *lab, _ *Input) { l.tls.OwnerReferences[0].UID = "old" }, foreign: []string{tlsName},
 		},
 		"owned, not controlled": {
@@ -327,7 +327,7 @@ func TestReferencedCertificate(t *testing.T) {
 			given:  func(l *lab) fact.Fact[*corev1.Secret] { return fact.Known(without(l, render.KeyCA)) },
 			routes: "has no certificate in ca.crt",
 		},
-		"a CA that is no certificate": {
+		"invalid CA certificate": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
 				s := good(l)
 				s.Data[render.KeyCA] = s.Data[corev1.TLSPrivateKeyKey]
@@ -335,7 +335,7 @@ func TestReferencedCertificate(t *testing.T) {
 			},
 			routes: "has no certificate in ca.crt",
 		},
-		"a key of another certificate": {
+		"mismatched key": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
 				s := good(l)
 				s.Data[corev1.TLSPrivateKeyKey] = l.ca.Data[corev1.TLSPrivateKeyKey]
@@ -350,7 +350,7 @@ func TestReferencedCertificate(t *testing.T) {
 			},
 			client: "expired on 2027-11-29", routes: "expired on 2027-11-29",
 		},
-		"in its last second": {
+		"about to expire": {
 			given: func(l *lab) fact.Fact[*corev1.Secret] {
 				l.now = startTime.Add(leafLifetime)
 				return fact.Known(good(l))
@@ -390,7 +390,7 @@ func TestReferencedCertificate(t *testing.T) {
 				RouteHosts: []string{"demo-0-0." + testDomain, "demo-1-0." + testDomain},
 			}, l.now)
 			if plan.Action != nil || plan.Foreign != nil {
-				t.Errorf("would write a named Secret: %+v", plan)
+				t.Errorf("plan writes a referenced Secret: %+v", plan)
 			}
 			messages := map[string]string{}
 			for _, wait := range plan.Result.Waiting {
@@ -409,10 +409,10 @@ func TestReferencedCertificate(t *testing.T) {
 func checkResult(t *testing.T, got, want string, certificate *render.Certificate) {
 	t.Helper()
 	if (certificate != nil) != (want == "") || (got == "") != (want == "") {
-		t.Errorf("result %v and says %q, want %q", certificate, got, want)
+		t.Errorf("got certificate %v and message %q, want %q", certificate, got, want)
 	}
 	if want != "" && (!strings.HasPrefix(got, "Secret mine ") || !strings.Contains(got, want)) {
-		t.Errorf("says %q, want %q", got, want)
+		t.Errorf("message = %q, want %q", got, want)
 	}
 }
 
@@ -432,7 +432,7 @@ func TestDigests(t *testing.T) {
 		"the key":         {func(d map[string][]byte) { d[corev1.TLSPrivateKeyKey] = []byte("x") }, true, true},
 		"the CA":          {func(d map[string][]byte) { d[render.KeyCA] = []byte("x") }, false, true},
 		"another key":     {func(d map[string][]byte) { d["note"] = []byte("x") }, false, false},
-		"a byte that moves from one to the next": {func(d map[string][]byte) {
+		"byte moved between adjacent fields": {func(d map[string][]byte) {
 			certificate := d[corev1.TLSCertKey]
 			last := len(certificate) - 1
 			d[corev1.TLSPrivateKeyKey] = append([]byte{certificate[last]}, d[corev1.TLSPrivateKeyKey]...)

@@ -82,7 +82,7 @@ func TestDecide(t *testing.T) {
 			deleted(streams("a", "b", "c", "d", "e", "f", "g")),
 			remains("7 streams are on NATS cluster demo: a, b, c, d, e and 2 more"),
 		},
-		"a silent server": {deleted(silent), unknown("demo-1 does not answer")},
+		"unresponsive server": {deleted(silent), unknown("demo-1 does not answer")},
 		"unknown servers": {
 			deleted(func(in *Input) { in.Servers = fact.Unknown[observe.Servers]("no list") }), unknown("no list"),
 		},
@@ -98,7 +98,7 @@ func TestDecide(t *testing.T) {
 		"never up": {
 			deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up()), release,
 		},
-		"one was up": {
+		"one server ran previously": {
 			deleted(silent, servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}}), up("demo-0")),
 			unknown("demo-1 does not answer"),
 		},

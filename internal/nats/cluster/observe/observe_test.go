@@ -116,7 +116,7 @@ func TestReadNamed(t *testing.T) {
 	if diff := cmp.Diff([]string{
 		"demo-3", "demo-3-0", "demo-2", "demo-2-0", "demo-1", "demo-1-0", "demo-0", "demo-0-0",
 	}, gets); diff != "" {
-		t.Errorf("asked by name (-want +got):\n%s", diff)
+		t.Errorf("objects read by name (-want +got):\n%s", diff)
 	}
 	for _, silent := range []string{"demo-2", "demo-2-0"} {
 		fails := interceptor.NewClient(api, interceptor.Funcs{
@@ -130,7 +130,7 @@ func TestReadNamed(t *testing.T) {
 			},
 		})
 		if _, known := ReadNamed(t.Context(), fails, demo, []string{"demo-2"}).Get(); known {
-			t.Errorf("without an answer for %s the servers are known", silent)
+			t.Errorf("servers are known although reading %s failed", silent)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func TestFindPVCs(t *testing.T) {
 		},
 	})
 	if _, known := FindPVCs(t.Context(), fails, demo, there, []string{"demo-1"}).Get(); known {
-		t.Error("without an answer the PVCs are known")
+		t.Error("PVCs are known although the read failed")
 	}
 }
 
@@ -218,9 +218,9 @@ func TestNotReady(t *testing.T) {
 		change func(*Server)
 		want   string
 	}{
-		"healthy":        {func(*Server) {}, ""},
-		"nothing at all": {func(s *Server) { s.StatefulSet, s.Pod = nil, nil }, "demo-1 does not exist yet"},
-		"no StatefulSet": {func(s *Server) { s.StatefulSet = nil }, ""},
+		"healthy":               {func(*Server) {}, ""},
+		"no StatefulSet or Pod": {func(s *Server) { s.StatefulSet, s.Pod = nil, nil }, "demo-1 does not exist yet"},
+		"no StatefulSet":        {func(s *Server) { s.StatefulSet = nil }, ""},
 		"no StatefulSet, Pod terminating": {func(s *Server) { s.StatefulSet, s.Pod.DeletionTimestamp = nil, &metav1.Time{} },
 			"Pod demo-1-0 is shutting down"},
 		"Pod of an earlier StatefulSet": {
@@ -250,7 +250,7 @@ func TestNotReady(t *testing.T) {
 				Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",
 			}
 		}, "Pod demo-1-0 is not Ready: not scheduled (Unschedulable)"},
-		"creating says nothing": {func(s *Server) {
+		"ContainerCreating is not reported": {func(s *Server) {
 			unready(s)
 			s.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{waiting("nats", "ContainerCreating")}
 		}, "Pod demo-1-0 is not Ready"},
@@ -301,11 +301,11 @@ func TestStoppedAndStuck(t *testing.T) {
 		"image pull failed":    {waits("ErrImagePull"), true, true},
 		"it crashes":           {waits("CrashLoopBackOff"), true, true},
 		"a Secret is missing":  {waits("CreateContainerConfigError"), true, true},
-		"it has just crashed": {
+		"just crashed": {
 			container(corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}), true, false,
 		},
-		"its ConfigMap is gone": {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
-		"a Secret is gone": {
+		"ConfigMap deleted": {func(s *Server) { waits("ContainerCreating")(s); s.ConfigMap = nil }, true, true},
+		"Secret deleted": {
 			func(s *Server) { waits("ContainerCreating")(s); s.MissingSecret = "certificate" }, true, true,
 		},
 		"ConfigMap deleted while running": {func(s *Server) { running(s); s.ConfigMap = nil }, false, false},
@@ -327,9 +327,11 @@ func TestStoppedAndStuck(t *testing.T) {
 		"scaled to zero, still running": {
 			func(s *Server) { running(s); s.StatefulSet.Spec.Replicas = new(int32(0)) }, false, false,
 		},
-		"one replica, no Pod":    {func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(1)) }, true, false},
-		"neither set nor Pod":    {func(s *Server) { s.Pod, s.StatefulSet = nil, nil }, true, false},
-		"no set, and it crashes": {func(s *Server) { waits("CrashLoopBackOff")(s); s.StatefulSet = nil }, true, true},
+		"one replica, no Pod": {
+			func(s *Server) { s.Pod, s.StatefulSet.Spec.Replicas = nil, new(int32(1)) }, true, false,
+		},
+		"no StatefulSet or Pod":          {func(s *Server) { s.Pod, s.StatefulSet = nil, nil }, true, false},
+		"crashing without a StatefulSet": {func(s *Server) { waits("CrashLoopBackOff")(s); s.StatefulSet = nil }, true, true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -373,9 +375,9 @@ func TestOrphaned(t *testing.T) {
 		change func(*Server)
 		want   bool
 	}{
-		"it has its StatefulSet":     {func(*Server) {}, false},
+		"StatefulSet exists":         {func(*Server) {}, false},
 		"a Pod of an older revision": {func(s *Server) { s.StatefulSet = nil }, true},
-		"a Pod of the revision": {func(s *Server) {
+		"a Pod of the current revision": {func(s *Server) {
 			s.StatefulSet = nil
 			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new"}
 		}, false},

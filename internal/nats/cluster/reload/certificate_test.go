@@ -75,7 +75,7 @@ func TestDecideOnCertificates(t *testing.T) {
 			world: func() Input { in := newInput(t, renewed); in.Credentials = false; return in }(), want: Restart,
 			reason: "a certificate is restart-only without auth.systemCredentials",
 		},
-		"a version that is not known": {
+		"unknown version": {
 			world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.Version = "2.16.0" }),
 			want:  Restart, reason: "a certificate is restart-only",
 		},
@@ -93,7 +93,7 @@ func TestDecideOnCertificates(t *testing.T) {
 			world: newInput(t, renewed).process(func(p *settled.ServerFacts) { p.RouteCertNotAfter = expiry.Add(time.Hour) }),
 			want:  Reload,
 		},
-		"a server that is silent": {
+		"unresponsive server": {
 			world: func() Input { in := newInput(t, renewed); delete(in.Processes, "demo-0"); return in }(), want: Reload,
 		},
 		"reload just requested": {

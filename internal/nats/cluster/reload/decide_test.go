@@ -204,7 +204,7 @@ func TestDecide(t *testing.T) {
 		"another Pod": {world: newInput(t, spec(func(s *v1beta1.NatsClusterSpec) {
 			s.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1")}
 		})), want: Restart, reason: "the StatefulSet spec is restart-only"},
-		"another Pod and tags": {
+		"Pod spec and tags changed": {
 			world: newInput(t, tags, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" })), want: Restart,
 			reason: "version 2.15.2 -> 2.15.3 is restart-only",
 		},
@@ -217,17 +217,17 @@ func TestDecide(t *testing.T) {
 			world: func() Input { in := newInput(t, tags); in.Credentials = false; return in }(), want: Restart,
 			reason: "server_tags is restart-only without auth.systemCredentials",
 		},
-		"tags on a minor version that is not known": {world: func() Input {
+		"tags on an unknown minor version": {world: func() Input {
 			in := newInput(t, tags)
 			process := in.Processes["demo-0"]
 			process.Version = "2.16.0"
 			in.Processes["demo-0"] = process
 			return in
 		}(), want: Restart, reason: "server_tags is restart-only"},
-		"tags on a server that does not answer": {
+		"tags on an unresponsive server": {
 			world: func() Input { in := newInput(t, tags); delete(in.Processes, "demo-0"); return in }(), want: Reload,
 		},
-		"tags on a silent server of a minor version that is not known": {world: func() Input {
+		"tags on an unresponsive server with an unknown minor version": {world: func() Input {
 			in := newInput(t, tags)
 			delete(in.Processes, "demo-0")
 			return edit(in, func(s *observe.Server) { s.StatefulSet.Spec.Template.Spec.Containers[0].Image = "nats:2.14.9" })
@@ -297,7 +297,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(t, tags).reloadRequested(window + time.Second), want: Restart,
 			reason: "reload failed: the server did not load its new configuration within three minutes",
 		},
-		"a reload of a server that does not answer any more": {world: func() Input {
+		"server unresponsive during a reload": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour)
 			delete(in.Processes, "demo-0")
 			return in
@@ -308,7 +308,7 @@ func TestDecide(t *testing.T) {
 		},
 		"no server reachable within the window": {world: unreachable(t, window, corev1.ConditionTrue), want: Confirm},
 		"no server reachable and Pod not ready": {world: unreachable(t, time.Hour, corev1.ConditionFalse), want: Confirm},
-		"a reload, and the credentials are gone": {
+		"credentials removed during a reload": {
 			world: func() Input {
 				in := newInput(t, tags).reloadRequested(time.Second)
 				in.Credentials = false
@@ -320,23 +320,23 @@ func TestDecide(t *testing.T) {
 				s.ConfigMap.Annotations[v1beta1.AnnotationReloadSince] = "x"
 			}), want: Restart, reason: "reload failed: the server did not load its new configuration within three minutes",
 		},
-		"reloaded, and then a new JWT of the system account": {world: func() Input {
+		"system account JWT changed after a reload": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour).loaded()
 			in.Rendered = rendered(t, tags, preload)
 			in.Configs["demo-0"] = false
 			return in
 		}(), want: Rewrite},
-		"reloaded, and the ConfigMap has had a new JWT since": {world: func() Input {
+		"JWT in the ConfigMap updated after a reload": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour).loaded()
 			in.Rendered = rendered(t, tags, preload)
 			return in.reloadRequested(time.Hour)
 		}(), want: Confirm},
-		"reloaded, and then other tags": {world: func() Input {
+		"tags changed after a reload": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour).loaded()
 			in.Rendered = rendered(t)
 			return in
 		}(), want: Reload},
-		"reloaded, and then another version": {world: func() Input {
+		"version changed after a reload": {world: func() Input {
 			in := newInput(t, tags).reloadRequested(time.Hour).loaded()
 			in.Rendered = rendered(t, tags, spec(func(s *v1beta1.NatsClusterSpec) { s.Version = "2.15.3" }))
 			in.Pods["demo-0"] = false

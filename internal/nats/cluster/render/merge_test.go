@@ -42,12 +42,12 @@ func TestPodTemplateMerge(t *testing.T) {
 					[]corev1.Toleration{{Key: "nats"}}, "high"
 			},
 		},
-		"an affinity takes the default's place": {
+		"affinity replaces the default": {
 			`{"affinity":{"nodeAffinity":{}}}`,
 			func(s *corev1.PodSpec) { s.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{}} },
 		},
 		"no affinity at all": {`{"affinity":null}`, func(s *corev1.PodSpec) { s.Affinity = nil }},
-		"a container beside the others comes last": {
+		"extra container is appended": {
 			`{"containers":[{"name":"sidecar","image":"busybox"}]}`,
 			func(s *corev1.PodSpec) {
 				s.Containers = append(s.Containers, corev1.Container{Name: "sidecar", Image: "busybox"})
@@ -73,7 +73,7 @@ func TestPodTemplateMerge(t *testing.T) {
 				s.Containers[1].Resources = corev1.ResourceRequirements{}
 			},
 		},
-		"the shortest grace": {
+		"minimum grace period": {
 			`{"terminationGracePeriodSeconds":150}`,
 			func(s *corev1.PodSpec) { s.TerminationGracePeriodSeconds = ptr.To[int64](150) },
 		},
@@ -101,7 +101,7 @@ func TestPodTemplateMerge(t *testing.T) {
 }
 
 // An emptyDir that holds the store may be bounded.
-func TestPodTemplateMayBoundTheStore(t *testing.T) {
+func TestPodTemplateCanLimitDataVolume(t *testing.T) {
 	got, err := patched(
 		func(spec *v1beta1.NatsClusterSpec) { spec.JetStream.VolumeClaimTemplate = nil },
 		`{"volumes":[{"name":"data","emptyDir":{"sizeLimit":"1Gi"}}]}`,
@@ -130,7 +130,7 @@ func TestPodTemplateRefused(t *testing.T) {
 		},
 		"a field's wrong case":     {`{"NodeSelector":{}}`, "", `"NodeSelector"`},
 		"a field's wrong type":     {`{"priority":"high"}`, "", "not a valid partial Pod spec"},
-		"a field twice":            {`{"priority":1,"priority":2}`, "", "duplicate"},
+		"duplicate field":          {`{"priority":1,"priority":2}`, "", "duplicate"},
 		"a container with no name": {`{"containers":[{"image":"x"}]}`, "", "cannot be merged"},
 		"an unknown directive":     {`{"containers":[{"name":"nats","$patch":"explode"}]}`, "", "cannot be merged"},
 		"never restarted":          {`{"restartPolicy":"Never"}`, ".restartPolicy", "Always"},
@@ -197,7 +197,7 @@ func TestPodTemplateRefused(t *testing.T) {
 			}
 			if want := "spec.podTemplate.spec" + test.path; unsupported.Path != want ||
 				!strings.Contains(unsupported.Message, test.wantText) {
-				t.Errorf("says %q, want %s and %q", unsupported, want, test.wantText)
+				t.Errorf("error = %q, want %s and %q", unsupported, want, test.wantText)
 			}
 		})
 	}

@@ -33,7 +33,7 @@ func admits(t *testing.T, policy *networkingv1.NetworkPolicy, port int32, from p
 	t.Helper()
 	for _, rule := range policy.Spec.Ingress {
 		if len(rule.Ports) == 0 {
-			t.Fatalf("a rule without ports admits to all of them: %v", rule)
+			t.Fatalf("a rule without ports allows every port: %v", rule)
 		}
 		for _, p := range rule.Ports {
 			if p.Port.IntVal != port {

@@ -269,7 +269,7 @@ func freePorts(t *testing.T) int {
 			return port
 		}
 	}
-	t.Fatal("no two free ports beside each other")
+	t.Fatal("cannot find two consecutive free ports")
 	return 0
 }
 

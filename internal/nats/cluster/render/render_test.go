@@ -290,7 +290,7 @@ func TestTLSIsRenderedWithoutCertificate(t *testing.T) {
 		spec.Routes.TLS.Enabled = new(false)
 	}))
 	if config := parse(t, plain.Servers[0].Config); config.Cluster.TLS != nil {
-		t.Errorf("routes have TLS that is turned off:\n%s", plain.Servers[0].Config)
+		t.Errorf("routes use TLS although it is disabled:\n%s", plain.Servers[0].Config)
 	}
 }
 

@@ -180,7 +180,7 @@ func TestRenderIsDeterministic(t *testing.T) {
 			t.Errorf("the second rendering differs:\n%s", diff)
 		}
 		if diff := cmp.Diff(before, in.Cluster, cmp.AllowUnexported(runtime.RawExtension{})); diff != "" {
-			t.Errorf("the input was written to:\n%s", diff)
+			t.Errorf("the input was modified:\n%s", diff)
 		}
 	})
 }

@@ -167,7 +167,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"the meta leader alone is left": {
+		"only the meta leader remains": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionOld), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"})),
 			want: want{step: restart("demo-1"), next: restart("demo-1"), journal: &v1beta1.RolloutStatus{
@@ -269,7 +269,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
 		},
-		"the journalled server goes first": {
+		"the journalled server restarts first": {
 			world: newInput(journalled(v1beta1.RolloutStatus{TargetRevision: revisionOld, Current: "demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
@@ -368,7 +368,7 @@ func TestDecide(t *testing.T) {
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				}},
 		},
-		"a stuck server goes first if no step is in progress": {
+		"a stuck server restarts first if no step is in progress": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld)),
 				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
@@ -385,7 +385,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
-		"a step that is under way waits for the others, and not for its own server": {
+		"a step in progress waits only for other servers": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, "bad", down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: "bad", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{
@@ -468,7 +468,7 @@ func TestDecide(t *testing.T) {
 				},
 			},
 		},
-		"a crashing server goes before the journalled one": {
+		"a crashing server restarts before the journalled one": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, crashes)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-0"}),
 				unsettled("m", []string{"demo-2"})),
@@ -476,7 +476,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"one that crashes, while another does not exist yet": {
+		"one server crashes while another does not exist yet": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"}),
 				unsettled("m", []string{"demo-0"})),
@@ -491,7 +491,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"all crash, and the target cures the first": {
+		"all servers crash and the first gets the new template": {
 			world: newInput(with(server(0, revisionOld, crashes), server(1, revisionOld, crashes), server(2, revisionNew, down)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-1"})),
@@ -555,7 +555,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
 			}},
 		},
-		"a server that has lost its StatefulSet is a step like any other": {
+		"a missing StatefulSet is recreated in a normal step": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew, orphaned))),
 			want: want{step: restart("demo-2"), next: restart("demo-2"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-2", Updated: []string{"demo-0", "demo-1"},
@@ -641,7 +641,7 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
-		"a server that never started gets its template whatever the others do": {
+		"a server that never started is updated regardless of the others": {
 			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld, neverStarted),
 				server(2, revisionNew, neverStarted)),
 				unsettled("m", []string{"demo-0", "demo-1", "demo-2"})),
@@ -649,14 +649,14 @@ func TestDecide(t *testing.T) {
 				TargetRevision: revisionNew, Current: "demo-0", Updated: []string{"demo-2"}, Pending: []string{"demo-1"},
 			}},
 		},
-		"a server that never started goes first": {
+		"a server that never started is updated first": {
 			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
 				unsettled("m", []string{"demo-0"})),
 			want: want{step: restart("demo-0"), next: restart("demo-0"), journal: &v1beta1.RolloutStatus{
 				TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 			}},
 		},
-		"a server that never started goes before the journalled one, which is fenced": {
+		"a server that never started preempts and fences the journalled one": {
 			world: newInput(with(server(0, revisionOld, neverStarted), server(1, revisionOld), server(2, revisionOld)),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}),
 				unsettled("m", []string{"demo-0"})),
@@ -704,7 +704,7 @@ func TestDecide(t *testing.T) {
 				},
 			},
 		},
-		"surplus servers go first regardless of their health": {
+		"surplus servers are removed first regardless of their health": {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld),
 				server(3, revisionOld, down)), unsettled("m", []string{"demo-3"})),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
@@ -762,7 +762,7 @@ func TestDecide(t *testing.T) {
 		"paused with nothing to do": {
 			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))),
 		},
-		"paused in the middle of a removal, which goes on": {
+		"pause does not interrupt a removal": {
 			world: newInput(paused, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew),
 				server(3, revisionOld, gone))),
 			want: want{step: &Step{Remove, "demo-3"}, next: &Step{Remove, "demo-3"}, journal: &v1beta1.RolloutStatus{
@@ -788,7 +788,7 @@ func TestDecide(t *testing.T) {
 				},
 			},
 		},
-		"a forced step goes through a closed gate": {
+		"a forced step bypasses a closed gate": {
 			world: newInput(force("demo-0"), unsettled("m", []string{"demo-1"})),
 			want: want{
 				forced: true, step: restart("demo-0"), next: restart("demo-0"),
@@ -798,7 +798,7 @@ func TestDecide(t *testing.T) {
 				},
 			},
 		},
-		"a forced step of the server that is first in turn": {
+		"force-step for the next server": {
 			world: newInput(force("demo-2"), unsettled("m", []string{"demo-1"})),
 			want: want{
 				forced: true, step: restart("demo-2"), next: restart("demo-2"),
@@ -857,7 +857,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestManyReasonsAreCounted(t *testing.T) {
+func TestLongReasonListIsTruncated(t *testing.T) {
 	for planned, want := range map[string]string{
 		"abc":   "a does not exist yet; b does not exist yet; c does not exist yet",
 		"abcde": "a does not exist yet; b does not exist yet; c does not exist yet; and 2 more",
@@ -866,7 +866,7 @@ func TestManyReasonsAreCounted(t *testing.T) {
 		in.Planned = strings.Split(planned, "")
 		plan := Decide(in, now)
 		if len(plan.Gates) != 1 || plan.Gates[0].Why != want {
-			t.Errorf("gates %v, want one that says %q", plan.Gates, want)
+			t.Errorf("gates %v, want one with message %q", plan.Gates, want)
 		}
 	}
 }

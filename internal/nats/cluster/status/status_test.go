@@ -95,7 +95,7 @@ func TestBuildHealthy(t *testing.T) {
 	}
 	again := healthy(func(r *Report) { r.Cluster.Status = got })
 	if diff := cmp.Diff(got, Build(again, now.Add(time.Hour))); diff != "" {
-		t.Errorf("the same facts an hour later (-before +after):\n%s", diff)
+		t.Errorf("status changed an hour later with the same input (-before +after):\n%s", diff)
 	}
 }
 
@@ -285,7 +285,7 @@ func TestConditions(t *testing.T) {
 			}), "Progressing",
 			brief{"True", "Creating", "creating servers (1 of 3 are up); Pod demo-1-0 is not Ready; demo-2 does not exist yet"},
 		},
-		"creating, and it does not answer": {healthy(func(r *Report) { delete(r.Settled.Servers, "demo-1") }), "Progressing",
+		"creating, server unresponsive": {healthy(func(r *Report) { delete(r.Settled.Servers, "demo-1") }), "Progressing",
 			brief{"True", "Creating", "creating servers (2 of 3 are up); demo-1 does not answer yet"}},
 		"creating many": {
 			healthy(servers(), func(r *Report) { r.Settled.Servers, r.Cluster.Spec.Replicas = nil, 5 }), "Progressing",
@@ -318,7 +318,7 @@ func TestConditions(t *testing.T) {
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-2"},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{"True", "RollingRestart", "restarting demo-2 (1 of 3). " + waitAdvice("demo-2")}},
-		"the first is under way": {healthy(plan(rollout.Plan{
+		"first restart in progress": {healthy(plan(rollout.Plan{
 			Next:    &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
 			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
@@ -326,7 +326,7 @@ func TestConditions(t *testing.T) {
 			"True", "RollingRestart",
 			"restarting demo-2 (1 of 3); waiting for Ready: Pod demo-2-0 is shutting down. " + waitAdvice("demo-2"),
 		}},
-		"the first is back": {healthy(plan(rollout.Plan{
+		"first restart complete": {healthy(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"}, Gates: []gates.Gate{{Name: "Settled", Why: "a"}},
 			Journal: &v1beta1.RolloutStatus{TargetRevision: "rev2", Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
 		})), "Progressing", brief{
@@ -338,7 +338,7 @@ func TestConditions(t *testing.T) {
 		})), "Progressing", brief{
 			"True", "RollingRestart", "restarting demo-1 (3 of 3); waiting for Settled: a. " + waitAdvice("demo-1"),
 		}},
-		"a Pod that cannot start is silent too": {healthy(plan(rollout.Plan{
+		"a Pod that cannot start is also unresponsive": {healthy(plan(rollout.Plan{
 			Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
 			Gates: []gates.Gate{
 				{Name: "Settled", Why: "a"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, ImagePullBackOff"},
@@ -388,7 +388,7 @@ func TestConditions(t *testing.T) {
 		})), "Progressing", brief{
 			"True", "RolloutPaused", "paused before restarting demo-2 (1 of 3). Set spec.rollout.paused to false to resume.",
 		}},
-		"paused, and a server is on its way back": {healthy(plan(rollout.Plan{
+		"paused while a server restarts": {healthy(plan(rollout.Plan{
 			Paused: true, Next: &rollout.Step{Kind: rollout.Restart, Server: "demo-1"},
 			Gates:   []gates.Gate{{Name: "Ready", Why: "Pod demo-2-0 is shutting down"}},
 			Journal: &v1beta1.RolloutStatus{Current: "demo-2", Pending: []string{"demo-1", "demo-0"}},
@@ -450,13 +450,13 @@ func TestConditions(t *testing.T) {
 				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Settled: a. " + waitAdvice("demo-2"),
 			},
 		},
-		"it would lose a stream": {
+		"restart would lose a stream": {
 			healthy(plan(closed(time.Minute, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
 			brief{
 				"True", "RollingRestart", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2,
 			},
 		},
-		"it would lose a stream, for long": {
+		"blocked because a restart would lose a stream": {
 			healthy(plan(closed(time.Hour, gates.Gate{Name: "Evacuated", Why: "a"})), unreplicated), "Progressing",
 			brief{"True", "GateBlocked", "before restarting demo-2 (1 of 3); waiting for Evacuated: a. " + dataLossAdviceDemo2},
 		},
@@ -481,7 +481,7 @@ func TestConditions(t *testing.T) {
 			"True", "GateBlocked",
 			"restarting demo-1 (3 of 3); waiting for Settled: a. The rollout resumes when this is resolved.",
 		}},
-		"forced through a gate that has been closed for long": {healthy(plan(func() rollout.Plan {
+		"forced step bypasses a blocked gate": {healthy(plan(func() rollout.Plan {
 			p := closed(time.Hour, gates.Gate{Name: "Settled", Why: "a"})
 			p.Step, p.Journal.Current, p.Journal.Pending = p.Next, "demo-2", []string{"demo-1", "demo-0"}
 			return p
@@ -559,7 +559,7 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-func TestJournalStaysWhereNothingWasDecided(t *testing.T) {
+func TestJournalIsPreservedWithoutPlan(t *testing.T) {
 	journal := &v1beta1.RolloutStatus{TargetRevision: "rev1", Current: "demo-2"}
 	held := healthy(func(r *Report) {
 		r.Cluster.Status.Rollout, r.Rollout, r.Rendered = journal, nil, nil
@@ -581,16 +581,16 @@ func TestJournalStaysWhereNothingWasDecided(t *testing.T) {
 	}
 }
 
-func TestVersionMovesWithTheLastServer(t *testing.T) {
+func TestVersionUpdatesAfterLastServer(t *testing.T) {
 	cases := map[string]struct {
 		change func(*Report)
 		want   string
 	}{
-		"all report the new one": {func(*Report) {}, "2.15.3"},
-		"one is still on the old one": {
+		"all servers report the new version": {func(*Report) {}, "2.15.3"},
+		"one server runs the old version": {
 			func(r *Report) { r.Settled.Servers["demo-0"] = settled.ServerFacts{Version: "2.15.2"} }, "2.15.2",
 		},
-		"one is silent, and was on the old one": {func(r *Report) { delete(r.Settled.Servers, "demo-0") }, "2.15.2"},
+		"unresponsive server last ran the old version": {func(r *Report) { delete(r.Settled.Servers, "demo-0") }, "2.15.2"},
 		"a server beyond spec.replicas does not count": {func(r *Report) {
 			servers(server("demo-0", true), server("demo-1", true), server("demo-2", true), server("demo-3", true))(r)
 			r.Settled.Servers["demo-3"] = settled.ServerFacts{Version: "2.15.2"}

@@ -52,18 +52,18 @@ func TestDecide(t *testing.T) {
 	reference := natsv1beta1.NatsOperatorTrustSpec{OperatorRef: natsv1beta1.ObjectReference{Name: "main"}}
 	for name, tc := range map[string]struct {
 		change func(*Input)
-		// reason and says are empty where the trust can be used.
+		// reason and wantText are empty if the trust is usable.
 		reason, wantText string
 	}{
 		"valid": {},
 		"a reference that is signed": {change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{
 			OperatorJWT: operator.JWT, SystemAccountJWT: operator.System.JWT,
 		})},
-		"a reference of which only the operator is signed": {
+		"reference with only the operator JWT": {
 			change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{OperatorJWT: operator.JWT}),
 			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main",
 		},
-		"a reference of which only the account is signed": {
+		"reference with only the account JWT": {
 			change: ofTrust(reference, natsv1beta1.NatsOperatorTrustStatus{SystemAccountJWT: operator.System.JWT}),
 			reason: v1beta1.ReasonTrustNotReady, wantText: "waits for NatsOperator main",
 		},
@@ -87,13 +87,13 @@ func TestDecide(t *testing.T) {
 			}, natsv1beta1.NatsOperatorTrustStatus{}),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read",
 		},
-		"an account's JWT for the operator's": {
+		"account JWT used as operator JWT": {
 			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
 				OperatorJWT: operator.System.JWT, SystemAccountJWT: operator.System.JWT,
 			}, natsv1beta1.NatsOperatorTrustStatus{}),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT cannot be read",
 		},
-		"an operator's JWT for the account's": {
+		"operator JWT used as account JWT": {
 			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
 				OperatorJWT: operator.JWT, SystemAccountJWT: operator.JWT,
 			}, natsv1beta1.NatsOperatorTrustStatus{}),
@@ -105,7 +105,7 @@ func TestDecide(t *testing.T) {
 			}, natsv1beta1.NatsOperatorTrustStatus{}),
 			reason: v1beta1.ReasonTrustInvalid, wantText: "its systemAccountJWT is not signed by the operator",
 		},
-		"another account than the operator names": {
+		"system account does not match the operator JWT": {
 			change: ofTrust(natsv1beta1.NatsOperatorTrustSpec{
 				OperatorJWT: operator.JWT, SystemAccountJWT: operator.Account("orders", nil).JWT,
 			}, natsv1beta1.NatsOperatorTrustStatus{}),
@@ -114,9 +114,11 @@ func TestDecide(t *testing.T) {
 		"an operator that names no system account": {
 			change: operatorClaims(func(c *jwt.OperatorClaims) { c.SystemAccount = "" }),
 		},
-		"an operator that another signed": {change: operatorClaims(func(c *jwt.OperatorClaims) { c.Issuer = other.Key }),
-			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT is not signed by the operator"},
-		"an operator that a signing key signed": {change: func(in *Input) {
+		"operator JWT signed by another operator": {
+			change: operatorClaims(func(c *jwt.OperatorClaims) { c.Issuer = other.Key }),
+			reason: v1beta1.ReasonTrustInvalid, wantText: "its operatorJWT is not signed by the operator",
+		},
+		"operator JWT signed by a signing key": {change: func(in *Input) {
 			key, _ := signer.PublicKey()
 			in.Operator.Claims.SigningKeys, in.Operator.Claims.Issuer, in.SystemAccount.Claims.Issuer = jwt.StringList{key},
 				key, key

@@ -145,7 +145,7 @@ func TestDecide(t *testing.T) {
 	}{
 		"all to be created": {newInput(3, true), Plan{Create: []string{"demo-0", "demo-1", "demo-2"}}},
 		"nothing to do":     {newInput(2, true, server(0), server(1)), Plan{}},
-		"one is missing, its PVC is there": {
+		"missing server with a retained PVC": {
 			newInput(2, true, server(0), server(1, bare, withPVC(nil, false))), Plan{Create: []string{"demo-1"}},
 		},
 		"interrupted creation": {
@@ -169,34 +169,34 @@ func TestDecide(t *testing.T) {
 			Plan{Unknown: "no list"},
 		},
 
-		"one server to three, by its configuration": {
+		"standalone to clustered, detected from the configuration": {
 			newInput(3, true, server(0, config(configStandalone))), blocker(v1beta1.ReasonUnsupportedSpec, joins),
 		},
-		"one server to three, by its PVC alone": {
+		"standalone to clustered, detected from the PVC": {
 			newInput(3, true, server(0, bare, withPVC(standalone, false))), blocker(v1beta1.ReasonUnsupportedSpec, joins),
 		},
-		"the PVC counts more than the configuration": {
+		"PVC takes precedence over the configuration": {
 			newInput(3, true, server(0, config(configStandalone), withPVC(nil, false))),
 			Plan{Create: []string{"demo-1", "demo-2"}},
 		},
 		"three servers to one": {newInput(1, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.replicas is 1, but demo-0 has data from a clustered server and cannot serve its streams alone. "+
 				"Recreate this NatsCluster with its previous size. "+wayOut)},
-		"one server stays one": {
+		"standalone stays standalone": {
 			newInput(1, true, server(0, config(configStandalone), withPVC(standalone, false))), Plan{},
 		},
 		"one to three without JetStream": {
 			newInput(3, false, server(0, config(`{}`))), Plan{Create: []string{"demo-1", "demo-2"}},
 		},
-		"JetStream on under a running server": {
+		"JetStream enabled on a running server": {
 			newInput(3, true, server(0, config(configNoStream))), blocker(v1beta1.ReasonUnsupportedSpec,
 				"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. "+
 					"Revert the change, or create a second NatsCluster and migrate the clients."),
 		},
-		"JetStream off under a running server": {newInput(3, false, server(0)), blocker(v1beta1.ReasonUnsupportedSpec,
+		"JetStream disabled on a running server": {newInput(3, false, server(0)), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.jetstream cannot be turned on or off: demo-0 was created with the opposite setting. "+
 				"Revert the change, or create a second NatsCluster and migrate the clients.")},
-		"JetStream on over a configuration that no server runs": {
+		"JetStream enabled with an unused configuration": {
 			newInput(1, true, server(0, config(configNoStream), func(s *observe.Server) { s.StatefulSet = nil })),
 			Plan{Create: []string{"demo-0"}},
 		},
@@ -269,11 +269,11 @@ func TestDecide(t *testing.T) {
 		"surplus PVCs next to existing servers": {
 			newInput(2, true, server(0), server(1), server(2, bare, withPVC(nil, false))), Plan{},
 		},
-		"the system account is that of the PVC": {
+		"system account matches the PVC": {
 			withAccount("A", newInput(2, true, server(0, bare, withPVC(account("A"), false)))),
 			Plan{Create: []string{"demo-0", "demo-1"}},
 		},
-		"no account, no mark": {
+		"no account and no annotation": {
 			withAccount("", newInput(2, true, server(0, bare, withPVC(nil, false)))), Plan{Create: []string{"demo-0", "demo-1"}},
 		},
 		"the PVC was written under another account": {
@@ -283,7 +283,7 @@ func TestDecide(t *testing.T) {
 					"delete every stream. "+
 					"Reference a NatsOperatorTrust with that account in spec.auth, or delete the PVCs if their data is not needed."),
 		},
-		"the PVC was written under an account, and there is none": {
+		"PVC has a system account but the spec has none": {
 			withAccount("", newInput(2, true, server(0, bare, withPVC(account("B"), false)))),
 			blocker(v1beta1.ReasonUnsupportedSpec,
 				"Retained PVC data-demo-0-0 was written under system account B, and a different account would "+
@@ -306,7 +306,7 @@ func TestDecide(t *testing.T) {
 			withAccount("A", newInput(2, true, server(0), server(1, bare, withPVC(account("B"), false)))),
 			Plan{Create: []string{"demo-1"}},
 		},
-		"a server alone has no meta group": {
+		"a standalone server has no meta group": {
 			withAccount("A", newInput(1, true, server(0, bare, withPVC(standalone, false)))), Plan{Create: []string{"demo-0"}},
 		},
 
@@ -348,13 +348,13 @@ func TestDecide(t *testing.T) {
 				"spec.jetstream.volumeClaimTemplate differs from the template of demo-0, demo-1, where no server has "+
 					"run yet. Delete the NatsCluster and those PVCs, then recreate it."),
 		},
-		"five servers are all named": {
+		"five surplus servers are all listed": {
 			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)),
 			blocker(v1beta1.ReasonScaleDownBlocked,
 				"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: stream replicas must first move to other "+
 					"servers, which this version does not support. Set spec.replicas to 7."),
 		},
-		"many servers are counted": {
+		"long list of surplus servers is truncated": {
 			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)),
 			blocker(v1beta1.ReasonScaleDownBlocked,
 				"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: stream replicas must first move "+
@@ -381,14 +381,18 @@ func TestVersions(t *testing.T) {
 		"a minor up":    {wanted: "2.16.0", runs: [2]string{"2.15.3", "2.15.3"}},
 		"a minor down":  {wanted: "2.15.3", runs: [2]string{"2.16.0", "2.15.3"}},
 		"two minors up": {wanted: "2.17.0", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
-		"two minors up for the last of them": {
+		"two minors up for the oldest server": {
 			wanted: "2.17.0", runs: [2]string{"2.16.1", "2.15.3"}, blocked: "demo-1 runs 2.15.3",
 		},
-		"two minors down":             {wanted: "2.15.3", runs: [2]string{"2.17.0", "2.16.0"}, blocked: "demo-0 runs 2.17.0"},
-		"another major":               {wanted: "3.15.3", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3"},
-		"a prerelease of the next":    {wanted: "2.16.0-RC.1", runs: [2]string{"2.15.3", "2.15.3"}},
-		"same unparsable tag":         {wanted: "edge", runs: [2]string{"edge", "edge"}},
-		"unparsable tag to a version": {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, blocked: "demo-1 runs edge"},
+		"two minors down": {
+			wanted: "2.15.3", runs: [2]string{"2.17.0", "2.16.0"}, blocked: "demo-0 runs 2.17.0",
+		},
+		"another major": {
+			wanted: "3.15.3", runs: [2]string{"2.15.3", "2.15.3"}, blocked: "demo-0 runs 2.15.3",
+		},
+		"prerelease of the next minor": {wanted: "2.16.0-RC.1", runs: [2]string{"2.15.3", "2.15.3"}},
+		"same unparsable tag":          {wanted: "edge", runs: [2]string{"edge", "edge"}},
+		"unparsable tag to a version":  {wanted: "2.15.3", runs: [2]string{"2.15.3", "edge"}, blocked: "demo-1 runs edge"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			in := Input{
@@ -447,9 +451,9 @@ func TestVersionSkewUsesLastRunVersion(t *testing.T) {
 		"manually edited image, last version also incompatible": {
 			template: "2.13.0", ran: "2.14.1", wanted: "2.16.0", blocked: "demo-0 runs 2.13.0. ",
 		},
-		"unparsable tag with a reported version":       {template: "latest", ran: "2.15.3", wanted: "2.16.0"},
-		"its StatefulSet is gone":                      {ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
-		"its StatefulSet is gone, and it was never up": {wanted: "2.15.3"},
+		"unparsable tag with a reported version": {template: "latest", ran: "2.15.3", wanted: "2.16.0"},
+		"its StatefulSet is gone":                {ran: "2.17.1", wanted: "2.15.3", blocked: "demo-0 last ran 2.17.1"},
+		"no StatefulSet, never ran":              {wanted: "2.15.3"},
 		"no StatefulSet, journalled minor": {
 			given: []string{"2.17"}, wanted: "2.15.3", blocked: "restarted a server with 2.17",
 		},
@@ -481,7 +485,7 @@ func TestPVCTemplates(t *testing.T) {
 		change func(*corev1.PersistentVolumeClaim)
 		same   bool
 	}{
-		"what the API server fills in": {func(c *corev1.PersistentVolumeClaim) {
+		"API server defaults": {func(c *corev1.PersistentVolumeClaim) {
 			c.Spec.VolumeMode, c.Status.Phase = new(corev1.PersistentVolumeFilesystem), corev1.ClaimPending
 		}, true},
 		"the same size in another unit": {func(c *corev1.PersistentVolumeClaim) {
@@ -511,7 +515,7 @@ func TestPVCTemplates(t *testing.T) {
 			tc.change(&servers[0].StatefulSet.Spec.VolumeClaimTemplates[0])
 			blocker := Decide(in).Blocker
 			if same := blocker == nil; same != tc.same || blocker != nil && blocker.Reason != v1beta1.ReasonReplacementBlocked {
-				t.Errorf("hold %+v; want the same: %t", blocker, tc.same)
+				t.Errorf("blocker = %+v, want templates equal = %t", blocker, tc.same)
 			}
 		})
 	}
@@ -524,11 +528,11 @@ func TestManualChangesToServers(t *testing.T) {
 		Servers: fact.Known(observe.Servers{server(0), server(1, config(configNoStream))}),
 	}
 	if blocker := Decide(edited).Blocker; blocker == nil || blocker.Reason != v1beta1.ReasonUnsupportedSpec {
-		t.Errorf("a configuration of ours without JetStream: %+v", blocker)
+		t.Errorf("rendered configuration without JetStream: blocker = %+v", blocker)
 	}
 	edited.Edited = map[string]bool{"demo-1": true}
 	if blocker := Decide(edited).Blocker; blocker != nil {
-		t.Errorf("an edited one without JetStream: %+v", blocker)
+		t.Errorf("edited configuration without JetStream: blocker = %+v", blocker)
 	}
 
 	orphan := func(s *observe.Server) {
@@ -542,18 +546,18 @@ func TestManualChangesToServers(t *testing.T) {
 	}
 	lost.Rendered.Revision = "new"
 	if plan := Decide(lost); len(plan.Create) != 0 {
-		t.Errorf("over Pods of another revision it creates %v", plan.Create)
+		t.Errorf("with Pods of another revision: Create = %v", plan.Create)
 	}
 	lost.Rendered.Revision = "old"
 	if plan := Decide(lost); len(plan.Create) != 2 {
-		t.Errorf("over Pods of the revision it creates %v", plan.Create)
+		t.Errorf("with Pods of the current revision: Create = %v", plan.Create)
 	}
 
 	shrunk := Input{
 		Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)}),
 	}
 	if blocker := Decide(shrunk).Blocker; blocker == nil || !strings.Contains(blocker.Message, "Set spec.replicas to 3") {
-		t.Errorf("two are wanted, and demo-0 and demo-2 exist: %+v", blocker)
+		t.Errorf("two replicas with demo-0 and demo-2: blocker = %+v", blocker)
 	}
 }
 

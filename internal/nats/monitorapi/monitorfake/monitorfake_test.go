@@ -35,7 +35,7 @@ func TestClustersAreSettled(t *testing.T) {
 		"three, replicas on all":  {size: 3, replicas: 3, accounts: 2, groups: 1 + 2*2, pages: 1},
 		"five, replicas on two":   {size: 5, replicas: 2, accounts: 2, groups: 1 + 2*2, pages: 1},
 		"three, a replica on one": {size: 3, replicas: 1, accounts: 2, groups: 1 + 2*2, pages: 1},
-		"more than a page holds":  {size: 3, replicas: 1, accounts: 1025, groups: 1 + 2*1025, pages: 2},
+		"multiple pages":          {size: 3, replicas: 1, accounts: 1025, groups: 1 + 2*1025, pages: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, targets := cluster(tc.size, tc.replicas, tc.accounts)
@@ -81,7 +81,7 @@ func TestOtherHostsAreSilent(t *testing.T) {
 }
 
 // As an http.Handler, the fake selects the server by the request's host and port.
-func TestServesTheServerThatIsAsked(t *testing.T) {
+func TestServesRequestedServer(t *testing.T) {
 	transport := &monitorfake.Transport{}
 	listening := httptest.NewServer(transport)
 	defer listening.Close()
@@ -97,6 +97,6 @@ func TestServesTheServerThatIsAsked(t *testing.T) {
 	stranger := httptest.NewServer(transport)
 	defer stranger.Close()
 	if varz, err := (monitorapi.Client{}).Varz(t.Context(), stranger.URL); err == nil {
-		t.Errorf("a port that is no server's answers %+v", varz)
+		t.Errorf("unassigned port returned %+v", varz)
 	}
 }
