@@ -94,6 +94,8 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, erro
 	env := []string{"HOLDFAST_FULL=0"}
 	if o.full {
 		env = []string{"HOLDFAST_FULL=1"}
+		// The test cache ignores variables that are read before the first test, as the model searches do.
+		t.flags = append(t.flags, "-count=1")
 	}
 	if t.name == "integration" {
 		programs, err := r.integrationEnv(ctx, selectServers(o.full, o.system))
