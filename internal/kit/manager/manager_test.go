@@ -34,6 +34,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestMain(m *testing.M) { env.Main(m) }
@@ -317,6 +318,7 @@ func TestCachesAreNarrow(t *testing.T) {
 
 // A deleted namespace has no Role. The other namespaces must still be watched.
 func TestDeletedNamespaceIsSkipped(t *testing.T) {
+	tier.FullOnly(t)
 	e := env.Start(t)
 	g := gomega.NewWithT(t)
 	there := e.Namespace(t)

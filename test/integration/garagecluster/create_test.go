@@ -97,6 +97,7 @@ func TestManyNodesJoin(t *testing.T) {
 
 // An unschedulable new node blocks neither a rollout nor the scale-down that removes it.
 func TestANodeThatNeverStarts(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()

@@ -198,6 +198,7 @@ func TestScaleUpFromOne(t *testing.T) {
 
 // A new system account JWT restarts nothing. A new operator JWT restarts every server.
 func TestTrustChanges(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, operator := startTrusting(t)
 	before := l.processes()

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // valve is a transport that can delay one request.
@@ -102,6 +103,7 @@ func restarts(request *http.Request) bool {
 // Stalls a controller at two points. If a server fails before the re-read, the step must not run. If another controller
 // completes the rollout before the write, the late write must be rejected.
 func TestLeaderThatStalls(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -191,6 +192,9 @@ func (b *garageFixture) waitHealthy(pods ...string) {
 			member := node{ID: b.ids[i], Addr: b.k.Addr(store(i)+"-0") + ":3901", IsUp: true}
 			if pod == store(i)+"-0" {
 				member.Hostname = pod
+				if os.Geteuid() != 0 { // only root can give a process its own hostname
+					member.Hostname, _ = os.Hostname()
+				}
 			}
 			want = append(want, member)
 		}

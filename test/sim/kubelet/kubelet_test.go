@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestMain(m *testing.M) { env.Main(m) }
@@ -234,6 +235,7 @@ func (b *fixture) frozen(t *testing.T) {
 
 // A hung server fails its probes and is killed at the end of the grace period.
 func TestHanging(t *testing.T) {
+	tier.FullOnly(t)
 	b := start(t)
 	b.formed()
 	b.Eventually(func() bool { return isReady(b.pod("demo-0-0")) }).Should(gomega.BeTrue())
@@ -311,6 +313,7 @@ func TestOwnerGone(t *testing.T) {
 
 // Errors that would block a real Pod from starting also block it here, and are reported.
 func TestTrouble(t *testing.T) {
+	tier.FullOnly(t)
 	b := start(t)
 	b.retemplate("demo-0", func(template *corev1.PodTemplateSpec) { template.Spec.Containers[0].Image = "nats:9.9.9" })
 	b.retemplate("demo-1", func(template *corev1.PodTemplateSpec) { template.Spec.Volumes[0].ConfigMap.Name = "missing" })
