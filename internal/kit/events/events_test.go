@@ -147,7 +147,7 @@ func TestRecorderLogsEachEventOnce(t *testing.T) {
 		"of=true with=false Normal All Ready ",
 		"of=true with=true Normal Renewed Renew renewed",
 		"of=true with=false Warning Failed Repair rejected",
-		"of=true with=false Normal Waiting Drain Drain is waiting for A: x; B: y", //nolint:dupword // the action, then the note
+		"of=true with=false Normal Waiting Drain Drain is waiting for A: x; B: y", //nolint:dupword // action, then note
 	}, sent); diff != "" {
 		t.Error("events:", diff)
 	}
