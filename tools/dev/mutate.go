@@ -91,6 +91,8 @@ func (r *repo) mutatePackage(ctx context.Context, folder string, files []decisio
 	cmd := exec.CommandContext(ctx, gremlins, append(args, r.path(folder))...)
 	// Gremlins derives its timeout from the test duration, so the result must not be cached.
 	cmd.Dir, cmd.Env = r.box.Root, append(os.Environ(), append(env, "GOFLAGS="+os.Getenv("GOFLAGS")+" -count=1")...)
+	// Gremlins leaves the files it copies to the garbage collector, and runs out of descriptors if that runs rarely.
+	cmd.Env = append(cmd.Env, "GOGC=50")
 	cmd.Stdout, cmd.Stderr = r.out, os.Stderr
 	// On an interrupt, gremlins removes its copies of the checkout.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
