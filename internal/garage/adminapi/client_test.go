@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 )
 
 // secret is the test token. It must not appear in any message.
@@ -502,14 +504,7 @@ func TestOverTheNetwork(t *testing.T) {
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	t.Cleanup(func() { close(hung) }) // before Close, which waits for the handlers
-	unused, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed := "http://" + unused.Addr().String()
-	if err := unused.Close(); err != nil {
-		t.Fatal(err)
-	}
+	closed := "http://" + ports.Address(t)
 	for name, tc := range map[string]struct {
 		base, call string
 		want       fault

@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -33,6 +32,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -122,7 +122,7 @@ type replica struct {
 // namespace.
 func (in *installation) run() *replica {
 	in.Helper()
-	r := &replica{in: in, metrics: freeAddress(in.TB), health: freeAddress(in.TB)}
+	r := &replica{in: in, metrics: ports.Address(in.TB), health: ports.Address(in.TB)}
 	certificates := in.TempDir()
 	certificate, private, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
 	in.must(err)
@@ -159,16 +159,6 @@ func (r *replica) stop(signal syscall.Signal) {
 		_ = r.cmd.Process.Signal(signal)
 		_ = r.cmd.Wait()
 	}
-}
-
-func freeAddress(tb testing.TB) string {
-	tb.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	defer func() { _ = listener.Close() }()
-	return listener.Addr().String()
 }
 
 func checkStatusOK(url string) error {

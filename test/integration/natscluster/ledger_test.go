@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 )
 
 // ledgerProcess runs test/ledger, which publishes messages and records their acknowledgements.
@@ -54,7 +56,7 @@ func (l *lab) buildLedger() string {
 // server is very likely to have a client.
 func (l *lab) startLedger(program, name string) *ledgerProcess {
 	l.Helper()
-	address := fmt.Sprintf("127.0.0.1:%d", freePorts(l.TB, 1)[0])
+	address := ports.Address(l.TB)
 	var output bytes.Buffer
 	cmd := exec.Command(program, "nats", "--url", l.clientURL(trio...), "--http", address, "--name", name,
 		"--streams", "11", "--rate", "20")

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -102,26 +103,26 @@ func TestOneServerToThreeLosesStreams(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	dir := t.TempDir()
-	ports := freePorts(t, 6)
-	routes := fmt.Sprintf("nats://127.0.0.1:%d,nats://127.0.0.1:%d,nats://127.0.0.1:%d", ports[3], ports[4], ports[5])
+	port := ports.Reserve(t, 6)
+	routes := fmt.Sprintf("nats://127.0.0.1:%d,nats://127.0.0.1:%d,nats://127.0.0.1:%d", port[3], port[4], port[5])
 	store := func(i int) string { return filepath.Join(dir, fmt.Sprint(i)) }
-	single := []string{"-a", "127.0.0.1", "-p", fmt.Sprint(ports[0]), "-n", "s0", "-js", "-sd", store(0)}
+	single := []string{"-a", "127.0.0.1", "-p", fmt.Sprint(port[0]), "-n", "s0", "-js", "-sd", store(0)}
 
 	stop := serve(t, single)
-	url := fmt.Sprintf("nats://127.0.0.1:%d", ports[0])
-	eventually(t, "the single server", func() error { return answers(ports[0]) })
+	url := fmt.Sprintf("nats://127.0.0.1:%d", port[0])
+	eventually(t, "the single server", func() error { return answers(port[0]) })
 	fill(t, url, 1)
 	stop()
 	stop = serve(t, single)
-	eventually(t, "the single server again", func() error { return answers(ports[0]) })
+	eventually(t, "the single server again", func() error { return answers(port[0]) })
 	checkMessages(t, url) // a restart alone loses nothing
 	stop()
 
 	for i := range 3 {
-		serve(t, []string{"-a", "127.0.0.1", "-p", fmt.Sprint(ports[i]), "-n", fmt.Sprintf("s%d", i), "-js", "-sd", store(i),
-			"-cluster_name", "c", "-cluster", fmt.Sprintf("nats://127.0.0.1:%d", ports[3+i]), "-routes", routes})
+		serve(t, []string{"-a", "127.0.0.1", "-p", fmt.Sprint(port[i]), "-n", fmt.Sprintf("s%d", i), "-js", "-sd", store(i),
+			"-cluster_name", "c", "-cluster", fmt.Sprintf("nats://127.0.0.1:%d", port[3+i]), "-routes", routes})
 	}
-	eventually(t, "three servers", func() error { return answers(ports[0]) })
+	eventually(t, "three servers", func() error { return answers(port[0]) })
 	js, end := connect(t, url)
 	defer end()
 	eventually(t, "a JetStream without the stream", func() error {
@@ -171,21 +172,6 @@ func serve(t *testing.T, args []string) (stop func()) {
 		}
 	})
 	return stop
-}
-
-// freePorts returns n unused loopback ports.
-func freePorts(tb testing.TB, n int) []int {
-	tb.Helper()
-	var ports []int
-	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			tb.Fatal(err)
-		}
-		defer func() { _ = listener.Close() }()
-		ports = append(ports, listener.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
 }
 
 func answers(port int) error {

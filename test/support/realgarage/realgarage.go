@@ -15,9 +15,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 )
 
@@ -129,16 +129,13 @@ type Server struct {
 // Cluster is a set of servers that list each other as bootstrap peers. It starts without a layout.
 type Cluster []*Server
 
-// addresses counts the servers of this process.
-var addresses atomic.Int64
-
 // New prepares servers with their files under dir, and starts none. Each has an identity, and the others as bootstrap
 // peers.
 func New(program Program, dir string, options Options) (Cluster, error) {
 	var servers Cluster
 	var peers []string
 	for i := range options.Nodes {
-		server := &Server{Name: fmt.Sprintf("garage-%d", i), Program: program, address: nextAddress()}
+		server := &Server{Name: fmt.Sprintf("garage-%d", i), Program: program, address: ports.Host()}
 		server.dir = filepath.Join(dir, server.Name)
 		server.Admin = fmt.Sprintf("http://%s:%d", server.address, adminPort)
 		server.S3 = fmt.Sprintf("http://%s:%d", server.address, s3Port)
@@ -162,12 +159,6 @@ func New(program Program, dir string, options Options) (Cluster, error) {
 		}
 	}
 	return servers, nil
-}
-
-// nextAddress returns an unused loopback address.
-func nextAddress() string {
-	pid, n := os.Getpid(), addresses.Add(1)
-	return fmt.Sprintf("127.%d.%d.%d", 16+pid>>8%40, pid%256, n)
 }
 
 // identify generates the node key, so that the ID is known before the first start. Garage uses the same Ed25519 key

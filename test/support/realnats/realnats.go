@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 )
 
@@ -55,8 +56,8 @@ type Server struct {
 }
 
 // New configures size servers named demo-0, demo-1, … under dir, without starting them. A single server is standalone.
-// moreAccounts adds JetStream accounts that sort before Accounts. Addresses are derived from the process ID, so test
-// binaries can run in parallel.
+// moreAccounts adds JetStream accounts that sort before Accounts. Each server has its own loopback address, so tests
+// can run in parallel.
 func New(program, dir string, size, moreAccounts int) ([]*Server, error) {
 	return Make(program, dir, size, func(string) map[string]any {
 		return map[string]any{"accounts": accounts(moreAccounts), "system_account": "SYS"}
@@ -66,29 +67,30 @@ func New(program, dir string, size, moreAccounts int) ([]*Server, error) {
 // Make is like New, but configures no accounts. settings returns extra configuration for the server in the given
 // directory.
 func Make(program, dir string, size int, settings func(dir string) map[string]any) ([]*Server, error) {
-	var routes []string
+	var hosts, routes []string
 	for i := range size {
-		routes = append(routes, fmt.Sprintf("nats-route://%s:%d", address(i), routePort))
+		hosts = append(hosts, ports.Host())
+		routes = append(routes, fmt.Sprintf("nats-route://%s:%d", hosts[i], routePort))
 	}
 	var servers []*Server
 	for i := range size {
 		server := &Server{
 			Name:   fmt.Sprintf("demo-%d", i),
-			URL:    fmt.Sprintf("http://%s:%d", address(i), monitorPort),
-			Client: fmt.Sprintf("nats://%s:%d", address(i), clientPort),
+			URL:    fmt.Sprintf("http://%s:%d", hosts[i], monitorPort),
+			Client: fmt.Sprintf("nats://%s:%d", hosts[i], clientPort),
 			binary: program,
 			dir:    filepath.Join(dir, fmt.Sprintf("demo-%d", i)),
 		}
 		config := map[string]any{
 			"server_name":     server.Name,
-			"listen":          fmt.Sprintf("%s:%d", address(i), clientPort),
-			"http":            fmt.Sprintf("%s:%d", address(i), monitorPort),
+			"listen":          fmt.Sprintf("%s:%d", hosts[i], clientPort),
+			"http":            fmt.Sprintf("%s:%d", hosts[i], monitorPort),
 			"server_metadata": map[string]string{"config_revision": "0123456789"},
 			"jetstream":       map[string]any{"store_dir": filepath.Join(server.dir, "jetstream")},
 		}
 		if size > 1 {
 			config["cluster"] = map[string]any{
-				"name": "demo", "listen": fmt.Sprintf("%s:%d", address(i), routePort), "routes": routes,
+				"name": "demo", "listen": fmt.Sprintf("%s:%d", hosts[i], routePort), "routes": routes,
 			}
 		}
 		maps.Copy(config, settings(server.dir))
@@ -98,12 +100,6 @@ func Make(program, dir string, size int, settings func(dir string) map[string]an
 		servers = append(servers, server)
 	}
 	return servers, nil
-}
-
-// address is where server number i listens.
-func address(i int) string {
-	pid := os.Getpid()
-	return fmt.Sprintf("127.%d.%d.%d", 64+pid>>8%64, pid%256, i+1)
 }
 
 func accounts(more int) map[string]any {

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -22,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 )
 
 // serversVariable lists the Garage binaries to test, oldest first: 2.3.0=/path/to/one,2.4.1=/path/to/another.
@@ -105,12 +105,7 @@ func freeAddresses(t *testing.T, n int) []string {
 	t.Helper()
 	var out []string
 	for range n {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer listener.Close() // stay open so that no port is returned twice
-		out = append(out, listener.Addr().String())
+		out = append(out, ports.Address(t))
 	}
 	return out
 }

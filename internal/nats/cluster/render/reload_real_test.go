@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
@@ -146,10 +147,10 @@ func tryReload(t *testing.T, b rootFS, version, program, key string, change keyC
 		spec.ServerTags = map[string]string{"zone": "b"}
 		spec.Auth, in.Trust = &v1beta1.Auth{}, trust(operator)
 	}))
-	base := freePorts(t)
+	base := ports.Reserve(t, 2)[0]
 	config := decode(t, b.relocate(out.Servers[0].Config, base))
 	cluster := config["cluster"].(map[string]any)
-	routes := freePorts(t)
+	routes := ports.Reserve(t, 1)[0]
 	cluster["listen"] = fmt.Sprintf("127.0.0.1:%d", routes)
 	cluster["routes"] = []string{"nats-route://127.0.0.1:2", "nats-route://127.0.0.1:3"} // closed ports
 	write := func() string { return b.write(t, "demo-0", encode(t, config)) }

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"io"
 	"math/big"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -28,6 +27,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 )
 
@@ -115,7 +115,7 @@ func TestRealServerReportsRevision(t *testing.T) {
 				spec.ServerTags = map[string]string{"zone": "b", "rack": "7"}
 			}))
 			box := newRootFS(t)
-			base := freePorts(t)
+			base := ports.Reserve(t, 2)[0]
 			url := fmt.Sprintf("http://127.0.0.1:%d", base+portShift)
 			config := box.write(t, "demo-0", box.relocate(out.Servers[0].Config, base))
 			exited := start(t, program, config)
@@ -251,26 +251,6 @@ func start(t *testing.T, program, config string) <-chan error {
 		}
 	})
 	return exited
-}
-
-// freePorts returns the first of two consecutive free loopback ports.
-func freePorts(t *testing.T) int {
-	t.Helper()
-	for range 50 {
-		first, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := first.Addr().(*net.TCPAddr).Port
-		second, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+portShift))
-		first.Close()
-		if err == nil {
-			second.Close()
-			return port
-		}
-	}
-	t.Fatal("cannot find two consecutive free ports")
-	return 0
 }
 
 func status(url string) (int, error) {

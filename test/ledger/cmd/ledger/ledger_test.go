@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/holdfast-dev/holdfast/test/ledger"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -62,7 +63,7 @@ func launch(t *testing.T, all servers, name string, args ...string) ledger.Clien
 // startProgram runs the program until the test ends.
 func startProgram(t *testing.T, environment []string, args ...string) ledger.Client {
 	t.Helper()
-	address := fmt.Sprintf("127.0.0.1:%d", ports(t, 1)[0])
+	address := ports.Address(t)
 	process := exec.CommandContext(t.Context(), program, append(args, "--http", address)...)
 	process.Env = append(os.Environ(), environment...)
 	process.Stderr = t.Output()

@@ -28,6 +28,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/holdfast-dev/holdfast/test/ledger/natsload"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
 )
 
 const binaryVariable = "HOLDFAST_NATS_SERVER"
@@ -51,25 +52,10 @@ type server struct {
 
 type servers []*server
 
-// ports asks the kernel for free ports.
-func ports(t *testing.T, n int) []int {
-	t.Helper()
-	var list []int
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		list = append(list, l.Addr().(*net.TCPAddr).Port)
-	}
-	return list
-}
-
 // startServers starts n servers, clustered when there are several; extra goes into each configuration.
 func startServers(t *testing.T, n int, extra map[string]any) servers {
 	t.Helper()
-	binary, dir, free := serverBinary(t), t.TempDir(), ports(t, 3*n)
+	binary, dir, free := serverBinary(t), t.TempDir(), ports.Reserve(t, 3*n)
 	var routes []string
 	for i := range n {
 		routes = append(routes, fmt.Sprintf("nats://127.0.0.1:%d", free[3*i+2]))
