@@ -1,10 +1,8 @@
-// Package pods interprets Pod status.
+// Package pods interprets Pod status and explains why a Pod is absent or unhealthy.
 package pods
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -27,33 +25,6 @@ func Container(pod *corev1.Pod, name string) *corev1.ContainerStatus {
 		}
 	}
 	return nil
-}
-
-// NotReadyReason returns the scheduling or container problem that keeps a Pod from becoming Ready, or "" if there is
-// none. The text has no times or counts, so it is stable while the problem lasts.
-func NotReadyReason(pod *corev1.Pod) string {
-	for _, condition := range pod.Status.Conditions {
-		if condition.Type != corev1.PodScheduled || condition.Status != corev1.ConditionFalse {
-			continue
-		}
-		if strings.Contains(condition.Message, "unbound") { // the scheduler's wording for a PVC without a volume
-			return fmt.Sprintf("its PVCs are unbound; check the StorageClass with kubectl describe pvc -n %s", pod.Namespace)
-		}
-		return fmt.Sprintf("not scheduled (%s)", condition.Reason)
-	}
-	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if status.State.Waiting == nil {
-			continue
-		}
-		switch reason := status.State.Waiting.Reason; reason {
-		case "", "ContainerCreating", "PodInitializing":
-		case "ErrImagePull": // the kubelet alternates between this and the back-off
-			return fmt.Sprintf("container %s, ImagePullBackOff", status.Name)
-		default:
-			return fmt.Sprintf("container %s, %s", status.Name, reason)
-		}
-	}
-	return ""
 }
 
 // Stuck reports whether the Pod is unschedulable or has a container that cannot start.
