@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 )
 
 // An Actor patches PVCs.
@@ -33,11 +33,5 @@ func (a *Actor) Act(
 	if at != due || live.UID != resize.UID || live.Spec.Resources.Requests.Storage().Cmp(resize.From) != 0 {
 		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, errChanged)
 	}
-	grown, err := apply.Patch(ctx, a.Client, live, func(claim *corev1.PersistentVolumeClaim) {
-		claim.Spec.Resources.Requests[corev1.ResourceStorage] = resize.PVC.Size
-	})
-	if err != nil {
-		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, err)
-	}
-	return grown, nil
+	return pvcs.Expand(ctx, a.Client, live, resize.PVC.Size)
 }

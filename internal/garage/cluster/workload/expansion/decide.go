@@ -1,16 +1,15 @@
 package expansion
 
 import (
+	"cmp"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 )
 
 // A Resize is an increase of one PVC's storage request.
@@ -69,7 +68,7 @@ func Decide(in Input) Plan {
 	turn := first(all, func(at state) bool { return at > blocked })
 	failed := first(all, func(at state) bool { return at == failing })
 	for _, one := range all {
-		if one.claim.Data && !hasCapacity(one.claim, one.live) && plan.Undersized[one.node] == "" {
+		if one.claim.Data && !pvcs.HasCapacity(one.live, one.claim.Size) && plan.Undersized[one.node] == "" {
 			plan.Undersized[one.node] = one.why
 		}
 		switch {
@@ -144,7 +143,7 @@ func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVol
 	requested := live.Spec.Resources.Requests.Storage()
 	switch requested.Cmp(claim.Size) {
 	case -1:
-		if why := in.blocker(node, live); why != "" {
+		if why := cmp.Or(node.Blocked, pvcs.ExpansionBlocker(live, in.Classes)); why != "" {
 			return blocked, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
 		}
 		if why := in.Refused[claim.Name]; why != "" { // a quota, for example, would also reject the other nodes
@@ -155,79 +154,15 @@ func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVol
 		return blocked, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the "+
 			"current request", claim.Name, requested, &claim.Size, claim.Path)
 	}
-	if hasCapacity(claim, live) {
+	if pvcs.HasCapacity(live, claim.Size) {
 		return complete, ""
 	}
-	at, stage := resizeProgress(live)
-	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), requested, stage)
-}
-
-func (in Input) blocker(node Node, live *corev1.PersistentVolumeClaim) string {
-	class := ptr.Deref(live.Spec.StorageClassName, "")
-	expandable, known := in.Classes[class].Get()
-	owner := metav1.GetControllerOf(live)
-	switch {
-	case node.Blocked != "":
-		return node.Blocked
-	case live.DeletionTimestamp != nil:
-		return "the PVC is being deleted"
-	case owner != nil && owner.Kind != "StatefulSet":
-		return fmt.Sprintf("the PVC is controlled by %s %s", owner.Kind, owner.Name)
-	case live.Status.Phase != corev1.ClaimBound:
-		return "the PVC is not bound"
-	case class == "":
-		return "the PVC has no StorageClass, and only dynamically provisioned volumes can expand"
-	case !known:
-		return fmt.Sprintf("cannot read StorageClass %s: %s", class, in.Classes[class].Why())
-	case !expandable:
-		return fmt.Sprintf("StorageClass %s does not allow expansion; set allowVolumeExpansion if its driver supports it",
-			class)
-	}
-	return ""
-}
-
-// hasCapacity is false while a file system resize is pending, whatever capacity the PVC reports.
-func hasCapacity(claim render.PVC, live *corev1.PersistentVolumeClaim) bool {
-	return live != nil && live.Status.Capacity.Storage().Cmp(claim.Size) >= 0 &&
-		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
-}
-
-func resizeProgress(live *corev1.PersistentVolumeClaim) (state, string) {
+	at := growing
+	stage, infeasible := pvcs.ResizeProgress(live)
 	if live.Status.Phase != corev1.ClaimBound {
-		return blocked, "the PVC is not bound yet"
+		at, stage = blocked, "the PVC is not bound yet"
+	} else if infeasible {
+		at = failing
 	}
-	status := live.Status.AllocatedResourceStatuses[corev1.ResourceStorage]
-	detail := ""
-	for _, kind := range []corev1.PersistentVolumeClaimConditionType{
-		corev1.PersistentVolumeClaimControllerResizeError, corev1.PersistentVolumeClaimNodeResizeError,
-	} {
-		if found := condition(live, kind); found != nil && found.Message != "" {
-			detail = ": " + msgfmt.Truncate(found.Message, 256)
-		}
-	}
-	switch {
-	case status == corev1.PersistentVolumeClaimControllerResizeInfeasible ||
-		status == corev1.PersistentVolumeClaimNodeResizeInfeasible:
-		return failing, "the storage driver cannot provide that size" + detail
-	case status == corev1.PersistentVolumeClaimNodeResizePending ||
-		status == corev1.PersistentVolumeClaimNodeResizeInProgress ||
-		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) != nil:
-		return growing, "waiting for the kubelet to resize the file system; some drivers need a Pod restart" + detail
-	case status == corev1.PersistentVolumeClaimControllerResizeInProgress ||
-		condition(live, corev1.PersistentVolumeClaimResizing) != nil:
-		return growing, "the storage driver is resizing the volume" + detail
-	}
-	return growing, "waiting for the storage driver to start the resize" + detail
-}
-
-// condition returns the condition of the given type if it is true, or nil.
-func condition(
-	live *corev1.PersistentVolumeClaim, kind corev1.PersistentVolumeClaimConditionType,
-) *corev1.PersistentVolumeClaimCondition {
-	for i := range live.Status.Conditions {
-		if found := &live.Status.Conditions[i]; found.Type == kind && found.Status == corev1.ConditionTrue {
-			return found
-		}
-	}
-	return nil
+	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), requested, stage)
 }

@@ -6,16 +6,14 @@ import (
 	"fmt"
 	"maps"
 
-	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 )
 
 // State is the result of the expansion step.
@@ -36,7 +34,7 @@ func (s State) input(snap observe.Snapshot) Input {
 // Run raises the storage requests of at most one node's PVCs to the size in the spec.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (State, step.Result) {
 	var result step.Result
-	state := State{classes: readClasses(ctx, env.Live, Classes(buildNodes(snap))), rejected: map[string]string{}}
+	state := State{classes: pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap))), rejected: map[string]string{}}
 	in, actor := state.input(snap), Actor{Client: env.Client, Live: env.Live}
 	for _, resize := range Decide(in).Grow {
 		pvc, err := actor.Act(ctx, in, resize, snap.Cluster.Namespace)
@@ -106,18 +104,4 @@ func buildNodes(snap observe.Snapshot) []Node {
 		nodes = append(nodes, built)
 	}
 	return nodes
-}
-
-// readClasses returns allowVolumeExpansion for each named StorageClass.
-func readClasses(ctx context.Context, live client.Reader, names map[string]bool) map[string]fact.Fact[bool] {
-	expandable := map[string]fact.Fact[bool]{}
-	for name := range names {
-		var class storagev1.StorageClass
-		if err := live.Get(ctx, client.ObjectKey{Name: name}, &class); err != nil {
-			expandable[name] = fact.Unknown[bool](err.Error())
-			continue
-		}
-		expandable[name] = fact.Known(ptr.Deref(class.AllowVolumeExpansion, false))
-	}
-	return expandable
 }
