@@ -16,6 +16,8 @@ policies:
 
 # The NATS cluster controller Deployment.
 cluster:
+  # Reconcile NatsClusters. Disable it if Holdfast does not run your NATS servers.
+  enabled: true
   # One replica is the leader, and the others are on standby.
   replicas: 2
   image:

@@ -91,14 +91,14 @@ func deploy(ctx context.Context, r *repo, args []string) error {
 		}
 	}
 	for _, op := range o.operators {
-		image, err := r.publishImage(ctx, op, o, env...)
+		imageFlags, err := r.publishImages(ctx, op, o, env...)
 		if err != nil {
 			return err
 		}
-		upgrade := []string{
+		upgrade := append([]string{
 			"--install", op.chart(), r.path("charts", op.chart()),
-			"--create-namespace", "--reset-then-reuse-values", image.helmFlag(op),
-		}
+			"--create-namespace", "--reset-then-reuse-values",
+		}, imageFlags...)
 		if *values != "" {
 			upgrade = append(upgrade, "--values", *values)
 		}

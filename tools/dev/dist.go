@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 )
 
 const (
@@ -32,13 +31,13 @@ func dist(ctx context.Context, r *repo, args []string) error {
 	}
 	o.registry, o.platforms = cmp.Or(o.registry, placeholderRegistry), cmp.Or(o.platforms, releasePlatforms)
 	for _, op := range o.operators {
-		image := imageRef{repository: o.registry + "/" + op.binary, tag: o.version}
+		var imageFlags []string
 		if *push {
-			if image, err = r.publishImage(ctx, op, o); err != nil {
+			if imageFlags, err = r.publishImages(ctx, op, o); err != nil {
 				return err
 			}
 		}
-		if err := r.writeDist(ctx, filepath.Join(*out, op.system), op, o, image); err != nil {
+		if err := r.writeDist(ctx, filepath.Join(*out, op.system), op, o, imageFlags); err != nil {
 			return err
 		}
 	}
@@ -49,7 +48,7 @@ func dist(ctx context.Context, r *repo, args []string) error {
 	return nil
 }
 
-func (r *repo) writeDist(ctx context.Context, dir string, op operator, o releaseOptions, image imageRef) error {
+func (r *repo) writeDist(ctx context.Context, dir string, op operator, o releaseOptions, imageFlags []string) error {
 	helm, err := r.box.Program(ctx, "helm", "helm")
 	if err != nil {
 		return err
@@ -59,7 +58,7 @@ func (r *repo) writeDist(ctx context.Context, dir string, op operator, o release
 		return err
 	}
 	defer os.RemoveAll(staged)
-	if err := stageChart(r.path("charts", op.chart()), staged, image.repository); err != nil {
+	if err := stageChart(r.path("charts", op.chart()), staged, o.registry, op.controllers); err != nil {
 		return err
 	}
 	if err := r.run(ctx, ".", helm, "lint", "--strict", "--quiet", staged); err != nil {
@@ -71,9 +70,11 @@ func (r *repo) writeDist(ctx context.Context, dir string, op operator, o release
 	}
 	archive := filepath.Join(dir, op.chart()+"-"+o.version+".tgz")
 	for _, m := range plainManifests(op, o.namespace) {
-		text, err := stdoutOf(exec.CommandContext(ctx, helm, "template", op.chart(), archive,
-			"--namespace", o.namespace, "--kube-version", m.kubernetes, "--no-hooks",
-			fmt.Sprintf("--set=crds.install=%t", m.crds), image.helmFlag(op)))
+		args := append([]string{
+			"template", op.chart(), archive, "--namespace", o.namespace, "--kube-version", m.kubernetes, "--no-hooks",
+			fmt.Sprintf("--set=crds.install=%t", m.crds),
+		}, imageFlags...)
+		text, err := stdoutOf(exec.CommandContext(ctx, helm, args...))
 		if err != nil {
 			return err
 		}
@@ -86,8 +87,8 @@ func (r *repo) writeDist(ctx context.Context, dir string, op operator, o release
 	return nil
 }
 
-// stageChart copies a chart and sets its default image repository, so that the package installs without values.
-func stageChart(from, to, repository string) error {
+// stageChart copies a chart and sets its default image repositories, so that the package installs without values.
+func stageChart(from, to, registry string, controllers []controller) error {
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		return err
 	}
@@ -96,12 +97,15 @@ func stageChart(from, to, repository string) error {
 	if err != nil {
 		return err
 	}
-	const unset = `repository: ""`
-	if n := strings.Count(string(values), unset); n != 1 {
-		return fmt.Errorf("%s/values.yaml has %d empty image repositories, want 1", from, n)
+	for _, c := range controllers {
+		// Match the first empty repository in the indented block below the controller's key.
+		unset := regexp.MustCompile(`(?m)(^` + c.valuesKey + `:\n(?:(?: .*)?\n)*? +repository: )""`)
+		if !unset.Match(values) {
+			return fmt.Errorf("%s/values.yaml has no empty image repository under %s", from, c.valuesKey)
+		}
+		values = unset.ReplaceAll(values, fmt.Appendf(nil, "${1}%q", registry+"/"+c.binary))
 	}
-	edited := strings.Replace(string(values), unset, fmt.Sprintf("repository: %q", repository), 1)
-	return os.WriteFile(file, []byte(edited), 0o644)
+	return os.WriteFile(file, values, 0o644)
 }
 
 // helmLines matches the comments and labels that would wrongly attribute a plain manifest to Helm.

@@ -12,13 +12,18 @@ import (
 	"strings"
 )
 
-// An operator is one installable system: a chart and the binary that it runs.
-type operator struct {
-	system string
+// A controller is one Deployment of a chart.
+type controller struct {
 	// binary is the directory under cmd/ and the name of the image.
 	binary string
-	// valuesKey is the key of the operator's settings in the chart values.
+	// valuesKey is the key of the controller's settings in the chart values.
 	valuesKey string
+}
+
+// An operator is one installable system: a chart and the controllers that it runs.
+type operator struct {
+	system      string
+	controllers []controller
 	// minKubernetes is the oldest version that the chart accepts.
 	minKubernetes string
 	// managedCRDs are the kinds whose objects depend on a running operator.
@@ -27,11 +32,17 @@ type operator struct {
 
 var operators = []operator{
 	{
-		system: "garage", binary: "garage-operator", valuesKey: "operator", minKubernetes: "1.25.0",
+		system: "garage", minKubernetes: "1.25.0",
+		controllers: []controller{
+			{"garage-operator", "operator"},
+		},
 		managedCRDs: []string{"garageclusters.garage.rajsingh.info", "garagenodes.garage.rajsingh.info"},
 	},
 	{
-		system: "nats", binary: "nats-cluster-controller", valuesKey: "cluster", minKubernetes: "1.29.0",
+		system: "nats", minKubernetes: "1.29.0",
+		controllers: []controller{
+			{"nats-cluster-controller", "cluster"},
+		},
 		managedCRDs: []string{"natsclusters.cluster.nats.mikluko.io"},
 	},
 }
@@ -90,19 +101,32 @@ func parseImageRef(ref string) (imageRef, error) {
 }
 
 // helmFlag returns the flag that selects the image. It always sets the digest, to clear that of an earlier release.
-func (i imageRef) helmFlag(op operator) string {
+func (i imageRef) helmFlag(c controller) string {
 	return fmt.Sprintf("--set-string=%[1]s.repository=%[2]s,%[1]s.tag=%[3]s,%[1]s.digest=%[4]s",
-		op.valuesKey+".image", i.repository, i.tag, i.digest)
+		c.valuesKey+".image", i.repository, i.tag, i.digest)
 }
 
-// publishImage builds the operator's image with ko and pushes it. env is added to ko's environment.
-func (r *repo) publishImage(ctx context.Context, op operator, o releaseOptions, env ...string) (imageRef, error) {
+// publishImages publishes the image of each of the operator's controllers and returns the Helm flags that select them.
+func (r *repo) publishImages(ctx context.Context, op operator, o releaseOptions, env ...string) ([]string, error) {
+	var flags []string
+	for _, c := range op.controllers {
+		image, err := r.publishImage(ctx, c, o, env...)
+		if err != nil {
+			return nil, err
+		}
+		flags = append(flags, image.helmFlag(c))
+	}
+	return flags, nil
+}
+
+// publishImage builds the controller's image with ko and pushes it. env is added to ko's environment.
+func (r *repo) publishImage(ctx context.Context, c controller, o releaseOptions, env ...string) (imageRef, error) {
 	ko, err := r.box.Program(ctx, "ko", "ko")
 	if err != nil {
 		return imageRef{}, err
 	}
 	// The charts set runAsNonRoot, which needs a numeric user whichever base image is used.
-	cmd := exec.CommandContext(ctx, ko, "build", "./cmd/"+op.binary, "--base-import-paths", "--image-user=65532:65532",
+	cmd := exec.CommandContext(ctx, ko, "build", "./cmd/"+c.binary, "--base-import-paths", "--image-user=65532:65532",
 		"--platform="+o.platforms, "--tags="+o.version, "--image-label=org.opencontainers.image.version="+o.version)
 	cmd.Dir = r.path()
 	cmd.Env = append(append(cmd.Environ(), env...), "KO_DOCKER_REPO="+o.registry, "HOLDFAST_VERSION="+o.version)

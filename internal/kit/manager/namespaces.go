@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -19,6 +21,7 @@ import (
 // Role, and waiting for that namespace's cache would block all other namespaces.
 type namespaceAccess struct {
 	api    kubernetes.Interface
+	probe  schema.GroupResource
 	denied []string
 }
 
@@ -37,7 +40,7 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 	}
 	ctx, stop := context.WithTimeout(context.Background(), reconcileTimeout)
 	defer stop()
-	a := &namespaceAccess{api: api, denied: o.WatchNamespaces}
+	a := &namespaceAccess{api: api, probe: o.AccessProbe, denied: o.WatchNamespaces}
 	var allowed []string
 	// the last review may outlast the poll
 	err = wait.PollUntilContextTimeout(ctx, rbacPropagationTimeout/20, rbacPropagationTimeout, true,
@@ -66,11 +69,11 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 	return a, nil
 }
 
-// canList reports whether the operator may list ConfigMaps, which every controller needs.
+// canList reports whether the operator may list the probed resource.
 func (a *namespaceAccess) canList(ctx context.Context, namespace string) (bool, error) {
 	answer, err := a.api.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
 		Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{
-			Namespace: namespace, Verb: "list", Resource: "configmaps",
+			Namespace: namespace, Verb: "list", Group: a.probe.Group, Resource: cmp.Or(a.probe.Resource, "configmaps"),
 		}},
 	}, metav1.CreateOptions{})
 	if err != nil {

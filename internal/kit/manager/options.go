@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/klog/v2"
@@ -33,8 +35,8 @@ const (
 	defaultResyncPeriod            = time.Minute
 )
 
-// Options configure an operator process. The program sets Scheme, FieldOwner and Cached. Bind registers flags for the
-// other fields.
+// Options configure an operator process. The program sets Scheme, FieldOwner, Cached and AccessProbe. Bind registers
+// flags for the other fields.
 type Options struct {
 	// Scheme must include every kind that the controller reads or writes.
 	Scheme *runtime.Scheme
@@ -43,6 +45,9 @@ type Options struct {
 	// Cached lists the kinds to watch and their label selectors. Other kinds are never cached and must be read through
 	// the manager's API reader.
 	Cached map[client.Object]cache.ByObject
+	// AccessProbe is a resource that the controller's role may list. It detects inaccessible WatchNamespaces, and
+	// defaults to ConfigMaps.
+	AccessProbe schema.GroupResource
 
 	// MetricsAddress is the HTTPS address for metrics, or "0" to disable them. Clients need RBAC permission to get
 	// /metrics.
@@ -74,6 +79,7 @@ type Options struct {
 }
 
 // Bind registers the common flags and sets the fields to their defaults. leaseName is the default Lease name.
+// MaxConcurrentReconciles and ResyncPeriod keep a value that is already set.
 func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080",
 		"HTTPS address for metrics, or 0 to disable them; clients need RBAC permission to get /metrics")
@@ -90,10 +96,10 @@ func (o *Options) Bind(flags *flag.FlagSet, leaseName string) {
 		"how long the leader tries to renew the Lease before it exits")
 	flags.DurationVar(&o.RetryPeriod, "leader-elect-retry-period", defaultRetryPeriod,
 		"interval between attempts to acquire or renew the Lease")
-	flags.IntVar(&o.MaxConcurrentReconciles, "max-concurrent-reconciles", defaultMaxConcurrentReconciles,
-		"number of clusters to reconcile in parallel")
-	flags.DurationVar(&o.ResyncPeriod, "resync-period", defaultResyncPeriod,
-		"interval between reconciles of a healthy, unchanged cluster")
+	flags.IntVar(&o.MaxConcurrentReconciles, "max-concurrent-reconciles",
+		cmp.Or(o.MaxConcurrentReconciles, defaultMaxConcurrentReconciles), "number of objects to reconcile in parallel")
+	flags.DurationVar(&o.ResyncPeriod, "resync-period", cmp.Or(o.ResyncPeriod, defaultResyncPeriod),
+		"interval between reconciles of a healthy, unchanged object")
 	flags.Func("watch-namespaces", "comma-separated namespaces to watch (default: all)", func(list string) error {
 		namespaces, err := parseNamespaces(list)
 		o.WatchNamespaces = namespaces

@@ -6,7 +6,9 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
@@ -54,4 +56,33 @@ func Refusal(from Referrer, to Referent) string {
 	return fmt.Sprintf("no NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s: create one "+
 		"there, or copy the object into namespace %s",
 		to.Namespace, from.Kind, from.Namespace, to.Kind, to.Name, from.Namespace)
+}
+
+// A DeniedError reports a reference that no grant allows.
+type DeniedError struct {
+	From Referrer
+	To   Referent
+}
+
+func (e *DeniedError) Error() string { return Refusal(e.From, e.To) }
+
+// Get reads the object that ref names into target, whose type determines the kind. If no grant allows the reference,
+// it returns a *DeniedError without revealing whether the object exists.
+func Get(
+	ctx context.Context, reader client.Reader, scheme *runtime.Scheme,
+	from Referrer, ref natsv1beta1.ObjectReference, target client.Object,
+) error {
+	gvk, err := apiutil.GVKForObject(target, scheme)
+	if err != nil {
+		return err
+	}
+	to := Referent{Group: gvk.Group, Kind: gvk.Kind, Namespace: ref.NamespaceFrom(from.Namespace), Name: ref.Name}
+	admitted, err := Admitted(ctx, reader, from, to)
+	if err != nil {
+		return err
+	}
+	if !admitted {
+		return &DeniedError{From: from, To: to}
+	}
+	return reader.Get(ctx, client.ObjectKey{Namespace: to.Namespace, Name: to.Name}, target)
 }

@@ -44,7 +44,7 @@ type Env struct {
 	Client  client.WithWatch
 
 	installMu sync.Mutex
-	installed map[string]string // operator image tag by system name
+	installed map[string]string // chart settings by system name
 	loadMu    sync.Mutex
 	loaded    map[string]bool // by image reference
 }

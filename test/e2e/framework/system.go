@@ -7,7 +7,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +47,11 @@ type System struct {
 	forceDelete string        // annotation that allows deleting a cluster with data, if one is needed
 	resync      time.Duration // how long ExpectSteadyState watches for writes
 
+	// controllers maps the values keys of the chart's other controllers to whether they are installed.
+	controllers map[string]bool
+	// values are additional "key=value" chart settings.
+	values []string
+
 	// lists returns empty lists of the custom resources that the operator writes.
 	lists func() map[string]client.ObjectList
 	// version returns a value that changes when the object is written.
@@ -62,8 +69,18 @@ func NATS() System {
 		lists: func() map[string]client.ObjectList {
 			return map[string]client.ObjectList{"NatsCluster": &v1beta1.NatsClusterList{}}
 		},
-		version: client.Object.GetResourceVersion,
+		version:     client.Object.GetResourceVersion,
+		controllers: map[string]bool{},
 	}
+}
+
+// With returns the system with another of its chart's controllers enabled, such as "jetstream". values are additional
+// "key=value" chart settings.
+func (s System) With(controller string, values ...string) System {
+	s.controllers = maps.Clone(s.controllers)
+	s.controllers[controller] = true
+	s.values = slices.Concat(s.values, values)
+	return s
 }
 
 // Garage returns the Garage operator with the newest Garage, which is built from source.
@@ -110,7 +127,27 @@ func GarageFastClock() System {
 // Images returns the images of the operator and its server Pods.
 func (s System) Images(box *toolbox.Box) []string {
 	server := cmp.Or(s.serverImage, images.QuickGarage(box))
-	return append([]string{s.repository() + ":" + s.tag, server}, s.sidecars...)
+	refs := append([]string{s.repository() + ":" + s.tag, server}, s.sidecars...)
+	for key, enabled := range s.controllers {
+		if enabled {
+			refs = append(refs, s.repositoryOf(key)+":"+s.tag)
+		}
+	}
+	return refs
+}
+
+// settings returns the argument of Helm's --set flag. The additional controllers run one replica, to save CPU.
+func (s System) settings(extra ...string) string {
+	values := []string{s.valuesKey + ".image.repository=" + s.repository(), s.valuesKey + ".image.tag=" + s.tag}
+	for _, key := range slices.Sorted(maps.Keys(s.controllers)) {
+		values = append(values, fmt.Sprintf("%s.enabled=%t", key, s.controllers[key]), key+".replicas=1",
+			key+".image.repository="+s.repositoryOf(key), key+".image.tag="+s.tag)
+	}
+	return strings.Join(slices.Concat(values, s.values, extra), ",")
+}
+
+func (s System) repositoryOf(controller string) string {
+	return fmt.Sprintf("holdfast.dev/%s-%s-controller", s.Name, controller)
 }
 
 func (s System) repository() string { return "holdfast.dev/" + s.program }
@@ -130,30 +167,28 @@ func versionOfGarage(object client.Object) string {
 	return string(content)
 }
 
-// Use loads the system's images and installs its chart, unless the same operator image is already installed.
+// Use loads the system's images and installs its chart, unless it is already installed with the same settings.
 func (e *Env) Use(ctx context.Context, system System) error {
 	if err := e.LoadImages(ctx, system.Images(e.Box)...); err != nil {
 		return err
 	}
 	e.installMu.Lock()
 	defer e.installMu.Unlock()
-	if e.installed[system.Name] == system.tag {
+	if e.installed[system.Name] == system.settings() {
 		return nil
 	}
 	if err := e.Install(ctx, system); err != nil {
 		return err
 	}
-	e.installed[system.Name] = system.tag
+	e.installed[system.Name] = system.settings()
 	return nil
 }
 
 // Install installs or upgrades the system's chart and waits until the operator is ready. values are extra
 // "key=value" chart settings.
 func (e *Env) Install(ctx context.Context, system System, values ...string) error {
-	image := system.valuesKey + ".image."
-	values = append([]string{image + "repository=" + system.repository(), image + "tag=" + system.tag}, values...)
 	_, err := e.Helm(ctx, "upgrade", "--install", system.Release, filepath.Join(e.Box.Root, "charts", system.chart),
-		"--namespace", Namespace, "--create-namespace", "--wait", "--timeout", "3m", "--set", strings.Join(values, ","))
+		"--namespace", Namespace, "--create-namespace", "--wait", "--timeout", "3m", "--set", system.settings(values...))
 	return err
 }
 

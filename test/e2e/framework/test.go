@@ -95,7 +95,7 @@ func (e *Env) logDiagnostics(ctx context.Context, t *testing.T, system System, n
 	for _, args := range []string{
 		"get " + system.kinds + ",statefulsets,pods,pvc,events -n " + namespace + " -o wide",
 		"describe " + system.kinds + " -n " + namespace,
-		"logs -n " + Namespace + " -l app.kubernetes.io/name=" + system.program + " --tail=60 --prefix",
+		"logs -n " + Namespace + " -l app.kubernetes.io/instance=" + system.Release + " --tail=60 --prefix",
 		"get nodes,pods -A -o wide",
 	} {
 		out, err := e.Kubectl(ctx, strings.Fields(args)...)

@@ -185,7 +185,7 @@ func TestRBACIsLeastPrivilege(t *testing.T) { forEachChart(t, checkRBAC) }
 
 func checkRBAC(t *testing.T, c chart) {
 	t.Helper()
-	shipped, everywhere := env.ShippedRules(t, c.name)
+	shipped, everywhere := env.ControllerRules(t, c.name, c.rules)
 	for name, values := range c.variants("one", "other") {
 		t.Run(name, func(t *testing.T) {
 			found := c.rendered(t, "default", values)

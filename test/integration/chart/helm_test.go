@@ -29,10 +29,14 @@ func TestMain(m *testing.M) { env.Main(m) }
 
 const release = "holdfast"
 
-// A chart describes one of the charts under test.
+// A chart describes one controller of a chart under test.
 type chart struct {
 	// name is the chart directory, program the controller binary, and valuesKey the controller's section in the values.
 	name, program, valuesKey string
+	// controllers lists the values keys of a chart with several controllers. All but valuesKey are disabled.
+	controllers []string
+	// rules is the prefix of the controller's files in files/rules.
+	rules string
 	// groups are the API groups of the chart's CRDs.
 	groups []string
 	// invalidValues are chart-specific values that the schema must reject.
@@ -62,7 +66,7 @@ func (c chart) folder() string { return filepath.Join("..", "..", "..", "charts"
 func forEachChart(t *testing.T, test func(*testing.T, chart)) {
 	t.Helper()
 	for _, c := range charts() {
-		t.Run(c.name, func(t *testing.T) { test(t, c) })
+		t.Run(c.program, func(t *testing.T) { test(t, c) })
 	}
 }
 
@@ -98,6 +102,9 @@ func (c chart) template(tb testing.TB, namespace, name string, values map[string
 // withImage adds the required image repository unless values sets one.
 func (c chart) withImage(values map[string]any) map[string]any {
 	out := map[string]any{c.valuesKey: map[string]any{"image": map[string]any{"repository": "registry.example.com/c"}}}
+	for _, key := range c.controllers {
+		merge(out, within(key, "enabled", key == c.valuesKey))
+	}
 	merge(out, values)
 	return out
 }

@@ -35,12 +35,12 @@ var (
 
 // charts describes each system's chart.
 var charts = map[string]struct {
-	valuesKey     string
+	valuesKeys    []string
 	minimal       objectBuilder
 	checkPolicies func(*testing.T, *env.Env)
 }{
-	"garage": {"operator", garage, checkGaragePolicies},
-	"nats":   {"cluster", cluster, checkNATSPolicies},
+	"garage": {[]string{"operator"}, garage, checkGaragePolicies},
+	"nats":   {[]string{"cluster"}, cluster, checkNATSPolicies},
 }
 
 // start returns the shared API server. Under "make compat", the first call installs the charts.
@@ -72,8 +72,10 @@ func installChart(t *testing.T, e *env.Env, system string) {
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	g.Expect(os.WriteFile(kubeconfig, e.Kubeconfig(), 0o600)).To(gomega.Succeed())
 	helm := exec.CommandContext(t.Context(), os.Getenv("HOLDFAST_HELM"),
-		"install", system, "../../../charts/holdfast-"+system, "--kubeconfig", kubeconfig, "--namespace", ns,
-		"--set", chart.valuesKey+".image.repository=registry.example.com/controller")
+		"install", system, "../../../charts/holdfast-"+system, "--kubeconfig", kubeconfig, "--namespace", ns)
+	for _, key := range chart.valuesKeys {
+		helm.Args = append(helm.Args, "--set", key+".image.repository=registry.example.com/controller")
+	}
 	helm.Env = append(os.Environ(), "KUBECACHEDIR="+t.TempDir())
 	if out, err := helm.CombinedOutput(); err != nil {
 		t.Fatalf("helm install %s: %v\n%s", system, err, out)

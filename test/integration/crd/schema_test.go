@@ -22,6 +22,8 @@ const (
 	nodeFile    = "garage.rajsingh.info_garagenodes.yaml"
 )
 
+const connectionFile = "nats.mikluko.io_natsconnections.yaml"
+
 // maxSize is the size limit in bytes of the last-applied annotation that kubectl apply writes.
 const maxSize = 262144
 
@@ -68,6 +70,8 @@ var unboundedMaps = []string{
 // defaults lists every schema default, so that adding one is a deliberate API change.
 var defaults = map[string]any{
 	clusterFile + " .spec.auth.systemCredentials.secretKeyRef.key": "user.creds",
+	connectionFile + " .spec.credentials.secretKeyRef.key":         "user.creds",
+	connectionFile + " .spec.tls.ca.secretKeyRef.key":              "ca.crt",
 
 	garageFile + " .spec.layoutPolicy":                                 "Auto",
 	garageFile + " .spec.imagePullPolicy":                              "IfNotPresent",
@@ -96,6 +100,10 @@ var kinds = map[string]struct {
 	fields  int
 	columns []string
 }{
+	connectionFile: {12, []string{
+		`Ready .status.conditions[?(@.type=="Ready")].status`, `Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Age .metadata.creationTimestamp",
+	}},
 	clusterFile: {75, []string{
 		"Version .spec.version",
 		"Replicas .spec.replicas",

@@ -77,11 +77,17 @@ func (e *Env) UserWithRole(tb testing.TB, roles ...client.Object) *rest.Config {
 // ShippedRules returns the RBAC rules that a chart grants in watched namespaces, and those it grants cluster-wide.
 func ShippedRules(tb testing.TB, chart string) (namespaced, clusterWide []rbacv1.PolicyRule) {
 	tb.Helper()
+	return ControllerRules(tb, chart, "")
+}
+
+// ControllerRules is like ShippedRules for one of the chart's controllers, such as "cluster" or "jetstream".
+func ControllerRules(tb testing.TB, chart, controller string) (namespaced, clusterWide []rbacv1.PolicyRule) {
+	tb.Helper()
 	root, err := repository()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	files, err := filepath.Glob(filepath.Join(root, "charts", chart, "files", "rules", "*.yaml"))
+	files, err := filepath.Glob(filepath.Join(root, "charts", chart, "files", "rules", controller+"*.yaml"))
 	if err != nil || len(files) == 0 {
 		tb.Fatalf("%s has no rules: %v", chart, err)
 	}

@@ -181,7 +181,7 @@ func (l *lab) checkObservedGeneration() {
 // shippedUser returns a user with exactly the RBAC permissions of the chart's ServiceAccount.
 func (l *lab) shippedUser(o controllerOptions) (config *rest.Config, namespaces []string) {
 	l.Helper()
-	rules, _ := env.ShippedRules(l.TB, "holdfast-nats")
+	rules, _ := env.ControllerRules(l.TB, "holdfast-nats", "cluster")
 	if o.everywhere {
 		return l.env.UserWithRole(l.TB, &rbacv1.ClusterRole{Rules: rules}), nil
 	}

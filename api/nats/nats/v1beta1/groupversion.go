@@ -14,6 +14,7 @@ var GroupVersion = schema.GroupVersion{Group: "nats.mikluko.io", Version: "v1bet
 
 // Kind names used in references and grants.
 const (
+	KindNatsConnection     = "NatsConnection"
 	KindNatsOperatorTrust  = "NatsOperatorTrust"
 	KindNatsReferenceGrant = "NatsReferenceGrant"
 )
@@ -21,6 +22,7 @@ const (
 // AddToScheme registers the kinds of this package with scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion,
+		&NatsConnection{}, &NatsConnectionList{},
 		&NatsOperatorTrust{}, &NatsOperatorTrustList{},
 		&NatsReferenceGrant{}, &NatsReferenceGrantList{},
 	)

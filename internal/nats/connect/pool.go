@@ -1,0 +1,226 @@
+package connect
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+)
+
+const (
+	// dialTimeout bounds the attempt to connect to one server, including TLS and authentication.
+	dialTimeout = 5 * time.Second
+	// redialAfter is the minimum time between a failed attempt and the next one.
+	redialAfter = time.Second
+	// pingInterval detects a frozen or partitioned server in about 15 seconds.
+	pingInterval = 5 * time.Second
+)
+
+// ErrConnecting means that the outcome of the first connection attempt is not known yet.
+var ErrConnecting = errors.New("the connection is being established")
+
+// A Pool keeps one client connection per NatsConnection. It is safe for concurrent use.
+//
+// Connections are dialed in the background, so an unreachable server delays no other NatsConnection. They neither
+// reconnect nor buffer requests: the next Sync or Get replaces a lost connection. Callers must not close them.
+type Pool struct {
+	// Preset is the controller's user preset, such as jetstream-controller. Replies arrive below _INBOX.<Preset>.
+	Preset string
+	// Secrets is an uncached reader.
+	Secrets client.Reader
+	// OnChange, if set, is called when an attempt ends or a connection closes.
+	OnChange func(types.NamespacedName)
+
+	mu      sync.Mutex
+	entries map[types.NamespacedName]*entry
+}
+
+// An entry is the state of one version of a NatsConnection and its Secrets. Pool.mu guards it.
+type entry struct {
+	uid        types.UID
+	generation int64
+	settings   string // digest
+
+	conn     *nats.Conn    // the last established connection
+	dialing  chan struct{} // non-nil during an attempt, and closed when it ends
+	err      error
+	failedAt time.Time
+}
+
+func (e *entry) describes(connection *natsv1beta1.NatsConnection) bool {
+	return e != nil && e.uid == connection.UID && e.generation == connection.Generation
+}
+
+func (e *entry) isConnected() bool { return e.conn != nil && !e.conn.IsClosed() }
+
+// Current returns the established connection, the *Error of the last attempt, or ErrConnecting. It does no I/O.
+func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, error) {
+	p.mu.Lock()
+	e := p.entries[client.ObjectKeyFromObject(connection)]
+	if !e.describes(connection) {
+		e = &entry{}
+	}
+	state := *e
+	p.mu.Unlock()
+	switch {
+	case state.isConnected():
+		return state.conn, nil
+	case state.err != nil:
+		return nil, state.err
+	}
+	return nil, ErrConnecting
+}
+
+// Sync rereads the Secrets and starts an attempt if the settings changed or the connection was lost. It returns the
+// result of Current without waiting for that attempt. A missing or invalid Secret closes the connection.
+func (p *Pool) Sync(ctx context.Context, connection *natsv1beta1.NatsConnection) (*nats.Conn, error) {
+	if _, err := p.refresh(ctx, connection); err != nil {
+		return nil, err
+	}
+	return p.Current(connection)
+}
+
+// Get is like Sync, but waits for the attempt to end.
+func (p *Pool) Get(ctx context.Context, connection *natsv1beta1.NatsConnection) (*nats.Conn, error) {
+	dialing, err := p.refresh(ctx, connection)
+	if err != nil {
+		return nil, err
+	}
+	if dialing != nil {
+		select {
+		case <-dialing:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return p.Current(connection)
+}
+
+// refresh updates the entry of connection. If an attempt is running, it returns a channel that signals its end.
+func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnection) (<-chan struct{}, error) {
+	settings, err := Resolve(ctx, p.Secrets, connection)
+	if _, invalid := errors.AsType[*Error](err); err != nil && !invalid {
+		return nil, err // an API server outage leaves the connection open
+	}
+	key, sum := client.ObjectKeyFromObject(connection), digest.Of([]any{settings, err})
+	_, unusable := p.Current(connection)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e := p.entries[key]
+	if !e.describes(connection) || e.settings != sum {
+		e = &entry{uid: connection.UID, generation: connection.Generation, settings: sum, err: err}
+		p.replace(key, e)
+	} else if unusable == nil {
+		return nil, nil
+	}
+	if err == nil && e.dialing == nil && !e.isConnected() && time.Since(e.failedAt) >= redialAfter {
+		e.dialing = make(chan struct{})
+		go p.attempt(key, e, settings)
+	}
+	return e.dialing, err
+}
+
+func (p *Pool) attempt(key types.NamespacedName, e *entry, settings Settings) {
+	conn, err := p.dial(key, settings)
+	defer p.notify(key)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case err != nil:
+		e.err, e.failedAt = dialError(err, e.conn != nil), time.Now()
+	case p.entries[key] != e:
+		conn.Close()
+	default:
+		e.conn, e.err = conn, nil
+	}
+	close(e.dialing)
+	e.dialing = nil
+}
+
+func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, error) {
+	options := []nats.Option{
+		nats.Name(fmt.Sprintf("nats-%s %s", p.Preset, key)),
+		nats.CustomInboxPrefix("_INBOX." + p.Preset),
+		nats.Timeout(dialTimeout),
+		nats.FlusherTimeout(dialTimeout),
+		nats.PingInterval(pingInterval),
+		nats.NoReconnect(),
+		nats.DontRandomize(), // keeps the error of a failed attempt stable
+		nats.IgnoreDiscoveredServers(),
+		nats.ClosedHandler(func(*nats.Conn) { p.notify(key) }),
+		// The default handler prints to standard error. Conn.LastError still returns these errors.
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
+	}
+	if settings.Credentials != nil {
+		options = append(options, nats.UserCredentialBytes(settings.Credentials))
+	}
+	if settings.CA != nil {
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM(settings.CA)
+		options = append(options, nats.Secure(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}))
+	}
+	return nats.Connect(strings.Join(settings.Servers, ","), options...)
+}
+
+func dialError(err error, wasConnected bool) *Error {
+	if network, ok := errors.AsType[*net.OpError](err); ok {
+		err = network.Err // drop the local port, which would change the message on every attempt
+	}
+	if wasConnected {
+		return &Error{natsv1beta1.ReasonDisconnected, fmt.Sprintf("The connection was lost. Cannot reconnect: %v.", err)}
+	}
+	return &Error{
+		natsv1beta1.ReasonConnectFailed,
+		fmt.Sprintf("Cannot connect: %v. Check the servers, the CA and the credentials.", err),
+	}
+}
+
+func (p *Pool) notify(key types.NamespacedName) {
+	if p.OnChange != nil {
+		p.OnChange(key)
+	}
+}
+
+// Forget closes the connection of a deleted NatsConnection.
+func (p *Pool) Forget(key types.NamespacedName) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.remove(key)
+}
+
+// Close closes every connection.
+func (p *Pool) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for key := range p.entries {
+		p.remove(key)
+	}
+}
+
+func (p *Pool) replace(key types.NamespacedName, e *entry) {
+	p.remove(key)
+	if p.entries == nil {
+		p.entries = map[types.NamespacedName]*entry{}
+	}
+	p.entries[key] = e
+}
+
+func (p *Pool) remove(key types.NamespacedName) {
+	if e := p.entries[key]; e != nil && e.conn != nil {
+		go e.conn.Close() // Close flushes, which can block
+	}
+	delete(p.entries, key)
+}
