@@ -81,6 +81,8 @@ linters:
             - $gostd
             - k8s.io/api/
             - k8s.io/apimachinery/
+            # The strict decoder that apimachinery itself uses.
+            - sigs.k8s.io/json
             # Kinds and value types shared by the NATS controllers.
             - github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1
             # The storage version, whose value types the group's other versions reuse.

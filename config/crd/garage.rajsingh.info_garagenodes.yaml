@@ -769,6 +769,64 @@ spec:
                 required:
                 - address
                 type: object
+              extraContainers:
+                description: |-
+                  extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
+                  Changing it restarts the affected nodes one at a time.
+                items:
+                  description: |-
+                    PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
+                    and the operator validate the other fields.
+                  properties:
+                    name:
+                      description: name is the container's name. garage, purge-cluster-layout
+                        and the prefix garage-operator- are reserved.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                      x-kubernetes-validations:
+                      - message: this container name is reserved for the operator
+                        rule: '!(self in [''garage'', ''purge-cluster-layout'']) &&
+                          !self.startsWith(''garage-operator-'')'
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+              extraVolumes:
+                description: |-
+                  extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
+                  Changing it restarts the affected nodes one at a time.
+                items:
+                  description: |-
+                    PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
+                    operator validate the other fields.
+                  properties:
+                    name:
+                      description: name is the volume's name. config, metadata, data,
+                        data-N, rpc-secret, admin-token and metrics-token are reserved.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                      x-kubernetes-validations:
+                      - message: this volume name is reserved for the operator
+                        rule: '!(self in [''config'', ''metadata'', ''data'', ''rpc-secret'',
+                          ''admin-token'', ''metrics-token'']) && !self.matches(''^data-[0-9]+$'')'
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               image:
                 description: |-
                   image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to the GarageCluster
@@ -808,6 +866,35 @@ spec:
                 minLength: 1
                 pattern: ^([a-z0-9]+([.-][a-z0-9]+)*(:[0-9]+)?/)?[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$
                 type: string
+              initContainers:
+                description: |-
+                  initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
+                  requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                items:
+                  description: |-
+                    PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
+                    and the operator validate the other fields.
+                  properties:
+                    name:
+                      description: name is the container's name. garage, purge-cluster-layout
+                        and the prefix garage-operator- are reserved.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                      x-kubernetes-validations:
+                      - message: this container name is reserved for the operator
+                        rule: '!(self in [''garage'', ''purge-cluster-layout'']) &&
+                          !self.startsWith(''garage-operator-'')'
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               logging:
                 description: |-
                   logging configures the node's logs. Unset fields are inherited from the GarageCluster. Changing it restarts the
@@ -1610,6 +1697,13 @@ spec:
                 and drain this one
               rule: has(self.nodeId) == has(oldSelf.nodeId) && (!has(self.nodeId)
                 || self.nodeId == oldSelf.nodeId)
+            - message: initContainers, extraContainers and extraVolumes require storage,
+                because only such a node has its own Pod template
+              rule: has(self.storage) || !has(self.initContainers) && !has(self.extraContainers)
+                && !has(self.extraVolumes)
+            - message: a container name cannot be in both initContainers and extraContainers
+              rule: '!has(self.initContainers) || !has(self.extraContainers) || self.initContainers.all(i,
+                self.extraContainers.all(e, e.name != i.name))'
           status:
             description: status is the most recently observed state.
             minProperties: 1

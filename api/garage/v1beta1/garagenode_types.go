@@ -51,6 +51,7 @@ type GarageNodeList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.external) || has(self.nodeId)",message="nodeId is required for an external node; run 'garage node id -q' on that node and use the part before any @"
 // +kubebuilder:validation:XValidation:rule="has(self.external) == has(oldSelf.external)",message="a node cannot switch between storage and external; create a new GarageNode and drain this one"
 // +kubebuilder:validation:XValidation:rule="has(self.nodeId) == has(oldSelf.nodeId) && (!has(self.nodeId) || self.nodeId == oldSelf.nodeId)",message="nodeId cannot be added, changed or removed; create a new GarageNode and drain this one"
+// +kubebuilder:validation:XValidation:rule="has(self.storage) || !has(self.initContainers) && !has(self.extraContainers) && !has(self.extraVolumes)",message="initContainers, extraContainers and extraVolumes require storage, because only such a node has its own Pod template"
 type GarageNodeSpec struct {
 	// clusterRef names the GarageCluster that the node belongs to, in the same namespace. Immutable.
 	// +required

@@ -17,6 +17,8 @@ const (
 	ConditionStorageRolloutReady = "StorageRolloutReady"
 	// ConditionStorageDrainReady is False while a drain is running or blocked.
 	ConditionStorageDrainReady = "StorageDrainReady"
+	// ConditionPodExtrasValid reports whether all initContainers, extraContainers and extraVolumes are valid.
+	ConditionPodExtrasValid = "PodExtrasValid"
 	// ConditionSuspended is True while maintenance mode suspends changes to the cluster. It is absent otherwise.
 	ConditionSuspended = "Suspended"
 )
@@ -42,6 +44,24 @@ const (
 	ReasonLayoutNotReady = "LayoutNotReady"
 	// ReasonClusterReady (True) means that every node is ready and the layout matches the spec.
 	ReasonClusterReady = "ClusterReady"
+)
+
+// Reasons for the PodExtrasValid condition.
+const (
+	// ReasonValid (True) means that every extra container and volume is valid.
+	ReasonValid = "Valid"
+	// ReasonDecodeError (False) means that an extra has an unknown field or a value of the wrong type.
+	ReasonDecodeError = "DecodeError"
+	// ReasonInvalidContainer (False) means that an extra container or volume has a missing or unsupported setting.
+	ReasonInvalidContainer = "InvalidContainer"
+	// ReasonReservedName (False) means that an extra has a name that the operator uses.
+	ReasonReservedName = "ReservedName"
+	// ReasonUnknownVolume (False) means that a container mounts a volume that is not in extraVolumes.
+	ReasonUnknownVolume = "UnknownVolume"
+	// ReasonOperatorVolumeMount (False) means that an extra container mounts one of Garage's volumes.
+	ReasonOperatorVolumeMount = "OperatorVolumeMount"
+	// ReasonManagedClaimReuse (False) means that an extra volume refers to the PVC of a Garage node.
+	ReasonManagedClaimReuse = "ManagedClaimReuse"
 )
 
 // Reasons for the QuorumAtRisk condition.

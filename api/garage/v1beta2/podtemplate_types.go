@@ -68,6 +68,9 @@ type PodTemplate struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:XValidation:rule="self.all(e, has(e.prefix) && e.prefix != '' && !(e.prefix in ['G', 'GA', 'GAR', 'GARA', 'GARAG', 'GARAGE']) && !e.prefix.startsWith('GARAGE_'))",message="each source needs a prefix, such as EXTRA_, that cannot produce a reserved GARAGE_ variable"
 	EnvFrom []corev1.EnvFromSource `json:"envFrom,omitempty"`
+
+	// PodExtras adds containers and volumes to the Pods.
+	PodExtras `json:",inline"`
 }
 
 // Logging configures Garage's log level and destination.

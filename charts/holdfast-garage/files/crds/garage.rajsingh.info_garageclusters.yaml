@@ -1619,6 +1619,95 @@ spec:
                         produce a reserved GARAGE_ variable
                       rule: self.all(e, has(e.prefix) && e.prefix != '' && !(e.prefix
                         in ['G', 'GA', 'GAR', 'GARA', 'GARAG', 'GARAGE']) && !e.prefix.startsWith('GARAGE_'))
+                  extraContainers:
+                    description: |-
+                      extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
+                      Changing it restarts the affected nodes one at a time.
+                    items:
+                      description: |-
+                        PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
+                        and the operator validate the other fields.
+                      properties:
+                        name:
+                          description: name is the container's name. garage, purge-cluster-layout
+                            and the prefix garage-operator- are reserved.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: this container name is reserved for the operator
+                            rule: '!(self in [''garage'', ''purge-cluster-layout''])
+                              && !self.startsWith(''garage-operator-'')'
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  extraVolumes:
+                    description: |-
+                      extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
+                      Changing it restarts the affected nodes one at a time.
+                    items:
+                      description: |-
+                        PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
+                        operator validate the other fields.
+                      properties:
+                        name:
+                          description: name is the volume's name. config, metadata,
+                            data, data-N, rpc-secret, admin-token and metrics-token
+                            are reserved.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: this volume name is reserved for the operator
+                            rule: '!(self in [''config'', ''metadata'', ''data'',
+                              ''rpc-secret'', ''admin-token'', ''metrics-token''])
+                              && !self.matches(''^data-[0-9]+$'')'
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  initContainers:
+                    description: |-
+                      initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
+                      requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                    items:
+                      description: |-
+                        PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
+                        and the operator validate the other fields.
+                      properties:
+                        name:
+                          description: name is the container's name. garage, purge-cluster-layout
+                            and the prefix garage-operator- are reserved.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: this container name is reserved for the operator
+                            rule: '!(self in [''garage'', ''purge-cluster-layout''])
+                              && !self.startsWith(''garage-operator-'')'
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   layoutPolicy:
                     description: |-
                       layoutPolicy selects who creates the storage GarageNodes: the operator (Auto) or the user (Manual). Defaults to
@@ -2116,6 +2205,10 @@ spec:
                     || [has(self.data.paths) ? self.data.paths.map(p, p.path) : []]
                     == [has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path)
                     : []]'
+                - message: a container name cannot be in both initContainers and extraContainers
+                  rule: '!has(self.initContainers) || !has(self.extraContainers) ||
+                    self.initContainers.all(i, self.extraContainers.all(e, e.name
+                    != i.name))'
               webApi:
                 description: |-
                   webApi configures static website hosting from buckets. Enabled by default. Changing it restarts the nodes one at

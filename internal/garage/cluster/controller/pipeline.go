@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"k8s.io/utils/ptr"
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/catchup"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/configgc"
@@ -62,7 +64,7 @@ func (p *pipeline) run(ctx context.Context) {
 // converge defines the order of the steps.
 func (p *pipeline) converge(ctx context.Context, retained workload.Retained) {
 	secrets, ok := p.ensureCredentials(ctx)
-	if !ok {
+	if !ok || !p.checkPodExtras(ctx) {
 		return
 	}
 	objects, ok := p.renderSpec(secrets, retained)
@@ -122,6 +124,16 @@ func (p *pipeline) ensureCredentials(ctx context.Context) (credentials.Plan, boo
 	p.env.Admin.Secret, p.env.Admin.Token = secrets.Static, secrets.Token
 	p.out.report.CurrentSnapshot = secrets.Static
 	return secrets, p.out.proceed(result)
+}
+
+func (p *pipeline) checkPodExtras(ctx context.Context) bool {
+	err := workload.CheckExtras(ctx, p.env.Client, p.snap)
+	invalid, isInvalid := errors.AsType[*podextras.Error](err)
+	if err != nil && !isInvalid {
+		return p.out.proceed(step.Fail(p.snap.Cluster, err))
+	}
+	p.out.report.PodExtras.Checked, p.out.report.PodExtras.Invalid = true, invalid
+	return !isInvalid || p.out.proceed(step.Block(invalid.Error()))
 }
 
 func (p *pipeline) renderSpec(secrets credentials.Plan, retained workload.Retained) (workload.Objects, bool) {

@@ -60,6 +60,9 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	out.ConfigHash = hashOf(out.Config)
 	out.ConfigMap, out.Shared = p.configMap(node.Name, out.Config, out.ConfigHash)
 	out.StatefulSet = p.statefulSet(node, t, disks)
+	if err := NodeExtras(p.cluster, node).AddTo(&out.StatefulSet.Spec.Template.Spec); err != nil {
+		return Node{}, err
+	}
 	out.PodSpecHash = p.stamp(out.StatefulSet, out.ConfigMap.Name, out.ConfigHash)
 	return out, nil
 }

@@ -2,8 +2,8 @@ package render
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -20,6 +20,9 @@ const (
 	volumeMetadata = "metadata"
 	volumeData     = "data"
 )
+
+// storageVolume matches the names of the metadata and data volumes.
+var storageVolume = regexp.MustCompile(`^(metadata|data|data-[0-9]+)$`)
 
 type volumes struct {
 	metadata disk
@@ -244,8 +247,7 @@ func sizePath(volume string) string {
 // Ephemeral returns the name of a metadata or data volume that is an emptyDir, or "" if there is none.
 func Ephemeral(spec corev1.PodSpec) string {
 	for _, volume := range spec.Volumes {
-		ours := volume.Name == volumeMetadata || volume.Name == volumeData || strings.HasPrefix(volume.Name, volumeData+"-")
-		if ours && volume.EmptyDir != nil {
+		if storageVolume.MatchString(volume.Name) && volume.EmptyDir != nil {
 			return volume.Name
 		}
 	}

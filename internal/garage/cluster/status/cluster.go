@@ -64,7 +64,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		next.LastOperation = r.Operation
 	}
 	next.Phase = phase(next)
-	if r.Failure.Text != "" {
+	if r.Failure.Text != "" && r.PodExtras.Invalid == nil { // invalid extras do not affect the running Pods
 		next.Phase = v1beta2.PhaseFailed
 	}
 	topology, rolloutReady := r.topology(), r.rolloutReady(next, nodes)
@@ -74,10 +74,10 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	}
 	ready.Message = joinSentences(ready.Message, r.stranded(), r.terminatingPVCs())
 	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
-		append([]metav1.Condition{
+		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(),
-		}, r.suspension()...)...))
+		}, r.podExtrasValid(), r.suspension())...))
 	return next
 }
 

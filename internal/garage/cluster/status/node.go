@@ -232,7 +232,7 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
-	blocked := r.Identity.Conflicts[node.Name()]
+	blocked := cmp.Or(r.Identity.Conflicts[node.Name()], r.PodExtras.problemOf(node.Name()))
 	why := r.Processes.Of(node.Name()).Why()
 	switch {
 	case blocked != "":

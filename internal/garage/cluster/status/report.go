@@ -30,6 +30,7 @@ type Report struct {
 	Workload   workload.Plan
 	Removal    removal.Plan
 	Expansion  expansion.Plan
+	PodExtras  PodExtras
 	// Layout is nil if the reconcile did not reach the layout step.
 	Layout *layout.Plan
 	// Rollout is nil if the reconcile did not reach the rollout step.

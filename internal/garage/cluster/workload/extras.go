@@ -1,0 +1,67 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// CheckExtras validates the extra containers and volumes of the GarageCluster and its GarageNodes. It returns a
+// *podextras.Error if one is invalid.
+func CheckExtras(ctx context.Context, reader client.Reader, snap observe.Snapshot) error {
+	templates := render.ClusterExtras(snap.Cluster)
+	for _, node := range snap.Nodes {
+		// An invalid spec must not block the node's own deletion.
+		if object := node.GarageNode; object.Spec.Storage != nil {
+			if extras := render.NodeExtras(snap.Cluster, object); object.DeletionTimestamp == nil || extras.Validate() == nil {
+				templates = append(templates, extras)
+			}
+		}
+	}
+	hasVolumes := false
+	for _, template := range templates {
+		if err := template.Validate(); err != nil {
+			return err
+		}
+		hasVolumes = hasVolumes || len(template.ExtraVolumes) > 0
+	}
+	if !hasVolumes {
+		return nil
+	}
+	belongsToGarage, err := garagePVCs(ctx, reader, snap.Cluster)
+	for i := 0; err == nil && i < len(templates); i++ {
+		err = templates[i].CheckPVCs(belongsToGarage)
+	}
+	return err
+}
+
+// garagePVCs returns a predicate for the PVCs of current and former Garage nodes in the namespace, and for those that
+// a scale-up of this cluster would create.
+func garagePVCs(
+	ctx context.Context, reader client.Reader, cluster *v1beta2.GarageCluster,
+) (func(name string) bool, error) {
+	var nodes v1beta1.GarageNodeList
+	if err := reader.List(ctx, &nodes, client.InNamespace(cluster.Namespace)); err != nil {
+		return nil, fmt.Errorf("listing GarageNodes: %w", err)
+	}
+	var pvcs corev1.PersistentVolumeClaimList
+	err := reader.List(ctx, &pvcs, client.InNamespace(cluster.Namespace), client.HasLabels{v1beta2.LabelNode})
+	if err != nil {
+		return nil, fmt.Errorf("listing PVCs: %w", err)
+	}
+	generated := regexp.MustCompile(`^(metadata|data|data-\d+)-` + regexp.QuoteMeta(cluster.Name) + `-storage-\d+-0$`)
+	return func(name string) bool {
+		return generated.MatchString(name) ||
+			slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool { return usesPVC(&node, name) }) ||
+			slices.ContainsFunc(pvcs.Items, func(pvc corev1.PersistentVolumeClaim) bool { return pvc.Name == name })
+	}, nil
+}
