@@ -80,12 +80,14 @@ type GarageNodeSpec struct {
 
 	// tags are added to the node's layout role, along with the operator's tags and the GarageCluster's
 	// spec.defaultNodeTags. Mutable.
+	// A tag with one of the operator's prefixes, such as cluster:, is ignored with a warning if it differs from the
+	// operator's own.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:', 'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))",message="the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:, node-local-pool: and kubernetes-node: are reserved for the operator"
+	// +kubebuilder:validation:XValidation:rule="self.all(t, !t.startsWith('tier:') || t == 'tier:storage')",message="the only valid tag with the prefix tier: is tier:storage"
 	Tags []string `json:"tags,omitempty"`
 
 	// storage configures the volumes of a node that the operator runs. Set exactly one of storage and external. The

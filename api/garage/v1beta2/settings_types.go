@@ -187,6 +187,12 @@ type WorkersSpec struct {
 // LayoutManagementSpec configures how the operator changes the layout.
 // +kubebuilder:validation:MinProperties=1
 type LayoutManagementSpec struct {
+	// minNodesHealthy blocks a layout change or drain that would leave fewer connected nodes in the layout. Defaults to
+	// 0. Mutable.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=256
+	MinNodesHealthy *int32 `json:"minNodesHealthy,omitempty"`
 	// drain configures how nodes are drained before removal.
 	// +optional
 	Drain *DrainSpec `json:"drain,omitempty"`

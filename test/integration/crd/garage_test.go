@@ -39,8 +39,7 @@ const (
 	reservedPrefix = "each source needs a prefix, such as EXTRA_, that cannot produce a reserved GARAGE_ variable"
 	reservedLabels = "the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component," +
 		"managed-by} are reserved for the operator"
-	reservedTags = "the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:, node-local-pool: and " +
-		"kubernetes-node: are reserved for the operator"
+	reservedTags   = "the only valid tag with the prefix tier: is tier:storage"
 	portsTaken     = "listener ports must be distinct"
 	zonesNeeded    = "zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
 	zonesTooMany   = "zoneRedundancyMinZones must not exceed the replication factor"
@@ -58,7 +57,7 @@ func TestGarageCreate(t *testing.T) {
 	start(t)
 	cases := map[string]creation{
 		"minimal spec":                   {},
-		"no storage":                     {fields{"storage": nil}, "spec.storage: Required value"},
+		"no storage":                     {fields{"storage": nil}, "exactly one of storage and connectTo must be set"},
 		"no volumes":                     {fields{"storage": map[string]any{}}, volumesNeeded},
 		"no data":                        {fields{"storage.data": nil}, volumesNeeded},
 		"no metadata":                    {fields{"storage.metadata": nil}, volumesNeeded},

@@ -43,8 +43,8 @@ func TestGarageNodeCreate(t *testing.T) {
 		"capacity below minimum":       {fields{"capacity": "1023"}, "capacity must be at least 1Ki"},
 		"capacity 1k":                  {fields{"capacity": "1k"}, "capacity must be at least 1Ki"},
 		"capacity as a number":         {fields{"capacity": int64(4096)}, `spec.capacity: Invalid value: "integer"`},
-		"reserved tag":                 {fields{"tags": []any{"cluster-uid:x"}}, reservedTags},
-		"tags":                         {changes: fields{"tags": []any{"ssd"}}},
+		"reserved tag":                 {fields{"tags": []any{"tier:x"}}, reservedTags},
+		"tags":                         {changes: fields{"tags": []any{"ssd", "tier:storage"}}},
 		"neither storage nor external": {fields{"storage": nil}, storageOrExternal},
 		"both storage and external": {
 			fields{"nodeId": identity, "external": map[string]any{"address": "a"}}, storageOrExternal,

@@ -24,6 +24,13 @@ const (
 
 const connectionFile = "nats.mikluko.io_natsconnections.yaml"
 
+const (
+	bucketFile      = "garage.rajsingh.info_garagebuckets.yaml"
+	keyFile         = "garage.rajsingh.info_garagekeys.yaml"
+	adminTokenFile  = "garage.rajsingh.info_garageadmintokens.yaml"
+	garageGrantFile = "garage.rajsingh.info_garagereferencegrants.yaml"
+)
+
 // maxSize is the size limit in bytes of the last-applied annotation that kubectl apply writes.
 const maxSize = 262144
 
@@ -39,6 +46,7 @@ var embedded = map[string][]string{
 	garageFile: append(podFields(".spec.storage"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
 		".spec.storage.data.selector.",
 		".spec.storage.data.paths[].volume.selector."),
+	garageGrantFile: {".spec.from[].namespaceSelector."},
 	nodeFile: append(podFields(".spec"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
 		".spec.storage.data.selector.",
 		".spec.storage.dataPaths[].selector."),
@@ -60,6 +68,8 @@ var unboundedMaps = []string{
 	".spec.jetstream.volumeClaimTemplate.metadata.labels", ".spec.jetstream.volumeClaimTemplate.metadata.annotations",
 	".spec.storage.nodeSelector", ".spec.storage.podAnnotations", ".spec.storage.podLabels", ".spec.nodeSelector",
 	".spec.podAnnotations", ".spec.podLabels",
+	".spec.secretTemplate.labels", ".spec.secretTemplate.annotations", ".spec.secretTemplate.additionalData",
+	".spec.monitoring.additionalLabels",
 	".spec.network.service.annotations", ".spec.network.service.labels", ".spec.storage.metadata.labels",
 	".spec.storage.metadata.annotations",
 	".spec.storage.data.labels", ".spec.storage.data.annotations", ".spec.storage.data.paths[].volume.labels",
@@ -72,6 +82,13 @@ var defaults = map[string]any{
 	clusterFile + " .spec.auth.systemCredentials.secretKeyRef.key": "user.creds",
 	connectionFile + " .spec.credentials.secretKeyRef.key":         "user.creds",
 	connectionFile + " .spec.tls.ca.secretKeyRef.key":              "ca.crt",
+
+	bucketFile + " .spec.deletionPolicy": "Retain",
+	keyFile + " .spec.deletionPolicy":    "Delete",
+	bucketFile + " .status":              map[string]any{"observedGeneration": float64(0)},
+	keyFile + " .status":                 map[string]any{"observedGeneration": float64(0)},
+	adminTokenFile + " .status":          map[string]any{"observedGeneration": float64(0)},
+	garageGrantFile + " .status":         map[string]any{"observedGeneration": float64(0)},
 
 	garageFile + " .spec.layoutPolicy":                                 "Auto",
 	garageFile + " .spec.imagePullPolicy":                              "IfNotPresent",
@@ -118,6 +135,37 @@ var kinds = map[string]struct {
 	garageFile: {170, []string{
 		"Storage .status.storageReplicas", "Ready .status.readyReplicas", "Zone .spec.zone", "Phase .status.phase",
 		"Diagnosis .status.layoutDiagnosis (wide)", "Age .metadata.creationTimestamp",
+	}},
+	bucketFile: {60, []string{
+		"Cluster .spec.clusterRef.name",
+		"Alias .status.globalAlias",
+		"Size .status.size",
+		"Objects .status.quotaUsage.objectCount",
+		"Website .status.websiteEnabled",
+		"Phase .status.phase",
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Age .metadata.creationTimestamp",
+	}},
+	keyFile: {70, []string{
+		"Cluster .spec.clusterRef.name",
+		"AccessKeyID .status.accessKeyId",
+		"Secret .status.secretRef.name",
+		"Phase .status.phase",
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Age .metadata.creationTimestamp",
+	}},
+	adminTokenFile: {18, []string{
+		"Cluster .spec.clusterRef.name",
+		"Secret .status.secretRef.name",
+		"TokenID .status.tokenId",
+		"Phase .status.phase",
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Age .metadata.creationTimestamp",
+	}},
+	garageGrantFile: {18, []string{
+		`InUse .status.conditions[?(@.type=="InUse")].status`,
+		"Phase .status.phase",
+		"Age .metadata.creationTimestamp",
 	}},
 	nodeFile: {80, []string{
 		"Cluster .spec.clusterRef.name", "Zone .status.zone", "Capacity .spec.capacity", "Connected .status.connected",

@@ -13,6 +13,9 @@ spec:
       apiVersions: ["*"]
       operations: [UPDATE]
       resources: [garageclusters]
+  matchConditions:
+  - name: not-a-management-handle
+    expression: has(object.spec.storage) && has(oldObject.spec.storage)
   variables:
   - name: draining
     expression: has(oldObject.status) && has(oldObject.status.storageDrain)

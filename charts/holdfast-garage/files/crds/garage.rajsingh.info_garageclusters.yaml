@@ -206,6 +206,70 @@ spec:
                       it restarts the nodes one at a time.
                     type: boolean
                 type: object
+              connectTo:
+                description: |-
+                  connectTo makes this GarageCluster a management handle: it runs no Pods, and manages buckets, keys and external
+                  GarageNodes in an existing Garage cluster. replication, s3Api and webApi then describe that cluster.
+                properties:
+                  adminApiEndpoint:
+                    description: |-
+                      adminApiEndpoint is the URL of the Admin API, such as https://garage.example.com:3903. It should lead to a single
+                      node, because Garage serializes bucket and layout changes only within a node. Mutable.
+                    maxLength: 300
+                    minLength: 1
+                    pattern: ^https?://(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?/?$
+                    type: string
+                  adminTokenSecretRef:
+                    description: adminTokenSecretRef is the token for adminApiEndpoint.
+                      Mutable.
+                    properties:
+                      key:
+                        description: |-
+                          key is the key in the Secret. Defaults to rpc-secret, admin-token or metrics-token, depending on the referring
+                          field.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: name is the Secret's name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  clusterRef:
+                    description: |-
+                      clusterRef makes this GarageCluster another name for one in the same namespace, for use by buckets and keys.
+                      Immutable.
+                    properties:
+                      name:
+                        description: name is the name of the GarageCluster.
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-validations:
+                    - message: clusterRef is immutable
+                      rule: self == oldSelf
+                  s3Endpoint:
+                    description: |-
+                      s3Endpoint is the S3 URL for the Secrets of GarageKeys. Defaults to the host of adminApiEndpoint with
+                      s3Api.bindPort, or to the endpoint of clusterRef. Mutable.
+                    maxLength: 300
+                    minLength: 1
+                    pattern: ^https?://(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?/?$
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: set either clusterRef, or both adminApiEndpoint and adminTokenSecretRef
+                  rule: has(self.clusterRef) != has(self.adminApiEndpoint) && has(self.adminApiEndpoint)
+                    == has(self.adminTokenSecretRef)
+                - message: clusterRef is immutable
+                  rule: has(self.clusterRef) == has(oldSelf.clusterRef)
               database:
                 description: database configures the metadata database of each node.
                 properties:
@@ -242,8 +306,10 @@ spec:
                 - message: lmdbMapSize requires engine lmdb
                   rule: '!has(self.lmdbMapSize) || self.engine == ''lmdb'''
               defaultNodeTags:
-                description: defaultNodeTags are added to the layout role of every
-                  node, along with the operator's tags. Mutable.
+                description: |-
+                  defaultNodeTags are added to the layout role of every node, along with the operator's tags. Mutable.
+                  A tag with one of the operator's prefixes, such as cluster:, is ignored with a warning if it differs from the
+                  operator's own.
                 items:
                   maxLength: 128
                   minLength: 1
@@ -252,10 +318,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
                 x-kubernetes-validations:
-                - message: 'the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:,
-                    node-local-pool: and kubernetes-node: are reserved for the operator'
-                  rule: self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:',
-                    'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))
+                - message: 'the only valid tag with the prefix tier: is tier:storage'
+                  rule: self.all(t, !t.startsWith('tier:') || t == 'tier:storage')
               deletionPolicy:
                 description: |-
                   deletionPolicy selects what happens when the GarageCluster is deleted. Destroy, the default and only value,
@@ -342,6 +406,14 @@ spec:
                         - AssumeConsistent
                         type: string
                     type: object
+                  minNodesHealthy:
+                    description: |-
+                      minNodesHealthy blocks a layout change or drain that would leave fewer connected nodes in the layout. Defaults to
+                      0. Mutable.
+                    format: int32
+                    maximum: 256
+                    minimum: 0
+                    type: integer
                 type: object
               layoutPolicy:
                 default: Auto
@@ -389,6 +461,79 @@ spec:
                       suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
                       Mutable, except on a GarageCluster during a drain.
                     type: boolean
+                type: object
+              monitoring:
+                description: monitoring creates a ServiceMonitor for the nodes. Mutable.
+                properties:
+                  additionalLabels:
+                    additionalProperties:
+                      type: string
+                    description: additionalLabels are added to the ServiceMonitor,
+                      so that Prometheus selects it.
+                    maxProperties: 64
+                    type: object
+                  enabled:
+                    description: enabled creates the ServiceMonitor. Defaults to false.
+                    type: boolean
+                  interval:
+                    description: interval is the scrape interval, such as 30s. Defaults
+                      to Prometheus's own.
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^([0-9]+h)?([0-9]+m)?([0-9]+s)?$
+                    type: string
+                  metricRelabelings:
+                    description: metricRelabelings are applied to samples before ingestion.
+                    items:
+                      description: RelabelConfig is a Prometheus relabeling rule.
+                        Unset fields have the Prometheus defaults.
+                      properties:
+                        action:
+                          description: action is the operation, such as replace, keep
+                            or drop.
+                          maxLength: 16
+                          minLength: 1
+                          type: string
+                        modulus:
+                          description: modulus is the divisor of the hashmod action.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        regex:
+                          description: regex is matched against the joined values.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        replacement:
+                          description: replacement is the result, with references
+                            to the groups of regex.
+                          maxLength: 1024
+                          minLength: 0
+                          type: string
+                        separator:
+                          description: separator joins the values.
+                          maxLength: 16
+                          minLength: 0
+                          type: string
+                        sourceLabels:
+                          description: sourceLabels are the labels whose values are
+                            joined and matched.
+                          items:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          maxItems: 32
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        targetLabel:
+                          description: targetLabel receives the result.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                 type: object
               network:
                 description: network configures RPC between nodes and the client Service.
@@ -667,7 +812,8 @@ spec:
                 minLength: 1
                 type: string
               storage:
-                description: storage configures the storage nodes.
+                description: storage configures the storage nodes. Set exactly one
+                  of storage and connectTo. The choice is immutable.
                 properties:
                   affinity:
                     description: |-
@@ -2288,24 +2434,22 @@ spec:
                 minLength: 1
                 pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
                 type: string
-            required:
-            - storage
             type: object
             x-kubernetes-validations:
             - message: storage.metadata and storage.data are required when storage.replicas
                 is above 0 and the layout policy is Auto
-              rule: '(has(self.storage.layoutPolicy) ? self.storage.layoutPolicy :
-                self.layoutPolicy) == ''Manual'' || self.storage.replicas == 0 ||
+              rule: '!has(self.storage) || (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy
+                : self.layoutPolicy) == ''Manual'' || self.storage.replicas == 0 ||
                 (has(self.storage.metadata) && has(self.storage.data))'
             - message: storage.replicas cannot decrease to 0, because the last node
                 cannot be drained; keep at least replication.factor nodes or delete
                 the GarageCluster
-              rule: 'self.storage.replicas > 0 || oldSelf.storage.replicas == 0 ||
-                (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy : self.layoutPolicy)
-                == ''Manual'''
+              rule: '!has(self.storage) || self.storage.replicas > 0 || oldSelf.storage.replicas
+                == 0 || (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy
+                : self.layoutPolicy) == ''Manual'''
             - message: layoutPolicy cannot change from Manual to Auto, because the
                 GarageNodes are now user-managed
-              rule: '(has(oldSelf.storage.layoutPolicy) ? oldSelf.storage.layoutPolicy
+              rule: '!has(self.storage) || (has(oldSelf.storage.layoutPolicy) ? oldSelf.storage.layoutPolicy
                 : oldSelf.layoutPolicy) != ''Manual'' || (has(self.storage.layoutPolicy)
                 ? self.storage.layoutPolicy : self.layoutPolicy) == ''Manual'''
             - message: listener ports must be distinct; change network.rpcBindPort
@@ -2339,6 +2483,13 @@ spec:
                 with an empty database; create a new GarageCluster and copy the buckets
               rule: '(has(self.database) ? self.database.engine : ''lmdb'') == (has(oldSelf.database)
                 ? oldSelf.database.engine : ''lmdb'')'
+            - message: exactly one of storage and connectTo must be set
+              rule: has(self.storage) != has(self.connectTo)
+            - message: a GarageCluster cannot switch between storage and connectTo
+              rule: has(self.storage) == has(oldSelf.storage)
+            - message: monitoring requires storage, because it scrapes the Pods
+              rule: has(self.storage) || !has(self.monitoring) || !has(self.monitoring.enabled)
+                || !self.monitoring.enabled
           status:
             description: status is the most recently observed state.
             minProperties: 1
@@ -3277,16 +3428,16 @@ spec:
             is cleared, or cancel the drain by raising storage.replicas to the node's
             ordinal plus one or by removing its garage.rajsingh.info/drain annotation
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec
-            == oldSelf.spec || (self.spec.storage.replicas > oldSelf.spec.storage.replicas
-            && oldSelf.status.storageDrain.garageNodeName.matches(''-storage-[0-9]{1,2}$'')
+            == oldSelf.spec || (has(self.spec.storage) && self.spec.storage.replicas
+            > oldSelf.spec.storage.replicas && oldSelf.status.storageDrain.garageNodeName.matches(''-storage-[0-9]{1,2}$'')
             && int(oldSelf.status.storageDrain.garageNodeName.substring(oldSelf.status.storageDrain.garageNodeName.lastIndexOf(''-'')
             + 1)) == self.spec.storage.replicas - 1)'
         - message: storage.replicas, storage.capacityReservePercent, zone, defaultNodeTags,
             zone redundancy and layoutPolicy cannot change while a Pod is being replaced;
             wait until status.storageRollout is cleared, or fix the image or configuration
             if the rollout is stuck
-          rule: '!(has(oldSelf.status) && has(oldSelf.status.storageRollout)) || ((self.spec.storage.replicas
-            == oldSelf.spec.storage.replicas || has(oldSelf.status.storageDrain))
+          rule: '!has(self.spec.storage) || !(has(oldSelf.status) && has(oldSelf.status.storageRollout))
+            || ((self.spec.storage.replicas == oldSelf.spec.storage.replicas || has(oldSelf.status.storageDrain))
             && (has(self.spec.layoutPolicy) ? [self.spec.layoutPolicy] : []) == (has(oldSelf.spec.layoutPolicy)
             ? [oldSelf.spec.layoutPolicy] : []) && (has(self.spec.zone) ? [self.spec.zone]
             : []) == (has(oldSelf.spec.zone) ? [oldSelf.spec.zone] : []) && (has(self.spec.defaultNodeTags)
@@ -3303,11 +3454,11 @@ spec:
         - message: storage.replicas can decrease only when StorageRolloutReady is
             True, status.health.healthy is true and replication.consistencyMode is
             consistent
-          rule: self.spec.storage.replicas >= oldSelf.spec.storage.replicas || !has(oldSelf.status)
-            || !has(oldSelf.status.layoutVersion) || (self.spec.replication.consistencyMode
-            == 'consistent' && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,
-            c.type == 'StorageRolloutReady' && c.status == 'True') && has(oldSelf.status.health)
-            && has(oldSelf.status.health.healthy) && oldSelf.status.health.healthy)
+          rule: '!has(self.spec.storage) || self.spec.storage.replicas >= oldSelf.spec.storage.replicas
+            || !has(oldSelf.status) || !has(oldSelf.status.layoutVersion) || (self.spec.replication.consistencyMode
+            == ''consistent'' && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,
+            c.type == ''StorageRolloutReady'' && c.status == ''True'') && has(oldSelf.status.health)
+            && has(oldSelf.status.health.healthy) && oldSelf.status.health.healthy)'
     served: true
     storage: true
     subresources:

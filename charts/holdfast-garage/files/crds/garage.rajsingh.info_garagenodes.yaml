@@ -1581,6 +1581,8 @@ spec:
                 description: |-
                   tags are added to the node's layout role, along with the operator's tags and the GarageCluster's
                   spec.defaultNodeTags. Mutable.
+                  A tag with one of the operator's prefixes, such as cluster:, is ignored with a warning if it differs from the
+                  operator's own.
                 items:
                   maxLength: 128
                   minLength: 1
@@ -1589,10 +1591,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
                 x-kubernetes-validations:
-                - message: 'the tag prefixes cluster:, cluster-uid:, tier:, rpc-address:,
-                    node-local-pool: and kubernetes-node: are reserved for the operator'
-                  rule: self.all(t, !['cluster:', 'cluster-uid:', 'tier:', 'rpc-address:',
-                    'node-local-pool:', 'kubernetes-node:'].exists(p, t.startsWith(p)))
+                - message: 'the only valid tag with the prefix tier: is tier:storage'
+                  rule: self.all(t, !t.startsWith('tier:') || t == 'tier:storage')
               tolerations:
                 description: tolerations are added to the Pods. Changing it restarts
                   the affected nodes one at a time.

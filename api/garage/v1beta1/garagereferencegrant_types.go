@@ -1,0 +1,104 @@
+package v1beta1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// GarageReferenceGrant allows GarageBuckets and GarageKeys in other namespaces to refer to objects in its own
+// namespace.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:path=garagereferencegrants,singular=garagereferencegrant,scope=Namespaced,shortName=grg,categories=holdfast;garage
+// +kubebuilder:printcolumn:name="InUse",type=string,JSONPath=`.status.conditions[?(@.type=="InUse")].status`
+// +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+type GarageReferenceGrant struct {
+	metav1.TypeMeta `json:",inline"`
+	// metadata is the standard object metadata.
+	// +optional
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+	// spec is the desired state.
+	// +required
+	Spec GarageReferenceGrantSpec `json:"spec,omitzero"`
+	// status is the most recently observed state.
+	// +optional
+	// +kubebuilder:default={observedGeneration: 0}
+	Status GarageReferenceGrantStatus `json:"status,omitzero"`
+}
+
+// CommonStatus returns the status fields that the GarageReferenceGrant shares with other kinds.
+func (o *GarageReferenceGrant) CommonStatus() *ResourceStatus { return &o.Status.ResourceStatus }
+
+// GarageReferenceGrantList is a list of GarageReferenceGrants.
+//
+// +kubebuilder:object:root=true
+type GarageReferenceGrantList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []GarageReferenceGrant `json:"items"`
+}
+
+// GarageReferenceGrantSpec allows every entry of from to refer to every entry of to. Both are mutable.
+type GarageReferenceGrantSpec struct {
+	// from lists the objects that may refer to this namespace.
+	// +required
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:MinItems=1
+	From []GrantFrom `json:"from,omitempty"`
+	// to lists the objects that they may refer to. Defaults to every GarageCluster and GarageBucket in this namespace.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:MinItems=1
+	To []GrantTo `json:"to,omitempty"`
+}
+
+// GrantFrom selects referring objects by kind and namespace.
+// +kubebuilder:validation:XValidation:rule="has(self.__namespace__) != has(self.namespaceSelector)",message="exactly one of namespace and namespaceSelector must be set"
+type GrantFrom struct {
+	// kind is the kind of the referring objects.
+	// +required
+	// +kubebuilder:validation:Enum=GarageBucket;GarageKey
+	Kind string `json:"kind,omitempty"`
+	// namespace is their namespace.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Namespace string `json:"namespace,omitempty"`
+	// namespaceSelector selects their namespaces by label. An empty selector matches all namespaces.
+	// +optional
+	NamespaceSelector *metav1.LabelSelector `json:"namespaceSelector,omitempty"`
+}
+
+// GrantTo selects referenced objects.
+type GrantTo struct {
+	// kind is the kind of the referenced objects.
+	// +required
+	// +kubebuilder:validation:Enum=GarageCluster;GarageBucket;GarageKey
+	Kind string `json:"kind,omitempty"`
+	// name selects one object. Defaults to all objects of the kind. In a GarageCluster's namespace, it can also be the
+	// Garage ID of a bucket or key that no object manages.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	Name string `json:"name,omitempty"`
+}
+
+// GarageReferenceGrantStatus is the observed state of a GarageReferenceGrant.
+type GarageReferenceGrantStatus struct {
+	ResourceStatus `json:",inline"`
+	// inUseBy lists up to 256 objects with a reference that the grant allows.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	InUseBy []GrantUser `json:"inUseBy,omitempty"`
+}
+
+// GrantUser is an object that uses a grant.
+type GrantUser struct {
+	// kind is the object's kind.
+	// +required
+	// +kubebuilder:validation:Enum=GarageBucket;GarageKey
+	Kind            string `json:"kind,omitempty"`
+	ObjectReference `json:",inline"`
+}

@@ -1,0 +1,55 @@
+package v1beta1
+
+// Condition types of buckets and grants, in addition to Ready.
+const (
+	// ConditionPermissionsConfigured reports whether a GarageBucket's keyPermissions and localAliases are applied.
+	ConditionPermissionsConfigured = "PermissionsConfigured"
+	// ConditionInUse reports whether any object uses a GarageReferenceGrant.
+	ConditionInUse = "InUse"
+)
+
+// Reasons for the conditions of buckets, keys, admin tokens and grants.
+const (
+	// ReasonReferenceNotPermitted (False) means that no GarageReferenceGrant allows a reference.
+	ReasonReferenceNotPermitted = "ReferenceNotPermitted"
+	// ReasonClusterNotReady (False) means that the GarageCluster is missing or cannot serve requests.
+	ReasonClusterNotReady = "ClusterNotReady"
+	// ReasonInvalidSpec (False) means that the spec has an error that the schema cannot detect.
+	ReasonInvalidSpec = "InvalidSpec"
+	// ReasonBucketConflict (False) means that the bucket's name or ID is already in use.
+	ReasonBucketConflict = "BucketConflict"
+	// ReasonBucketMissing (False) means that Garage has no bucket with the recorded or requested ID.
+	ReasonBucketMissing = "BucketMissing"
+	// ReasonBucketNotEmpty (False) means that objects block the bucket's deletion.
+	ReasonBucketNotEmpty = "BucketNotEmpty"
+	// ReasonLifecycleUnsupported (False) means that Garage did not store the lifecycle rules.
+	ReasonLifecycleUnsupported = "LifecycleUnsupported"
+	// ReasonKeyConflict (False) means that the access key ID cannot be imported.
+	ReasonKeyConflict = "KeyConflict"
+	// ReasonSecretNotReady (False) means that the Secret to import is missing or incomplete.
+	ReasonSecretNotReady = "SecretNotReady"
+	// ReasonBucketNotReady (False) means that a bucket that the key needs does not exist yet.
+	ReasonBucketNotReady = "BucketNotReady"
+	// ReasonKeyNotReady (False) means that a GarageKey has not received what the GarageBucket declares.
+	ReasonKeyNotReady = "KeyNotReady"
+	// ReasonRotationPending (False) means that a rotation is waiting for the previous overlap to end.
+	ReasonRotationPending = "RotationPending"
+	// ReasonKeyExpired (False) means that Garage no longer accepts the key.
+	ReasonKeyExpired = "KeyExpired"
+	// ReasonTokenNotUsed (False) means that the GarageCluster does not refer to the token's Secret.
+	ReasonTokenNotUsed = "TokenNotUsed"
+	// ReasonTokenInUse (False) means that a GarageCluster blocks the token's deletion.
+	ReasonTokenInUse = "TokenInUse"
+	// ReasonUnreferenced (False) means that no object uses the grant.
+	ReasonUnreferenced = "Unreferenced"
+	// ReasonReferenced (True) means that at least one object uses the grant.
+	ReasonReferenced = "Referenced"
+	// ReasonBucketReady (True) means that the bucket matches the spec.
+	ReasonBucketReady = "BucketReady"
+	// ReasonKeyReady (True) means that the key and its Secret match the spec.
+	ReasonKeyReady = "KeyReady"
+	// ReasonTokenReady (True) means that the GarageCluster refers to the token.
+	ReasonTokenReady = "TokenReady"
+	// ReasonGrantReady (True) means that the grant is valid.
+	ReasonGrantReady = "GrantReady"
+)

@@ -1,0 +1,265 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: garagereferencegrants.garage.rajsingh.info
+spec:
+  group: garage.rajsingh.info
+  names:
+    categories:
+    - holdfast
+    - garage
+    kind: GarageReferenceGrant
+    listKind: GarageReferenceGrantList
+    plural: garagereferencegrants
+    shortNames:
+    - grg
+    singular: garagereferencegrant
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="InUse")].status
+      name: InUse
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1beta1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          GarageReferenceGrant allows GarageBuckets and GarageKeys in other namespaces to refer to objects in its own
+          namespace.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state.
+            properties:
+              from:
+                description: from lists the objects that may refer to this namespace.
+                items:
+                  description: GrantFrom selects referring objects by kind and namespace.
+                  properties:
+                    kind:
+                      description: kind is the kind of the referring objects.
+                      enum:
+                      - GarageBucket
+                      - GarageKey
+                      type: string
+                    namespace:
+                      description: namespace is their namespace.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    namespaceSelector:
+                      description: namespaceSelector selects their namespaces by label.
+                        An empty selector matches all namespaces.
+                      properties:
+                        matchExpressions:
+                          description: matchExpressions is a list of label selector
+                            requirements. The requirements are ANDed.
+                          items:
+                            description: |-
+                              A label selector requirement is a selector that contains values, a key, and an operator that
+                              relates the key and values.
+                            properties:
+                              key:
+                                description: key is the label key that the selector
+                                  applies to.
+                                type: string
+                              operator:
+                                description: |-
+                                  operator represents a key's relationship to a set of values.
+                                  Valid operators are In, NotIn, Exists and DoesNotExist.
+                                type: string
+                              values:
+                                description: |-
+                                  values is an array of string values. If the operator is In or NotIn,
+                                  the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                  the values array must be empty. This array is replaced during a strategic
+                                  merge patch.
+                                items:
+                                  type: string
+                                type: array
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: |-
+                            matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                            map is equivalent to an element of matchExpressions, whose key field is "key", the
+                            operator is "In", and the values array contains only "value". The requirements are ANDed.
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                  required:
+                  - kind
+                  type: object
+                  x-kubernetes-validations:
+                  - message: exactly one of namespace and namespaceSelector must be
+                      set
+                    rule: has(self.__namespace__) != has(self.namespaceSelector)
+                maxItems: 256
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
+              to:
+                description: to lists the objects that they may refer to. Defaults
+                  to every GarageCluster and GarageBucket in this namespace.
+                items:
+                  description: GrantTo selects referenced objects.
+                  properties:
+                    kind:
+                      description: kind is the kind of the referenced objects.
+                      enum:
+                      - GarageCluster
+                      - GarageBucket
+                      - GarageKey
+                      type: string
+                    name:
+                      description: |-
+                        name selects one object. Defaults to all objects of the kind. In a GarageCluster's namespace, it can also be the
+                        Garage ID of a bucket or key that no object manages.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - kind
+                  type: object
+                maxItems: 256
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
+            required:
+            - from
+            type: object
+          status:
+            default:
+              observedGeneration: 0
+            description: status is the most recently observed state.
+            properties:
+              conditions:
+                description: conditions describe the current state. Ready reports
+                  whether the spec is applied.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              inUseBy:
+                description: inUseBy lists up to 256 objects with a reference that
+                  the grant allows.
+                items:
+                  description: GrantUser is an object that uses a grant.
+                  properties:
+                    kind:
+                      description: kind is the object's kind.
+                      enum:
+                      - GarageBucket
+                      - GarageKey
+                      type: string
+                    name:
+                      description: name is the name of the object.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                    namespace:
+                      description: namespace defaults to the namespace of the referring
+                        object.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              observedGeneration:
+                description: observedGeneration is the generation that the status
+                  describes.
+                format: int64
+                minimum: 0
+                type: integer
+              phase:
+                description: phase summarizes the Ready condition.
+                enum:
+                - Pending
+                - Ready
+                - Failed
+                - Expired
+                - Deleting
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,550 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: garagebuckets.garage.rajsingh.info
+spec:
+  group: garage.rajsingh.info
+  names:
+    categories:
+    - holdfast
+    - garage
+    kind: GarageBucket
+    listKind: GarageBucketList
+    plural: garagebuckets
+    shortNames:
+    - gb
+    singular: garagebucket
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: Cluster
+      type: string
+    - jsonPath: .status.globalAlias
+      name: Alias
+      type: string
+    - jsonPath: .status.size
+      name: Size
+      type: string
+    - jsonPath: .status.quotaUsage.objectCount
+      name: Objects
+      type: integer
+    - jsonPath: .status.websiteEnabled
+      name: Website
+      type: boolean
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1beta1
+    schema:
+      openAPIV3Schema:
+        description: GarageBucket is an S3 bucket in a Garage cluster.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state.
+            properties:
+              bucketId:
+                description: |-
+                  bucketId adopts an existing bucket instead of creating one. Outside the GarageCluster's namespace, a
+                  GarageReferenceGrant must name this ID. It cannot differ from status.bucketId.
+                maxLength: 64
+                minLength: 64
+                pattern: ^[0-9a-f]{64}$
+                type: string
+              clusterRef:
+                description: clusterRef names the GarageCluster. One in another namespace
+                  needs a GarageReferenceGrant there. Immutable.
+                properties:
+                  name:
+                    description: name is the name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                  namespace:
+                    description: namespace defaults to the namespace of the referring
+                      object.
+                    maxLength: 63
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: clusterRef is immutable
+                  rule: self == oldSelf
+              deletionPolicy:
+                default: Retain
+                description: |-
+                  deletionPolicy selects what happens when the GarageBucket is deleted. Retain (the default) keeps the bucket.
+                  Delete deletes it once it is empty.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              globalAlias:
+                description: |-
+                  globalAlias is the bucket's name for every key. Defaults to metadata.name. Changing it renames the bucket and
+                  keeps its objects.
+                maxLength: 63
+                minLength: 3
+                pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                type: string
+              keyPermissions:
+                description: |-
+                  keyPermissions gives keys access to the bucket, in addition to the permissions in each GarageKey. Removing an
+                  entry revokes it.
+                items:
+                  description: KeyPermission gives one key access to a bucket.
+                  properties:
+                    keyRef:
+                      description: keyRef names the GarageKey. One in another namespace
+                        needs a GarageReferenceGrant there.
+                      properties:
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: namespace defaults to the namespace of the
+                            referring object.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    owner:
+                      description: owner allows configuring and deleting the bucket
+                        through the S3 API.
+                      type: boolean
+                    read:
+                      description: read allows listing and reading objects.
+                      type: boolean
+                    write:
+                      description: write allows writing and deleting objects.
+                      type: boolean
+                  required:
+                  - keyRef
+                  type: object
+                  x-kubernetes-validations:
+                  - message: at least one of read, write and owner must be true
+                    rule: has(self.read) && self.read || has(self.write) && self.write
+                      || has(self.owner) && self.owner
+                maxItems: 100
+                type: array
+                x-kubernetes-list-type: atomic
+              lifecycle:
+                description: lifecycle deletes old objects and incomplete uploads.
+                  It requires Garage 2.3 or later.
+                properties:
+                  rules:
+                    description: rules replace all lifecycle rules of the bucket.
+                      Garage applies them once a day.
+                    items:
+                      description: LifecycleRule deletes the objects or incomplete
+                        uploads that match a filter.
+                      properties:
+                        abortIncompleteMultipartUploadDays:
+                          description: abortIncompleteMultipartUploadDays aborts multipart
+                            uploads this many days after they started.
+                          format: int32
+                          minimum: 1
+                          type: integer
+                        expirationDate:
+                          description: expirationDate deletes objects from this date
+                            on. It must be midnight UTC, such as 2030-01-01T00:00:00Z.
+                          format: date-time
+                          pattern: ^2[0-9-]{9}T00:00:00Z$
+                          type: string
+                        expirationDays:
+                          description: expirationDays deletes objects this many days
+                            after their creation.
+                          format: int32
+                          minimum: 1
+                          type: integer
+                        filter:
+                          description: filter selects the objects. Defaults to all
+                            objects.
+                          properties:
+                            objectSizeGreaterThan:
+                              description: objectSizeGreaterThan matches objects larger
+                                than this many bytes.
+                              format: int64
+                              minimum: 0
+                              type: integer
+                            objectSizeLessThan:
+                              description: objectSizeLessThan matches objects smaller
+                                than this many bytes.
+                              format: int64
+                              minimum: 1
+                              type: integer
+                            prefix:
+                              description: prefix matches the start of the object
+                                key.
+                              maxLength: 1024
+                              minLength: 0
+                              type: string
+                          type: object
+                          x-kubernetes-validations:
+                          - message: objectSizeGreaterThan must be less than objectSizeLessThan
+                            rule: '!has(self.objectSizeGreaterThan) || !has(self.objectSizeLessThan)
+                              || self.objectSizeGreaterThan < self.objectSizeLessThan'
+                        id:
+                          description: id is the rule's unique name.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                        status:
+                          description: status is Enabled (the default) or Disabled.
+                          enum:
+                          - Enabled
+                          - Disabled
+                          type: string
+                      required:
+                      - id
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a rule needs expirationDays, expirationDate or abortIncompleteMultipartUploadDays
+                        rule: has(self.expirationDays) || has(self.expirationDate)
+                          || has(self.abortIncompleteMultipartUploadDays)
+                      - message: expirationDays and expirationDate are mutually exclusive
+                        rule: '!has(self.expirationDays) || !has(self.expirationDate)'
+                    maxItems: 100
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - id
+                    x-kubernetes-list-type: map
+                type: object
+              localAliases:
+                description: localAliases are additional bucket names, each visible
+                  to one key.
+                items:
+                  description: LocalAlias is a bucket name that only one key can use.
+                  properties:
+                    alias:
+                      description: alias is the bucket name.
+                      maxLength: 63
+                      minLength: 3
+                      pattern: ^[a-z0-9][a-z0-9.-]*[a-z0-9]$
+                      type: string
+                    keyRef:
+                      description: keyRef names a GarageKey in the same namespace.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                  required:
+                  - alias
+                  - keyRef
+                  type: object
+                maxItems: 100
+                type: array
+                x-kubernetes-list-type: atomic
+              quotas:
+                description: quotas limits the contents of the bucket.
+                properties:
+                  maxObjects:
+                    description: maxObjects is the maximum number of objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  maxSize:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: maxSize is the maximum total size in bytes, such
+                      as 10Gi.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: maxSize must not be negative
+                      rule: 'type(self) == int ? self >= 0 : !self.startsWith(''-'')'
+                type: object
+              website:
+                description: website serves the bucket without authentication on the
+                  cluster's web endpoint.
+                properties:
+                  enabled:
+                    description: enabled makes every object public. Defaults to false.
+                    type: boolean
+                  errorDocument:
+                    description: errorDocument is served for a missing object. Defaults
+                      to Garage's own error page.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                  indexDocument:
+                    description: indexDocument is served for a directory. Defaults
+                      to index.html.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                type: object
+            required:
+            - clusterRef
+            type: object
+          status:
+            default:
+              observedGeneration: 0
+            description: status is the most recently observed state.
+            properties:
+              bucketId:
+                description: bucketId is Garage's ID of the bucket.
+                maxLength: 64
+                minLength: 64
+                pattern: ^[0-9a-f]{64}$
+                type: string
+              conditions:
+                description: conditions describe the current state. Ready reports
+                  whether the spec is applied.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              createdAt:
+                description: createdAt is when the bucket was created.
+                format: date-time
+                type: string
+              globalAlias:
+                description: globalAlias is the bucket's current name.
+                maxLength: 63
+                minLength: 1
+                type: string
+              incompleteUploadBytes:
+                description: incompleteUploadBytes is their total size.
+                format: int64
+                minimum: 0
+                type: integer
+              incompleteUploads:
+                description: incompleteUploads is the number of unfinished multipart
+                  uploads.
+                format: int64
+                minimum: 0
+                type: integer
+              keys:
+                description: keys lists up to 256 keys with permissions or local aliases
+                  on the bucket.
+                items:
+                  description: BucketKey is a key's access to a bucket.
+                  properties:
+                    keyId:
+                      description: keyId is the access key ID.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    localAliases:
+                      description: localAliases are the key's own names for the bucket.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 256
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    name:
+                      description: name is the key's name in Garage.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    permissions:
+                      description: permissions are the key's permissions.
+                      properties:
+                        owner:
+                          description: owner allows configuring and deleting the bucket
+                            through the S3 API.
+                          type: boolean
+                        read:
+                          description: read allows listing and reading objects.
+                          type: boolean
+                        write:
+                          description: write allows writing and deleting objects.
+                          type: boolean
+                      type: object
+                  required:
+                  - keyId
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              lifecycleRules:
+                description: lifecycleRules lists up to 256 named lifecycle rules
+                  that Garage reports.
+                items:
+                  description: LifecycleRuleState identifies a lifecycle rule.
+                  properties:
+                    id:
+                      description: id is the rule's unique name.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    status:
+                      description: status is Enabled (the default) or Disabled.
+                      enum:
+                      - Enabled
+                      - Disabled
+                      type: string
+                  required:
+                  - id
+                  type: object
+                maxItems: 256
+                type: array
+                x-kubernetes-list-type: atomic
+              managedGlobalAliases:
+                description: managedGlobalAliases lists the aliases that the operator
+                  removes when they leave the spec.
+                items:
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              managedSettings:
+                description: managedSettings lists which of quotas, website and lifecycle
+                  the operator clears when they leave the spec.
+                items:
+                  maxLength: 16
+                  minLength: 1
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: atomic
+              observedGeneration:
+                description: observedGeneration is the generation that the status
+                  describes.
+                format: int64
+                minimum: 0
+                type: integer
+              phase:
+                description: phase summarizes the Ready condition.
+                enum:
+                - Pending
+                - Ready
+                - Failed
+                - Expired
+                - Deleting
+                type: string
+              quotaUsage:
+                description: quotaUsage compares the contents with the quotas.
+                properties:
+                  objectCount:
+                    description: objectCount is the number of objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  objectLimit:
+                    description: objectLimit is the object quota, if any.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  sizeBytes:
+                    description: sizeBytes is the total size of the objects.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                  sizeLimit:
+                    description: sizeLimit is the size quota in bytes, if any.
+                    format: int64
+                    minimum: 0
+                    type: integer
+                type: object
+              size:
+                description: size is the rounded total size of the objects, such as
+                  1.5 GiB.
+                maxLength: 32
+                minLength: 1
+                type: string
+              websiteEnabled:
+                description: websiteEnabled reports whether the bucket is served as
+                  a website.
+                type: boolean
+              websiteUrl:
+                description: websiteUrl is the website's URL. Its host must be routed
+                  to the cluster's web port.
+                maxLength: 512
+                minLength: 1
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: a bucket name has 3 to 63 characters; rename the GarageBucket or
+            set spec.globalAlias
+          rule: has(self.spec.globalAlias) || size(self.metadata.name) >= 3 && size(self.metadata.name)
+            <= 63
+        - message: bucket names that start with garage-rsv- are reserved for the operator
+          rule: '!(has(self.spec.globalAlias) ? self.spec.globalAlias : self.metadata.name).startsWith(''garage-rsv-'')'
+        - message: bucketId must equal status.bucketId; create another GarageBucket
+            for another bucket
+          rule: '!has(self.spec.bucketId) || !has(oldSelf.status) || !has(oldSelf.status.bucketId)
+            || self.spec.bucketId == oldSelf.status.bucketId'
+    served: true
+    storage: true
+    subresources:
+      status: {}
