@@ -15,6 +15,18 @@ policies:
   # the request is accepted and the operator blocks it until it is safe.
   install: true
 
+webhook:
+  # Reject invalid initContainers, extraContainers and extraVolumes when they are applied. Without the webhook, or while
+  # it is unreachable, they are accepted and the operator reports PodExtrasValid=False.
+  enabled: true
+  # Container port. The API server must be able to reach it.
+  port: 9443
+  certManager:
+    # Request the certificate from cert-manager. By default, the operator issues and renews a self-signed one.
+    enabled: false
+    # An existing issuer, such as {kind: ClusterIssuer, name: internal-ca}. Defaults to a new self-signed Issuer.
+    issuerRef: {}
+
 # The Garage operator Deployment.
 operator:
   # One replica is the leader, and the others are on standby.
@@ -64,7 +76,7 @@ metrics:
   certificateSecret: ""
 
 networkPolicy:
-  # Allow ingress to the controller Pods only on the metrics and health ports.
+  # Allow ingress to the controller Pods only on the metrics, health and webhook ports.
   enabled: true
   # NetworkPolicy peers that can reach the metrics port. Empty allows all.
   metricsFrom: []

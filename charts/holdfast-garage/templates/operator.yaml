@@ -9,7 +9,10 @@
 {{- end }}
 {{- $args = concat $args (list "--leader-elect=false" "--unsafe-allow-no-leader-election") }}
 {{- end }}
+{{- if .Values.webhook.enabled }}
+{{- $args = concat $args (include "garage.webhook-args" $ | fromYamlArray) }}
+{{- end }}
 {{- include "holdfast.controller" (dict
   "root" $ "values" .Values.operator "program" "garage-operator" "suffix" "garage-operator" "lease" "garage.rajsingh.info" "args" $args
-  "recreate" (not $election.enabled)
+  "recreate" (not $election.enabled) "webhook" (and .Values.webhook.enabled .Values.webhook.port)
 ) }}

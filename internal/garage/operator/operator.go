@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -30,11 +31,15 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	if len(args) > 1 && args[0] == "blocks" {
 		return scanDisks(ctx, args[1:], terminationLog)
 	}
-	options, images, err := parse(args)
+	var webhooks webhook.Options
+	options, images, err := parse(args, &webhooks)
 	if err != nil {
 		return err
 	}
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
+		if err := webhook.Setup(mgr, webhooks); err != nil {
+			return err
+		}
 		reconciler := &garagecontroller.Reconciler{
 			Client:       mgr.GetClient(),
 			Live:         mgr.GetAPIReader(),
@@ -55,12 +60,13 @@ type images struct {
 	garage, own string
 }
 
-func parse(args []string) (options manager.Options, images images, err error) {
+func parse(args []string, webhooks *webhook.Options) (options manager.Options, images images, err error) {
 	options = manager.Options{
 		Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(),
 	}
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
+	webhooks.Bind(flags)
 	flags.StringVar(&images.garage, "default-garage-image", defaultImage,
 		"Garage image for GarageClusters that do not specify one.")
 	flags.StringVar(&images.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")

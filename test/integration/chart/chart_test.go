@@ -152,7 +152,7 @@ func checkSelectors(t *testing.T, c chart) {
 			}
 		}
 	}
-	if len(services) != 2 {
+	if len(services) != len(ports) {
 		t.Errorf("%d Services", len(services))
 	}
 	policy := only[*networkingv1.NetworkPolicy](t, found)

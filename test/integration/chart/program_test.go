@@ -4,6 +4,7 @@ package chart
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -49,14 +50,21 @@ type installation struct {
 	objects    objects
 	binary     string
 	kubeconfig string
+	// webhook is the address of the webhook server. If it is empty, each replica gets its own.
+	webhook string
 }
 
 // install applies the chart and builds its program.
 func install(tb testing.TB, c chart, namespace string, values map[string]any) *installation {
 	tb.Helper()
+	return installObjects(tb, c, namespace, c.rendered(tb, namespace, values))
+}
+
+func installObjects(tb testing.TB, c chart, namespace string, found objects) *installation {
+	tb.Helper()
 	in := &installation{
 		TB: tb, chart: c, WithT: gomega.NewWithT(tb), env: env.Start(tb), namespace: namespace,
-		objects: c.rendered(tb, namespace, values),
+		objects: found,
 	}
 	in.SetDefaultEventuallyTimeout(wait)
 	in.SetDefaultEventuallyPollingInterval(200 * time.Millisecond)
@@ -132,6 +140,9 @@ func (in *installation) run() *replica {
 	flags := append(args(in.TB, in.objects), "--metrics-cert-dir="+certificates, "--metrics-bind-address="+r.metrics,
 		"--health-probe-bind-address="+r.health,
 		"--leader-election-namespace="+in.namespace)
+	if slices.Contains(flags, "--webhook-bind-address=:9443") {
+		flags = append(flags, "--webhook-bind-address="+cmp.Or(in.webhook, ports.Address(in.TB)))
+	}
 	r.cmd = exec.Command(in.binary, flags...)
 	// Do not inherit the environment: GOGC would distort the memory benchmarks.
 	r.cmd.Env = append(environment(in.TB, in.objects), "KUBECONFIG="+in.kubeconfig, "POD_NAMESPACE="+in.namespace)

@@ -9,6 +9,7 @@ Each template takes a dict that describes one controller:
   lease     appended to the release name to form the Lease name
   args      additional flags
   env       environment variables (optional)
+  webhook   the port of the webhook server (optional)
   recreate  true if two replicas must never run at once, even during an update (optional)
 */}}
 {{- define "holdfast.controller" -}}

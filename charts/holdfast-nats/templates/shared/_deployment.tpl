@@ -72,6 +72,9 @@ spec:
           ports:
             - {name: metrics, containerPort: 8080}
             - {name: health, containerPort: 8081}
+            {{- with .webhook }}
+            - {name: webhook, containerPort: {{ . }}}
+            {{- end }}
           startupProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 1

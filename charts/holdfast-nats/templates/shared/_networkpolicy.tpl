@@ -14,5 +14,9 @@ spec:
       {{- end }}
     # Open to all sources, because a NetworkPolicy cannot portably select the kubelet. helm test also uses this port.
     - ports: [{port: health, protocol: TCP}]
+    {{- if .webhook }}
+    # The same applies to the API server.
+    - ports: [{port: webhook, protocol: TCP}]
+    {{- end }}
 {{- end -}}
 {{- end -}}

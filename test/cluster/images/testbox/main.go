@@ -1,6 +1,7 @@
 // Command testbox reads and writes files in test Pods, whose images have no shell.
 //
 //	testbox write FILE TEXT   append TEXT as a line, print the file, then wait for a signal
+//	testbox append FILE TEXT  append TEXT as a line and exit
 //	testbox read FILE         print the file and exit
 package main
 
@@ -31,10 +32,12 @@ func run(args []string) error {
 		signal.Notify(end, syscall.SIGINT, syscall.SIGTERM)
 		<-end
 		return nil
+	case len(args) == 3 && args[0] == "append":
+		return add(args[1], args[2])
 	case len(args) == 2 && args[0] == "read":
 		return show(args[1])
 	}
-	return fmt.Errorf("usage: testbox write FILE TEXT | read FILE; not %q", args)
+	return fmt.Errorf("usage: testbox write FILE TEXT | append FILE TEXT | read FILE; not %q", args)
 }
 
 func add(file, text string) error {

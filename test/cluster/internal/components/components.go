@@ -49,6 +49,7 @@ func APIServer(c *layout.Cluster) Process {
 		"--kubelet-client-certificate="+c.PKI("kubelet-client.crt"), "--kubelet-client-key="+c.PKI("kubelet-client.key"),
 		"--kubelet-preferred-address-types=InternalIP",
 		"--allow-privileged",
+		"--enable-aggregator-routing", // the hub has no kube-proxy, so it calls webhooks at their Pod addresses
 	)
 	// WatchList needs progress notifications, which the prebuilt etcd lacks. With it enabled, a watch without a
 	// resourceVersion fails with "Too large resource version".

@@ -79,17 +79,32 @@ func Decide(in Input) Plan {
 // addReferences adds the ConfigMaps and Secrets that spec references to the given sets.
 func addReferences(configs, secrets map[string]bool, spec corev1.PodSpec) {
 	for _, volume := range spec.Volumes {
-		if volume.ConfigMap != nil {
-			configs[volume.ConfigMap.Name] = true
-		}
-		if volume.Secret != nil {
-			secrets[volume.Secret.SecretName] = true
-		}
+		addVolumeReferences(configs, secrets, volume)
 	}
 	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
 		for _, env := range container.Env {
 			if env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
 				secrets[env.ValueFrom.SecretKeyRef.Name] = true
+			}
+		}
+		for _, from := range container.EnvFrom {
+			if from.SecretRef != nil {
+				secrets[from.SecretRef.Name] = true
+			}
+		}
+	}
+}
+
+func addVolumeReferences(configs, secrets map[string]bool, volume corev1.Volume) {
+	switch {
+	case volume.ConfigMap != nil:
+		configs[volume.ConfigMap.Name] = true
+	case volume.Secret != nil:
+		secrets[volume.Secret.SecretName] = true
+	case volume.Projected != nil:
+		for _, source := range volume.Projected.Sources {
+			if source.Secret != nil {
+				secrets[source.Secret.Name] = true
 			}
 		}
 	}

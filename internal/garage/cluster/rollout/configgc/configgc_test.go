@@ -36,13 +36,16 @@ func TestDecide(t *testing.T) {
 	first.Volumes = append(first.Volumes, corev1.Volume{
 		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: "mounted"}},
 	})
+	first.Containers = []corev1.Container{{EnvFrom: []corev1.EnvFromSource{
+		{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "sidecar"}}},
+	}}}
 	leaving := of("leaving")
 	leaving[0].DeletionTimestamp = &metav1.Time{}
 	in := Input{
 		Configs:   append(of("old", "set", "pod", "now"), leaving...),
 		Templates: []corev1.PodTemplateSpec{{Spec: mounts("set")}},
 		Pods:      []corev1.Pod{{Spec: starts("runs")}, {Spec: first}},
-		Secrets:   []string{"earlier", "runs", "first", "mounted", "tokens"},
+		Secrets:   []string{"earlier", "runs", "first", "mounted", "sidecar", "tokens"},
 		Rendered:  map[string]bool{"now": true, "tokens": true},
 	}
 	if diff := cmp.Diff(Plan{Configs: of("old"), Secrets: []string{"earlier"}}, Decide(in)); diff != "" {
