@@ -26,6 +26,8 @@ const (
 	ReasonNodeDisconnected = "NodeDisconnected"
 	// ReasonNotInLayout (False) means that the node has no role in the applied layout.
 	ReasonNotInLayout = "NotInLayout"
+	// ReasonDiskFull (False) means that the node cannot write, because a volume has no free space.
+	ReasonDiskFull = "DiskFull"
 	// ReasonNodeReady (True) means that the node is connected and has a role in the applied layout.
 	ReasonNodeReady = "NodeReady"
 )

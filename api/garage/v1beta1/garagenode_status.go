@@ -25,7 +25,7 @@ type GarageNodeStatus struct {
 	// +optional
 	Phase v1beta2.Phase `json:"phase,omitempty"`
 	// nodeId is the Garage node ID, 64 hexadecimal digits. It is recorded before the node gets its first layout role
-	// and does not change afterwards.
+	// and does not change afterwards, unless the metadata was on an EmptyDir and no data remains.
 	// +optional
 	// +kubebuilder:validation:MinLength=64
 	// +kubebuilder:validation:MaxLength=64

@@ -10,16 +10,17 @@ import (
 
 // NodeStorage configures the volumes of a node.
 // +kubebuilder:validation:XValidation:rule="has(self.data) != has(self.dataPaths)",message="exactly one of data and dataPaths must be set"
-// +kubebuilder:validation:XValidation:rule="has(self.data) == has(oldSelf.data)",message="a node cannot switch between data and dataPaths; create a new GarageNode and drain this one"
 type NodeStorage struct {
-	// metadata is the volume for the node's key and metadata database. Immutable, except that size can increase.
+	// metadata is the volume for the node's key and metadata database. Its source is immutable once the node has
+	// started.
 	// +required
 	Metadata NodeVolume `json:"metadata,omitzero"`
-	// data is the single volume for data blocks. Immutable, except that size can increase.
+	// data is the single volume for data blocks. Its source is immutable once the node has
+	// started.
 	// +optional
 	Data *NodeVolume `json:"data,omitempty"`
 	// dataPaths stores data blocks on several volumes, as an alternative to data. Entries cannot be added, removed or
-	// reordered. capacity and readOnly are mutable, and size can increase.
+	// reordered once the node has started. capacity and readOnly are mutable, and size can increase.
 	// +optional
 	// +listType=map
 	// +listMapKey=path
@@ -27,7 +28,6 @@ type NodeStorage struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:XValidation:rule="self.exists(p, !has(p.readOnly) || !p.readOnly)",message="at least one path must not be readOnly"
 	// +kubebuilder:validation:XValidation:rule="self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path + '/')))",message="paths must not be nested inside each other"
-	// +kubebuilder:validation:XValidation:rule="[self.map(p, p.path)] == [oldSelf.map(p, p.path)]",message="dataPaths cannot be added, changed, reordered or removed; mark a path readOnly, or create a new GarageNode and drain this one"
 	DataPaths []NodeDataPath `json:"dataPaths,omitempty"`
 
 	// metadataFsync flushes metadata to disk before a write is acknowledged. Defaults to the GarageCluster setting.
@@ -58,43 +58,43 @@ type NodeStorage struct {
 // NodeVolumeShape contains the settings common to all volumes of a GarageNode.
 type NodeVolumeShape struct {
 	// existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
-	// Immutable.
+	// Immutable once the node has started.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	ExistingClaim string `json:"existingClaim,omitempty"`
-	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable.
+	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable once the node has started.
 	// +optional
 	Type v1beta2.VolumeType `json:"type,omitempty"`
 	// size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
-	// Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
+	// Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
-	// +kubebuilder:validation:XValidation:rule="double(self.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.find('[a-zA-Z]*$')] >= double(oldSelf.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[oldSelf.find('[a-zA-Z]*$')]",message="size cannot decrease, because PVCs cannot shrink; move the data to nodes with smaller volumes instead"
 	Size *resource.Quantity `json:"size,omitempty"`
-	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. Immutable.
+	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. A change applies to new PVCs.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=2
 	// +kubebuilder:validation:items:Enum=ReadWriteOnce;ReadWriteOncePod;ReadWriteMany
 	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
-	// storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable.
+	// storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+	// PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName *string `json:"storageClassName,omitempty"`
-	// selector restricts the PersistentVolumes that the PVC can bind to. Immutable.
+	// selector restricts the PersistentVolumes that the PVC can bind to. A change applies to new PVCs.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
-	// labels are added to the PVC. Immutable.
+	// labels are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
-	// annotations are added to the PVC. Immutable.
+	// annotations are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Annotations map[string]string `json:"annotations,omitempty"`
@@ -104,8 +104,6 @@ type NodeVolumeShape struct {
 //
 // +kubebuilder:validation:XValidation:rule="[has(self.existingClaim), has(self.size), has(self.type) && self.type == 'EmptyDir'].filter(x, x).size() == 1",message="exactly one of existingClaim, size and type: EmptyDir must be set"
 // +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
-// +kubebuilder:validation:XValidation:rule="(has(self.existingClaim) ? self.existingClaim : '-') == (has(oldSelf.existingClaim) ? oldSelf.existingClaim : '-') && has(self.size) == has(oldSelf.size)",message="the volume source is immutable, because its data would be lost; create a new GarageNode and drain this one"
-// +kubebuilder:validation:XValidation:rule="has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes) && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes) && has(self.selector) == has(oldSelf.selector) && (!has(self.selector) || self.selector == oldSelf.selector) && has(self.labels) == has(oldSelf.labels) && (!has(self.labels) || self.labels == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations) && (!has(self.annotations) || self.annotations == oldSelf.annotations)",message="storageClassName, accessModes, selector, labels and annotations cannot change; only size can increase"
 type NodeVolume struct {
 	NodeVolumeShape `json:",inline"`
 }
@@ -115,8 +113,6 @@ type NodeVolume struct {
 // +kubebuilder:validation:XValidation:rule="[has(self.existingClaim), has(self.size), has(self.type) && self.type == 'EmptyDir'].filter(x, x).size() == 1",message="exactly one of existingClaim, size and type: EmptyDir must be set"
 // +kubebuilder:validation:XValidation:rule="has(self.size) || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations apply only to PVCs that the operator creates; remove them or set size"
 // +kubebuilder:validation:XValidation:rule="has(self.size) || has(self.capacity) || (has(self.readOnly) && self.readOnly)",message="capacity is required for a writable path that uses existingClaim or EmptyDir"
-// +kubebuilder:validation:XValidation:rule="(has(self.existingClaim) ? self.existingClaim : '-') == (has(oldSelf.existingClaim) ? oldSelf.existingClaim : '-') && has(self.size) == has(oldSelf.size)",message="the volume source is immutable, because its data would be lost; create a new GarageNode and drain this one"
-// +kubebuilder:validation:XValidation:rule="has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes) && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes) && has(self.selector) == has(oldSelf.selector) && (!has(self.selector) || self.selector == oldSelf.selector) && has(self.labels) == has(oldSelf.labels) && (!has(self.labels) || self.labels == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations) && (!has(self.annotations) || self.annotations == oldSelf.annotations)",message="storageClassName, accessModes, selector, labels and annotations cannot change; only size can increase"
 type NodeDataPath struct {
 	// path is the absolute mount path, which also identifies the volume. It must not contain . or .. segments, or
 	// overlap /data/metadata, /etc/garage or /secrets. Immutable.

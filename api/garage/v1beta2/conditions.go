@@ -6,6 +6,8 @@ const (
 	ConditionReady = "Ready"
 	// ConditionQuorumAtRisk reports whether any partition has lost quorum.
 	ConditionQuorumAtRisk = "QuorumAtRisk"
+	// ConditionDiskPressure reports whether a volume of any node is at least 90% full.
+	ConditionDiskPressure = "DiskPressure"
 	// ConditionPeerUnreachable reports whether a node has been unreachable for at least ten minutes.
 	ConditionPeerUnreachable = "PeerUnreachable"
 	// ConditionStorageScaleDownBlocked reports whether a scale-down would leave fewer nodes than the replication
@@ -72,6 +74,14 @@ const (
 	ReasonAllPartitionsQuorate = "AllPartitionsQuorate"
 )
 
+// Reasons for the DiskPressure condition.
+const (
+	// ReasonLowDiskSpace (True) means that a volume is at least 90% full.
+	ReasonLowDiskSpace = "LowDiskSpace"
+	// ReasonSufficientDiskSpace (False) means that no node reports a volume that is 90% full.
+	ReasonSufficientDiskSpace = "SufficientDiskSpace"
+)
+
 // Reasons for the PeerUnreachable condition.
 const (
 	// ReasonSustainedUnreachable (True) means that a node has been unreachable for at least ten minutes.
@@ -123,6 +133,12 @@ const (
 	ReasonUnverifiedPeersBlocked = "UnverifiedPeersBlocked"
 	// ReasonWaitingForStorageRollout (False) means that the drain is waiting for a rollout to finish.
 	ReasonWaitingForStorageRollout = "WaitingForStorageRollout"
+	// ReasonUnsupportedVersion (False) means that the drain requires one minor version of Garage, 2.3 or later.
+	ReasonUnsupportedVersion = "UnsupportedVersion"
+	// ReasonUnsupportedStorage (False) means that the drain cannot verify the node's database or scan its volumes.
+	ReasonUnsupportedStorage = "UnsupportedStorage"
+	// ReasonInsufficientCapacity (False) means that the remaining nodes are too few or have too little free space.
+	ReasonInsufficientCapacity = "InsufficientCapacity"
 	// ReasonWaitingForClusterHealth (False) means that the drain is waiting for the cluster to become healthy.
 	ReasonWaitingForClusterHealth = "WaitingForClusterHealth"
 	// ReasonDraining (False) means that a drain is in progress.

@@ -43,6 +43,8 @@ const (
 	// AnnotationDrain requests a drain when set to "true" on a GarageNode. The node's data moves to the other nodes,
 	// after which it can be deleted. Removing the annotation cancels the drain.
 	AnnotationDrain = "garage.rajsingh.info/drain"
+	// AnnotationFormerS3Member marks a Pod that was removed from the S3 Service. Clients may still be connected to it.
+	AnnotationFormerS3Member = "garage.rajsingh.info/former-s3-member"
 	// AnnotationListing identifies the scan that a disk-scan Pod performs during a drain.
 	AnnotationListing = "garage.rajsingh.info/listing"
 	// AnnotationRecoverStorageRollout on a GarageCluster recreates the Pod of a stuck rollout. Each request needs a new

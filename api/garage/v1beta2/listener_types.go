@@ -84,20 +84,20 @@ type WebAPISpec struct {
 // AdminSpec is the listener of the Admin API. Its port cannot change.
 type AdminSpec struct {
 	// bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
-	// [::]:<bindPort>. The port is immutable.
+	// [::]:<bindPort>. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:validation:MinLength=6
 	// +kubebuilder:validation:MaxLength=13
 	// +kubebuilder:validation:Pattern=`^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$`
 	BindAddress string `json:"bindAddress,omitempty"`
-	// bindPort is the Admin API port. Defaults to 3903. Immutable.
+	// bindPort is the Admin API port. Defaults to 3903. Changing it restarts the nodes one at a time.
 	// +optional
 	// +kubebuilder:default=3903
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	BindPort int32 `json:"bindPort,omitempty"`
-	// adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 letters, digits, hyphens, underscores
-	// or tildes. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
+	// adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 printable ASCII characters
+	// without spaces or dots. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
 	// nodes one at a time.
 	// +optional
 	AdminTokenSecretRef *SecretKeyRef `json:"adminTokenSecretRef,omitempty"`
@@ -168,7 +168,7 @@ type NetworkSpec struct {
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="must be between 1ms and 24h"
 	RPCTimeout string `json:"rpcTimeout,omitempty"`
 	// rpcSecretRef selects the RPC secret that all nodes share, 64 hexadecimal digits. The key defaults to rpc-secret.
-	// If unset, the operator generates a secret. Immutable.
+	// If unset, the operator generates a secret. Immutable once the operator has accepted the credentials.
 	// +optional
 	RPCSecretRef *SecretKeyRef `json:"rpcSecretRef,omitempty"`
 	// bootstrapPeers lists additional nodes to connect to, as id@host:port. Garage resolves host names every minute.

@@ -7,12 +7,12 @@ import "k8s.io/apimachinery/pkg/api/resource"
 // +kubebuilder:validation:XValidation:rule="(has(self.zoneRedundancyMode) && self.zoneRedundancyMode == 'AtLeast') == has(self.zoneRedundancyMinZones)",message="zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
 // +kubebuilder:validation:XValidation:rule="!has(self.zoneRedundancyMinZones) || self.zoneRedundancyMinZones <= self.factor",message="zoneRedundancyMinZones must not exceed the replication factor"
 type ReplicationSpec struct {
-	// factor is the number of replicas of each object, from 1 to 7. Defaults to 3. Immutable.
+	// factor is the number of replicas of each object, from 1 to 7. Defaults to 3. Immutable once that many nodes have
+	// started and formed a cluster.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=7
-	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="replication.factor is immutable, because nodes with different factors reject each other; create a new GarageCluster and copy the buckets"
 	Factor int32 `json:"factor,omitempty"`
 	// consistencyMode is consistent (the default), degraded or dangerous. The last two lower the quorums and block
 	// drains. Changing it restarts the nodes one at a time.
@@ -73,7 +73,7 @@ const (
 // +kubebuilder:validation:XValidation:rule="!has(self.lmdbMapSize) || self.engine == 'lmdb'",message="lmdbMapSize requires engine lmdb"
 type DatabaseSpec struct {
 	// engine is lmdb (the default), sqlite or fjall. fjall is experimental, requires Garage 2.1 and does not support
-	// drains. Immutable.
+	// drains. Immutable once a layout exists.
 	// +optional
 	// +kubebuilder:default=lmdb
 	Engine DatabaseEngine `json:"engine,omitempty"`

@@ -8,11 +8,6 @@ import (
 )
 
 // StorageSpec configures the storage nodes.
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.metadata) || (has(self.metadata) && (has(self.metadata.type) ? self.metadata.type : '-') == (has(oldSelf.metadata.type) ? oldSelf.metadata.type : '-'))",message="storage.metadata cannot be removed or change type once nodes exist, because they would lose their node IDs"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.metadata) || !has(self.metadata) || (has(self.metadata.storageClassName) == has(oldSelf.metadata.storageClassName) && (!has(self.metadata.storageClassName) || self.metadata.storageClassName == oldSelf.metadata.storageClassName) && has(self.metadata.accessModes) == has(oldSelf.metadata.accessModes) && (!has(self.metadata.accessModes) || self.metadata.accessModes == oldSelf.metadata.accessModes) && has(self.metadata.selector) == has(oldSelf.metadata.selector) && (!has(self.metadata.selector) || self.metadata.selector == oldSelf.metadata.selector) && has(self.metadata.labels) == has(oldSelf.metadata.labels) && (!has(self.metadata.labels) || self.metadata.labels == oldSelf.metadata.labels) && has(self.metadata.annotations) == has(oldSelf.metadata.annotations) && (!has(self.metadata.annotations) || self.metadata.annotations == oldSelf.metadata.annotations))",message="storageClassName, accessModes, selector, labels and annotations of storage.metadata are immutable once nodes exist"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || (has(self.data) && (has(self.data.type) ? self.data.type : '-') == (has(oldSelf.data.type) ? oldSelf.data.type : '-'))",message="storage.data cannot be removed or change type once nodes exist, because they would lose their data"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data) || (has(self.data.storageClassName) == has(oldSelf.data.storageClassName) && (!has(self.data.storageClassName) || self.data.storageClassName == oldSelf.data.storageClassName) && has(self.data.accessModes) == has(oldSelf.data.accessModes) && (!has(self.data.accessModes) || self.data.accessModes == oldSelf.data.accessModes) && has(self.data.selector) == has(oldSelf.data.selector) && (!has(self.data.selector) || self.data.selector == oldSelf.data.selector) && has(self.data.labels) == has(oldSelf.data.labels) && (!has(self.data.labels) || self.data.labels == oldSelf.data.labels) && has(self.data.annotations) == has(oldSelf.data.annotations) && (!has(self.data.annotations) || self.data.annotations == oldSelf.data.annotations))",message="storageClassName, accessModes, selector, labels and annotations of storage.data are immutable once nodes exist"
-// +kubebuilder:validation:XValidation:rule="oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data) || [has(self.data.paths) ? self.data.paths.map(p, p.path) : []] == [has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path) : []]",message="storage.data.paths cannot be added, changed, reordered or removed once nodes exist; increase a size, mark a path readOnly, or create a new GarageCluster"
 type StorageSpec struct {
 	// replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
 	// previous layout change to settle. Scaling down drains and removes the highest ordinal first, and cannot reach 0.
@@ -29,12 +24,12 @@ type StorageSpec struct {
 	LayoutPolicy LayoutPolicy `json:"layoutPolicy,omitempty"`
 
 	// metadata is the volume for each node's key and metadata database. It is required if the operator creates nodes.
-	// Immutable once nodes exist, except that size can increase.
+	// Its type is immutable once nodes have started.
 	// +optional
 	Metadata *VolumeConfig `json:"metadata,omitempty"`
 
 	// data configures the volumes for each node's data blocks. It is required if the operator creates nodes. Once nodes
-	// exist, sizes can increase and only the capacity and readOnly fields of a path are otherwise mutable.
+	// have started, the volume types and the list of paths are immutable.
 	// +optional
 	Data *DataVolumeConfig `json:"data,omitempty"`
 
@@ -76,7 +71,8 @@ type StorageSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|/)[.][.]?(/|$)')",message="path must not contain . or .. segments"
 	MetadataSnapshotsDir string `json:"metadataSnapshotsDir,omitempty"`
 
-	// podDisruptionBudget limits concurrent evictions. Defaults to one Pod at a time. Mutable.
+	// podDisruptionBudget limits concurrent evictions. By default it allows one at a time, and protects the healthy
+	// nodes while another is unhealthy. Setting minAvailable or maxUnavailable makes it a fixed budget. Mutable.
 	// +optional
 	PodDisruptionBudget *PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
 
@@ -107,40 +103,40 @@ const (
 
 // VolumeShape contains the settings common to all volumes of a GarageCluster.
 type VolumeShape struct {
-	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable once nodes exist.
+	// type is PersistentVolumeClaim (the default) or EmptyDir. Immutable once nodes have started.
 	// +optional
 	Type VolumeType `json:"type,omitempty"`
 	// size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
-	// It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
-	// node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
+	// It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
+	// data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
+	// capacity and defaults to 10Gi.
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=20
 	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$`
-	// +kubebuilder:validation:XValidation:rule="double(self.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.find('[a-zA-Z]*$')] >= double(oldSelf.find('^[0-9.]+')) * {'': 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[oldSelf.find('[a-zA-Z]*$')]",message="size cannot decrease, because PVCs cannot shrink; move the data to nodes with smaller volumes instead"
 	Size *resource.Quantity `json:"size,omitempty"`
-	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. Immutable once nodes exist.
+	// accessModes are the access modes of the PVC. Defaults to [ReadWriteOnce]. A change applies to new PVCs.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=2
 	// +kubebuilder:validation:items:Enum=ReadWriteOnce;ReadWriteOncePod;ReadWriteMany
 	AccessModes []corev1.PersistentVolumeAccessMode `json:"accessModes,omitempty"`
-	// storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
-	// exist.
+	// storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+	// PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	StorageClassName *string `json:"storageClassName,omitempty"`
-	// selector restricts the PersistentVolumes that the PVC can bind to. Immutable once nodes exist.
+	// selector restricts the PersistentVolumes that the PVC can bind to. A change applies to new PVCs.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
-	// labels are added to the PVC. Immutable once nodes exist.
+	// labels are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Labels map[string]string `json:"labels,omitempty"`
-	// annotations are added to the PVC. Immutable once nodes exist.
+	// annotations are added to the PVC. A change applies to new PVCs.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Annotations map[string]string `json:"annotations,omitempty"`
@@ -155,13 +151,13 @@ type VolumeConfig struct {
 }
 
 // DataVolumeConfig configures block storage as either a single volume or one volume per path.
-// +kubebuilder:validation:XValidation:rule="has(self.paths) != has(self.size)",message="exactly one of size and paths must be set"
+// +kubebuilder:validation:XValidation:rule="has(self.paths) ? !has(self.size) : has(self.size) || has(self.type) && self.type == 'EmptyDir'",message="exactly one of size and paths must be set"
 // +kubebuilder:validation:XValidation:rule="!has(self.paths) || !(has(self.type) || has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="when paths is set, type, storageClassName, selector, accessModes, labels and annotations belong in paths[].volume"
 // +kubebuilder:validation:XValidation:rule="!has(self.type) || self.type != 'EmptyDir' || !(has(self.storageClassName) || has(self.selector) || has(self.accessModes) || has(self.labels) || has(self.annotations))",message="storageClassName, selector, accessModes, labels and annotations cannot be set with type: EmptyDir"
 type DataVolumeConfig struct {
 	VolumeShape `json:",inline"`
 	// paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
-	// their capacities. Entries cannot be added, removed or reordered once nodes exist.
+	// their capacities. Entries cannot be added, removed or reordered once nodes have started.
 	// +optional
 	// +listType=map
 	// +listMapKey=path
@@ -196,10 +192,8 @@ type DataPath struct {
 	// readOnly stops Garage from writing new blocks to this volume. Defaults to false. Mutable.
 	// +optional
 	ReadOnly *bool `json:"readOnly,omitempty"`
-	// volume configures the volume mounted at path. Immutable, except that size can increase.
+	// volume configures the volume mounted at path. Its type is immutable once nodes have started.
 	// +required
-	// +kubebuilder:validation:XValidation:rule="[has(self.type) ? self.type : ''] == [has(oldSelf.type) ? oldSelf.type : '']",message="volume.type is immutable, because the volume's data would be lost"
-	// +kubebuilder:validation:XValidation:rule="has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes) && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes) && has(self.selector) == has(oldSelf.selector) && (!has(self.selector) || self.selector == oldSelf.selector) && has(self.labels) == has(oldSelf.labels) && (!has(self.labels) || self.labels == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations) && (!has(self.annotations) || self.annotations == oldSelf.annotations)",message="storageClassName, accessModes, selector, labels and annotations cannot change; only size can increase"
 	// +kubebuilder:validation:XValidation:rule="has(self.size)",message="volume.size is required"
 	Volume VolumeConfig `json:"volume,omitzero"`
 }

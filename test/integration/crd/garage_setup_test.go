@@ -85,8 +85,9 @@ func testCreations(t *testing.T, of objectBuilder, cases map[string]creation) {
 	}
 }
 
-// testEdits creates an object for each case and tries to update it. Both from and to are relative to the minimal spec.
-func testEdits(t *testing.T, of objectBuilder, prefix string, cases map[string]edit) {
+// testEdits creates an object with the given status for each case and tries to update it. Both from and to are relative
+// to the minimal spec.
+func testEdits(t *testing.T, of objectBuilder, prefix string, cases map[string]edit, status ...fields) {
 	t.Helper()
 	e := start(t)
 	ns := e.Namespace(t)
@@ -95,7 +96,9 @@ func testEdits(t *testing.T, of objectBuilder, prefix string, cases map[string]e
 		n++
 		object := of(ns, fmt.Sprintf("%s-%d", prefix, n), c.from)
 		t.Run(name, func(t *testing.T) {
-			if err := e.Client.Create(t.Context(), object); err != nil {
+			if len(status) > 0 {
+				withStatus(t, e, object, and(status...))
+			} else if err := e.Client.Create(t.Context(), object); err != nil {
 				t.Fatal(err)
 			}
 			next := of(ns, object.GetName(), c.to)

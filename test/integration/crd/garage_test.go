@@ -39,16 +39,14 @@ const (
 	reservedPrefix = "each source needs a prefix, such as EXTRA_, that cannot produce a reserved GARAGE_ variable"
 	reservedLabels = "the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component," +
 		"managed-by} are reserved for the operator"
-	reservedTags   = "the only valid tag with the prefix tier: is tier:storage"
-	portsTaken     = "listener ports must be distinct"
-	zonesNeeded    = "zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
-	zonesTooMany   = "zoneRedundancyMinZones must not exceed the replication factor"
-	onlyGrows      = "size cannot decrease, because PVCs cannot shrink"
-	zeroReplicas   = "storage.replicas cannot decrease to 0, because the last node cannot be drained"
-	pathsImmutable = "storage.data.paths cannot be added, changed, reordered or removed once nodes exist"
-	dataImmutable  = "storage.data cannot be removed or change type once nodes exist, because they would lose their data"
-	pvcImmutable   = "storageClassName, accessModes, selector, labels and annotations of storage.data are " +
-		"immutable once nodes exist"
+	reservedTags       = "the only valid tag with the prefix tier: is tier:storage"
+	portsTaken         = "listener ports must be distinct"
+	zonesNeeded        = "zoneRedundancyMinZones and zoneRedundancyMode: AtLeast must be set together"
+	zonesTooMany       = "zoneRedundancyMinZones must not exceed the replication factor"
+	onlyGrows          = "size cannot decrease, because PVCs cannot shrink"
+	zeroReplicas       = "storage.replicas cannot decrease to 0, because the last node cannot be drained"
+	pathsImmutable     = "storage.data.paths cannot be added, changed, reordered or removed once nodes have started"
+	dataImmutable      = "storage.data cannot be removed or change type once nodes have started"
 	manualIrreversible = "layoutPolicy cannot change from Manual to Auto, because the GarageNodes are now user-managed"
 )
 
@@ -451,23 +449,23 @@ func TestGarageEdit(t *testing.T) {
 		"change path StorageClass": {
 			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", fields{
 				"volume": map[string]any{"size": "1Gi", "storageClassName": "x"},
-			})), "storageClassName, accessModes, selector, labels and annotations cannot change",
+			})), "",
 		},
 		"single volume to paths": {nil, two, pathsImmutable},
 		"PVC to EmptyDir":        {nil, fields{"storage.data.type": "EmptyDir"}, dataImmutable},
 		"remove data":            {nil, fields{"storage.data": nil, "layoutPolicy": "Manual"}, dataImmutable},
-		"change StorageClass":    {nil, fields{"storage.data.storageClassName": "x"}, pvcImmutable},
+		"change StorageClass":    {nil, fields{"storage.data.storageClassName": "x"}, ""},
 		"change PVC labels": {
 			fields{"storage.data.labels": map[string]any{"a": "b"}},
-			fields{"storage.data.labels": map[string]any{"a": "c"}}, pvcImmutable,
+			fields{"storage.data.labels": map[string]any{"a": "c"}}, "",
 		},
-		"change access modes": {nil, fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}, pvcImmutable},
+		"change access modes": {nil, fields{"storage.data.accessModes": []any{"ReadWriteOncePod"}}, ""},
 		"change selector": {
-			nil, fields{"storage.data.selector": map[string]any{"matchLabels": map[string]any{"a": "b"}}}, pvcImmutable,
+			nil, fields{"storage.data.selector": map[string]any{"matchLabels": map[string]any{"a": "b"}}}, "",
 		},
 		"change metadata StorageClass": {
 			nil, fields{"storage.metadata.storageClassName": "x"},
-			"storageClassName, accessModes, selector, labels and annotations of storage.metadata are immutable once nodes exist",
+			"",
 		},
 		"change StorageClass at zero replicas": {
 			fields{"storage.replicas": int64(0)}, fields{"storage.replicas": int64(0), "storage.data.storageClassName": "x"}, "",
@@ -485,7 +483,7 @@ func TestGarageEdit(t *testing.T) {
 		},
 		"another factor": {
 			nil, fields{"replication.factor": int64(2)},
-			"replication.factor is immutable, because nodes with different factors reject each other",
+			"replication.factor is immutable once the cluster has formed",
 		},
 		"explicit default factor": {nil, fields{"replication.factor": int64(3)}, ""},
 		"another consistency":     {nil, fields{"replication.consistencyMode": "degraded"}, ""},
@@ -497,11 +495,11 @@ func TestGarageEdit(t *testing.T) {
 		"explicit default engine": {nil, fields{"database": map[string]any{"lmdbMapSize": "1Gi"}}, ""},
 		"another admin port": {
 			nil, fields{"admin.bindPort": int64(4000)},
-			"the Admin API port is immutable, because the operator must reach every node during a rollout or drain",
+			"",
 		},
 		"another admin port by address": {
 			nil, fields{"admin.bindAddress": "[::]:4000"},
-			"the Admin API port is immutable, because the operator must reach every node during a rollout or drain",
+			"",
 		},
 		"another admin address":  {nil, fields{"admin.bindAddress": "0.0.0.0:3903"}, ""},
 		"another S3 port":        {nil, fields{"s3Api.bindPort": int64(4000)}, ""},
@@ -512,7 +510,28 @@ func TestGarageEdit(t *testing.T) {
 		"another image":          {nil, fields{"image": "x:v2.4.1"}, ""},
 		"suspended":              {nil, fields{"maintenance.suspended": true}, ""},
 	}
-	testEdits(t, garage, "c", cases)
+	testEdits(t, garage, "c", cases, at(fields{"clusterId": identity, "credentialSnapshots": []any{"tokens"}}))
+
+	t.Run("after nodes have connected", func(t *testing.T) {
+		connected := health(false)
+		connected["knownNodes"] = int64(2)
+		testEdits(t, garage, "c", map[string]edit{"another factor": cases["another factor"]}, fields{"health": connected})
+	})
+	t.Run("before any node has started", func(t *testing.T) {
+		delete(cases, "scale to zero")
+		testEdits(t, garage, "c", nowAccepted(cases), fields{})
+	})
+}
+
+// nowAccepted returns the rejected edits, changed to expect acceptance.
+func nowAccepted(cases map[string]edit) map[string]edit {
+	accepted := map[string]edit{}
+	for name, c := range cases {
+		if c.wantErr != "" {
+			accepted[name] = edit{from: c.from, to: c.to}
+		}
+	}
+	return accepted
 }
 
 // TestGarageScale checks that the scale subresource enforces the same rules and reports replicas and selector.
@@ -631,7 +650,7 @@ func TestGarageRatchet(t *testing.T) {
 				"replicas": {
 					fields{"storage.replicas": int64(99)}, fields{"storage.replicas": int64(98)}, fields{"storage.replicas": int64(9)},
 				},
-				"data": {disks(), fields{"storage.data": map[string]any{"type": "EmptyDir"}}, nil},
+				"data": {disks(), fields{"storage.data": map[string]any{"type": "PersistentVolumeClaim"}}, nil},
 				"a variable": {
 					fields{"storage.env": []any{variable("GARAGE_RPC_SECRET")}},
 					fields{"storage.env": []any{variable("GARAGE_ADMIN_TOKEN")}}, fields{"storage.env": []any{variable("X")}},

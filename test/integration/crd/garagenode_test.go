@@ -124,7 +124,7 @@ func TestGarageNodeCreate(t *testing.T) {
 func TestGarageNodeEdit(t *testing.T) {
 	two := nodeDisks(nodeDisk("/data/a", "1Gi", nil),
 		nodeDisk("/data/b", "", fields{"existingClaim": "x", "capacity": "1Gi"}))
-	testEdits(t, node, "n", map[string]edit{
+	cases := map[string]edit{
 		"another cluster":  {nil, fields{"clusterRef": named("other")}, "clusterRef is immutable"},
 		"another zone":     {nil, fields{"zone": "b"}, ""},
 		"another capacity": {nil, fields{"capacity": "1Gi"}, ""},
@@ -145,7 +145,7 @@ func TestGarageNodeEdit(t *testing.T) {
 		"smaller metadata": {nil, fields{"storage.metadata.size": "1Mi"}, onlyGrows},
 		"change StorageClass": {
 			nil, fields{"storage.data.storageClassName": "x"},
-			"storageClassName, accessModes, selector, labels and annotations cannot change",
+			"",
 		},
 		"PVC to EmptyDir": {nil, fields{"storage.data": map[string]any{"type": "EmptyDir"}}, exchanged},
 		"change existing PVC": {
@@ -169,7 +169,7 @@ func TestGarageNodeEdit(t *testing.T) {
 		"change path StorageClass": {
 			two, nodeDisks(nodeDisk("/data/a", "1Gi", fields{"storageClassName": "x"}),
 				nodeDisk("/data/b", "", fields{"existingClaim": "x", "capacity": "1Gi"})),
-			"storageClassName, accessModes, selector, labels and annotations cannot change",
+			"",
 		},
 		"raise path capacities": {
 			two, nodeDisks(nodeDisk("/data/a", "2Gi", nil),
@@ -185,5 +185,12 @@ func TestGarageNodeEdit(t *testing.T) {
 		"another image":       {nil, fields{"image": "x:v2.4.1"}, ""},
 		"change Pod settings": {nil, fields{"podLabels": map[string]any{"a": "b"}, "priorityClassName": "high"}, ""},
 		"suspended":           {nil, fields{"maintenance.suspended": true}, ""},
+	}
+	testEdits(t, node, "n", cases, fields{"nodeId": strings.Repeat("0a", 32), "everInLayout": true})
+
+	t.Run("before the node has started", func(t *testing.T) {
+		delete(cases, "another cluster")
+		delete(cases, "managed to external")
+		testEdits(t, node, "n", nowAccepted(cases), fields{})
 	})
 }

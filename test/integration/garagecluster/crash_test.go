@@ -113,8 +113,8 @@ func allCrashesFired(r *crashinject.Injector) bool {
 
 // occursInAnyStep reports whether a call is independent of the Pod being replaced.
 func occursInAnyStep(verb, object string) bool {
-	return object == crashinject.Events || object == connecting || verb == http.MethodPut &&
-		strings.HasPrefix(object, "garagenodes/")
+	return object == crashinject.Events || object == connecting || strings.HasPrefix(object, "poddisruptionbudgets/") ||
+		verb == http.MethodPut && strings.HasPrefix(object, "garagenodes/")
 }
 
 // currentStep extracts the node being replaced, or the drain phase, from a status write.

@@ -68,14 +68,13 @@ spec:
               replaced.
             properties:
               admin:
-                description: |-
-                  admin configures the Admin API, which is always enabled. Its port is immutable. Other changes restart the nodes
-                  one at a time.
+                description: admin configures the Admin API, which is always enabled.
+                  Changing it restarts the nodes one at a time.
                 properties:
                   adminTokenSecretRef:
                     description: |-
-                      adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 letters, digits, hyphens, underscores
-                      or tildes. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
+                      adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 printable ASCII characters
+                      without spaces or dots. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
                       nodes one at a time.
                     properties:
                       key:
@@ -97,7 +96,7 @@ spec:
                   bindAddress:
                     description: |-
                       bindAddress is the listen address, 0.0.0.0:<port> or [::]:<port>. It overrides bindPort. Defaults to
-                      [::]:<bindPort>. The port is immutable.
+                      [::]:<bindPort>. Changing it restarts the nodes one at a time.
                     maxLength: 13
                     minLength: 6
                     pattern: ^(0\.0\.0\.0|\[::\]):[1-9][0-9]{0,4}$
@@ -105,7 +104,7 @@ spec:
                   bindPort:
                     default: 3903
                     description: bindPort is the Admin API port. Defaults to 3903.
-                      Immutable.
+                      Changing it restarts the nodes one at a time.
                     format: int32
                     maximum: 65535
                     minimum: 1
@@ -277,7 +276,7 @@ spec:
                     default: lmdb
                     description: |-
                       engine is lmdb (the default), sqlite or fjall. fjall is experimental, requires Garage 2.1 and does not support
-                      drains. Immutable.
+                      drains. Immutable once a layout exists.
                     enum:
                     - lmdb
                     - sqlite
@@ -420,15 +419,11 @@ spec:
                 description: |-
                   layoutPolicy selects who creates the GarageNodes. With Auto (the default), the operator creates storage.replicas
                   of them. With Manual, the user does. storage.layoutPolicy overrides it. Changing Auto to Manual keeps the
-                  existing GarageNodes and cannot be reversed.
+                  existing GarageNodes and cannot be reversed once a layout exists.
                 enum:
                 - Auto
                 - Manual
                 type: string
-                x-kubernetes-validations:
-                - message: layoutPolicy cannot change from Manual to Auto, because
-                    the GarageNodes are now user-managed
-                  rule: self == oldSelf || oldSelf != 'Manual'
               logging:
                 description: logging configures the logs of the nodes. Changing it
                   restarts the nodes one at a time.
@@ -602,7 +597,7 @@ spec:
                   rpcSecretRef:
                     description: |-
                       rpcSecretRef selects the RPC secret that all nodes share, 64 hexadecimal digits. The key defaults to rpc-secret.
-                      If unset, the operator generates a secret. Immutable.
+                      If unset, the operator generates a secret. Immutable once the operator has accepted the credentials.
                     properties:
                       key:
                         description: |-
@@ -713,17 +708,13 @@ spec:
                     type: string
                   factor:
                     default: 3
-                    description: factor is the number of replicas of each object,
-                      from 1 to 7. Defaults to 3. Immutable.
+                    description: |-
+                      factor is the number of replicas of each object, from 1 to 7. Defaults to 3. Immutable once that many nodes have
+                      started and formed a cluster.
                     format: int32
                     maximum: 7
                     minimum: 1
                     type: integer
-                    x-kubernetes-validations:
-                    - message: replication.factor is immutable, because nodes with
-                        different factors reject each other; create a new GarageCluster
-                        and copy the buckets
-                      rule: self == oldSelf
                   zoneRedundancyMinZones:
                     description: |-
                       zoneRedundancyMinZones is the minimum number of zones that store each object, from 1 to factor. It requires
@@ -1343,11 +1334,11 @@ spec:
                   data:
                     description: |-
                       data configures the volumes for each node's data blocks. It is required if the operator creates nodes. Once nodes
-                      exist, sizes can increase and only the capacity and readOnly fields of a path are otherwise mutable.
+                      have started, the volume types and the list of paths are immutable.
                     properties:
                       accessModes:
                         description: accessModes are the access modes of the PVC.
-                          Defaults to [ReadWriteOnce]. Immutable once nodes exist.
+                          Defaults to [ReadWriteOnce]. A change applies to new PVCs.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1361,21 +1352,21 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. Immutable once
-                          nodes exist.
+                        description: annotations are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. Immutable once nodes
-                          exist.
+                        description: labels are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       paths:
                         description: |-
                           paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
-                          their capacities. Entries cannot be added, removed or reordered once nodes exist.
+                          their capacities. Entries cannot be added, removed or reordered once nodes have started.
                         items:
                           description: DataPath is one of several disks of a node.
                           properties:
@@ -1409,13 +1400,13 @@ spec:
                               type: boolean
                             volume:
                               description: volume configures the volume mounted at
-                                path. Immutable, except that size can increase.
+                                path. Its type is immutable once nodes have started.
                               minProperties: 1
                               properties:
                                 accessModes:
                                   description: accessModes are the access modes of
-                                    the PVC. Defaults to [ReadWriteOnce]. Immutable
-                                    once nodes exist.
+                                    the PVC. Defaults to [ReadWriteOnce]. A change
+                                    applies to new PVCs.
                                   items:
                                     enum:
                                     - ReadWriteOnce
@@ -1429,21 +1420,21 @@ spec:
                                 annotations:
                                   additionalProperties:
                                     type: string
-                                  description: annotations are added to the PVC. Immutable
-                                    once nodes exist.
+                                  description: annotations are added to the PVC. A
+                                    change applies to new PVCs.
                                   maxProperties: 64
                                   type: object
                                 labels:
                                   additionalProperties:
                                     type: string
-                                  description: labels are added to the PVC. Immutable
-                                    once nodes exist.
+                                  description: labels are added to the PVC. A change
+                                    applies to new PVCs.
                                   maxProperties: 64
                                   type: object
                                 selector:
                                   description: selector restricts the PersistentVolumes
-                                    that the PVC can bind to. Immutable once nodes
-                                    exist.
+                                    that the PVC can bind to. A change applies to
+                                    new PVCs.
                                   properties:
                                     matchExpressions:
                                       items:
@@ -1472,59 +1463,29 @@ spec:
                                 size:
                                   description: |-
                                     size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
-                                    It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
-                                    node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
+                                    It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
+                                    data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
+                                    capacity and defaults to 10Gi.
                                   maxLength: 20
                                   minLength: 1
                                   pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                                   type: string
-                                  x-kubernetes-validations:
-                                  - message: size cannot decrease, because PVCs cannot
-                                      shrink; move the data to nodes with smaller
-                                      volumes instead
-                                    rule: 'double(self.find(''^[0-9.]+'')) * {'''':
-                                      1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'':
-                                      1e12, ''P'': 1e15, ''Ki'': 1024.0, ''Mi'': 1048576.0,
-                                      ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-                                      ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')]
-                                      >= double(oldSelf.find(''^[0-9.]+'')) * {'''':
-                                      1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'':
-                                      1e12, ''P'': 1e15, ''Ki'': 1024.0, ''Mi'': 1048576.0,
-                                      ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
-                                      ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                                 storageClassName:
                                   description: |-
-                                    storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
-                                    exist.
+                                    storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+                                    PVCs.
                                   maxLength: 253
                                   type: string
                                 type:
                                   description: type is PersistentVolumeClaim (the
-                                    default) or EmptyDir. Immutable once nodes exist.
+                                    default) or EmptyDir. Immutable once nodes have
+                                    started.
                                   enum:
                                   - PersistentVolumeClaim
                                   - EmptyDir
                                   type: string
                               type: object
                               x-kubernetes-validations:
-                              - message: volume.type is immutable, because the volume's
-                                  data would be lost
-                                rule: '[has(self.type) ? self.type : ''''] == [has(oldSelf.type)
-                                  ? oldSelf.type : '''']'
-                              - message: storageClassName, accessModes, selector,
-                                  labels and annotations cannot change; only size
-                                  can increase
-                                rule: has(self.storageClassName) == has(oldSelf.storageClassName)
-                                  && (!has(self.storageClassName) || self.storageClassName
-                                  == oldSelf.storageClassName) && has(self.accessModes)
-                                  == has(oldSelf.accessModes) && (!has(self.accessModes)
-                                  || self.accessModes == oldSelf.accessModes) && has(self.selector)
-                                  == has(oldSelf.selector) && (!has(self.selector)
-                                  || self.selector == oldSelf.selector) && has(self.labels)
-                                  == has(oldSelf.labels) && (!has(self.labels) ||
-                                  self.labels == oldSelf.labels) && has(self.annotations)
-                                  == has(oldSelf.annotations) && (!has(self.annotations)
-                                  || self.annotations == oldSelf.annotations)
                               - message: volume.size is required
                                 rule: has(self.size)
                               - message: size is required for a PVC
@@ -1555,7 +1516,7 @@ spec:
                             + '/')))
                       selector:
                         description: selector restricts the PersistentVolumes that
-                          the PVC can bind to. Immutable once nodes exist.
+                          the PVC can bind to. A change applies to new PVCs.
                         properties:
                           matchExpressions:
                             items:
@@ -1584,32 +1545,22 @@ spec:
                       size:
                         description: |-
                           size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
-                          It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
-                          node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
+                          It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
+                          data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
+                          capacity and defaults to 10Gi.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
-                        x-kubernetes-validations:
-                        - message: size cannot decrease, because PVCs cannot shrink;
-                            move the data to nodes with smaller volumes instead
-                          rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')]
-                            >= double(oldSelf.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
                         description: |-
-                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
-                          exist.
+                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+                          PVCs.
                         maxLength: 253
                         type: string
                       type:
                         description: type is PersistentVolumeClaim (the default) or
-                          EmptyDir. Immutable once nodes exist.
+                          EmptyDir. Immutable once nodes have started.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
@@ -1617,7 +1568,8 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: exactly one of size and paths must be set
-                      rule: has(self.paths) != has(self.size)
+                      rule: 'has(self.paths) ? !has(self.size) : has(self.size) ||
+                        has(self.type) && self.type == ''EmptyDir'''
                     - message: when paths is set, type, storageClassName, selector,
                         accessModes, labels and annotations belong in paths[].volume
                       rule: '!has(self.paths) || !(has(self.type) || has(self.storageClassName)
@@ -1865,12 +1817,12 @@ spec:
                   metadata:
                     description: |-
                       metadata is the volume for each node's key and metadata database. It is required if the operator creates nodes.
-                      Immutable once nodes exist, except that size can increase.
+                      Its type is immutable once nodes have started.
                     minProperties: 1
                     properties:
                       accessModes:
                         description: accessModes are the access modes of the PVC.
-                          Defaults to [ReadWriteOnce]. Immutable once nodes exist.
+                          Defaults to [ReadWriteOnce]. A change applies to new PVCs.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1884,20 +1836,20 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. Immutable once
-                          nodes exist.
+                        description: annotations are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. Immutable once nodes
-                          exist.
+                        description: labels are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       selector:
                         description: selector restricts the PersistentVolumes that
-                          the PVC can bind to. Immutable once nodes exist.
+                          the PVC can bind to. A change applies to new PVCs.
                         properties:
                           matchExpressions:
                             items:
@@ -1926,32 +1878,22 @@ spec:
                       size:
                         description: |-
                           size is the size of the PVC in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi, Ti or Pi).
-                          It can increase if the StorageClass allows expansion, and cannot decrease. The size of a data volume sets the
-                          node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the capacity.
+                          It can increase if the StorageClass allows expansion, and cannot decrease once a layout exists. The size of a
+                          data volume sets the node's layout capacity, so an increase rebalances data. For EmptyDir, it sets only the
+                          capacity and defaults to 10Gi.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
-                        x-kubernetes-validations:
-                        - message: size cannot decrease, because PVCs cannot shrink;
-                            move the data to nodes with smaller volumes instead
-                          rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')]
-                            >= double(oldSelf.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
                         description: |-
-                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. Immutable once nodes
-                          exist.
+                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+                          PVCs.
                         maxLength: 253
                         type: string
                       type:
                         description: type is PersistentVolumeClaim (the default) or
-                          EmptyDir. Immutable once nodes exist.
+                          EmptyDir. Immutable once nodes have started.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
@@ -2010,8 +1952,9 @@ spec:
                         reserved for the operator
                       rule: self.all(k, !k.startsWith('garage.rajsingh.info/'))
                   podDisruptionBudget:
-                    description: podDisruptionBudget limits concurrent evictions.
-                      Defaults to one Pod at a time. Mutable.
+                    description: |-
+                      podDisruptionBudget limits concurrent evictions. By default it allows one at a time, and protects the healthy
+                      nodes while another is unhealthy. Setting minAvailable or maxUnavailable makes it a fixed budget. Mutable.
                     properties:
                       enabled:
                         default: true
@@ -2306,51 +2249,6 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
                 x-kubernetes-validations:
-                - message: storage.metadata cannot be removed or change type once
-                    nodes exist, because they would lose their node IDs
-                  rule: 'oldSelf.replicas == 0 || !has(oldSelf.metadata) || (has(self.metadata)
-                    && (has(self.metadata.type) ? self.metadata.type : ''-'') == (has(oldSelf.metadata.type)
-                    ? oldSelf.metadata.type : ''-''))'
-                - message: storageClassName, accessModes, selector, labels and annotations
-                    of storage.metadata are immutable once nodes exist
-                  rule: oldSelf.replicas == 0 || !has(oldSelf.metadata) || !has(self.metadata)
-                    || (has(self.metadata.storageClassName) == has(oldSelf.metadata.storageClassName)
-                    && (!has(self.metadata.storageClassName) || self.metadata.storageClassName
-                    == oldSelf.metadata.storageClassName) && has(self.metadata.accessModes)
-                    == has(oldSelf.metadata.accessModes) && (!has(self.metadata.accessModes)
-                    || self.metadata.accessModes == oldSelf.metadata.accessModes)
-                    && has(self.metadata.selector) == has(oldSelf.metadata.selector)
-                    && (!has(self.metadata.selector) || self.metadata.selector ==
-                    oldSelf.metadata.selector) && has(self.metadata.labels) == has(oldSelf.metadata.labels)
-                    && (!has(self.metadata.labels) || self.metadata.labels == oldSelf.metadata.labels)
-                    && has(self.metadata.annotations) == has(oldSelf.metadata.annotations)
-                    && (!has(self.metadata.annotations) || self.metadata.annotations
-                    == oldSelf.metadata.annotations))
-                - message: storage.data cannot be removed or change type once nodes
-                    exist, because they would lose their data
-                  rule: 'oldSelf.replicas == 0 || !has(oldSelf.data) || (has(self.data)
-                    && (has(self.data.type) ? self.data.type : ''-'') == (has(oldSelf.data.type)
-                    ? oldSelf.data.type : ''-''))'
-                - message: storageClassName, accessModes, selector, labels and annotations
-                    of storage.data are immutable once nodes exist
-                  rule: oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data)
-                    || (has(self.data.storageClassName) == has(oldSelf.data.storageClassName)
-                    && (!has(self.data.storageClassName) || self.data.storageClassName
-                    == oldSelf.data.storageClassName) && has(self.data.accessModes)
-                    == has(oldSelf.data.accessModes) && (!has(self.data.accessModes)
-                    || self.data.accessModes == oldSelf.data.accessModes) && has(self.data.selector)
-                    == has(oldSelf.data.selector) && (!has(self.data.selector) ||
-                    self.data.selector == oldSelf.data.selector) && has(self.data.labels)
-                    == has(oldSelf.data.labels) && (!has(self.data.labels) || self.data.labels
-                    == oldSelf.data.labels) && has(self.data.annotations) == has(oldSelf.data.annotations)
-                    && (!has(self.data.annotations) || self.data.annotations == oldSelf.data.annotations))
-                - message: storage.data.paths cannot be added, changed, reordered
-                    or removed once nodes exist; increase a size, mark a path readOnly,
-                    or create a new GarageCluster
-                  rule: 'oldSelf.replicas == 0 || !has(oldSelf.data) || !has(self.data)
-                    || [has(self.data.paths) ? self.data.paths.map(p, p.path) : []]
-                    == [has(oldSelf.data.paths) ? oldSelf.data.paths.map(p, p.path)
-                    : []]'
                 - message: a container name cannot be in both initContainers and extraContainers
                   rule: '!has(self.initContainers) || !has(self.extraContainers) ||
                     self.initContainers.all(i, self.extraContainers.all(e, e.name
@@ -2447,11 +2345,6 @@ spec:
               rule: '!has(self.storage) || self.storage.replicas > 0 || oldSelf.storage.replicas
                 == 0 || (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy
                 : self.layoutPolicy) == ''Manual'''
-            - message: layoutPolicy cannot change from Manual to Auto, because the
-                GarageNodes are now user-managed
-              rule: '!has(self.storage) || (has(oldSelf.storage.layoutPolicy) ? oldSelf.storage.layoutPolicy
-                : oldSelf.layoutPolicy) != ''Manual'' || (has(self.storage.layoutPolicy)
-                ? self.storage.layoutPolicy : self.layoutPolicy) == ''Manual'''
             - message: listener ports must be distinct; change network.rpcBindPort
                 (3901), s3Api.bindPort (3900), webApi.bindPort (3902), admin.bindPort
                 (3903), k2vApi.bindPort (3904) or the corresponding bind address
@@ -2466,23 +2359,6 @@ spec:
                 ? int(self.k2vApi.bindAddress.substring(self.k2vApi.bindAddress.lastIndexOf('':'')
                 + 1)) : self.k2vApi.bindPort) : -2]].all(ports, ports.all(p, ports.exists_one(q,
                 q == p)))'
-            - message: the Admin API port is immutable, because the operator must
-                reach every node during a rollout or drain
-              rule: '(has(self.admin) ? (has(self.admin.bindAddress) ? int(self.admin.bindAddress.substring(self.admin.bindAddress.lastIndexOf('':'')
-                + 1)) : self.admin.bindPort) : 3903) == (has(oldSelf.admin) ? (has(oldSelf.admin.bindAddress)
-                ? int(oldSelf.admin.bindAddress.substring(oldSelf.admin.bindAddress.lastIndexOf('':'')
-                + 1)) : oldSelf.admin.bindPort) : 3903)'
-            - message: network.rpcSecretRef cannot be added, changed or removed, because
-                nodes with different RPC secrets cannot connect
-              rule: '(has(self.network) && has(self.network.rpcSecretRef) ? self.network.rpcSecretRef.name
-                + ''/'' + (has(self.network.rpcSecretRef.key) ? self.network.rpcSecretRef.key
-                : ''rpc-secret'') : ''-'') == (has(oldSelf.network) && has(oldSelf.network.rpcSecretRef)
-                ? oldSelf.network.rpcSecretRef.name + ''/'' + (has(oldSelf.network.rpcSecretRef.key)
-                ? oldSelf.network.rpcSecretRef.key : ''rpc-secret'') : ''-'')'
-            - message: database.engine is immutable, because every node would start
-                with an empty database; create a new GarageCluster and copy the buckets
-              rule: '(has(self.database) ? self.database.engine : ''lmdb'') == (has(oldSelf.database)
-                ? oldSelf.database.engine : ''lmdb'')'
             - message: exactly one of storage and connectTo must be set
               rule: has(self.storage) != has(self.connectTo)
             - message: a GarageCluster cannot switch between storage and connectTo
@@ -3418,6 +3294,105 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
+        - message: replication.factor is immutable once the cluster has formed, because
+            Garage stores it on every node; create a new GarageCluster and copy the
+            buckets
+          rule: self.spec.replication.factor == oldSelf.spec.replication.factor ||
+            !has(oldSelf.status) || !(has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)
+            || has(oldSelf.status.health) && has(oldSelf.status.health.knownNodes)
+            && oldSelf.status.health.knownNodes > 1)
+        - message: database.engine is immutable, because every node would start with
+            an empty database; create a new GarageCluster and copy the buckets
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
+            || (has(self.spec.database) ? self.spec.database.engine : ''lmdb'') ==
+            (has(oldSelf.spec.database) ? oldSelf.spec.database.engine : ''lmdb'')'
+        - message: network.rpcSecretRef cannot be added, changed or removed, because
+            nodes with different RPC secrets cannot connect
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.credentialSnapshots))
+            || (has(self.spec.network) && has(self.spec.network.rpcSecretRef) ? self.spec.network.rpcSecretRef.name
+            + ''/'' + (has(self.spec.network.rpcSecretRef.key) ? self.spec.network.rpcSecretRef.key
+            : ''rpc-secret'') : ''-'') == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcSecretRef)
+            ? oldSelf.spec.network.rpcSecretRef.name + ''/'' + (has(oldSelf.spec.network.rpcSecretRef.key)
+            ? oldSelf.spec.network.rpcSecretRef.key : ''rpc-secret'') : ''-'')'
+        - message: layoutPolicy cannot change from Manual to Auto, because the GarageNodes
+            are now user-managed
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(oldSelf.spec.storage.layoutPolicy)
+            ? oldSelf.spec.storage.layoutPolicy : oldSelf.spec.layoutPolicy) != ''Manual''
+            || (has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy
+            : self.spec.layoutPolicy) == ''Manual'''
+        - message: storage.metadata cannot be removed or change type once nodes have
+            started, because they would lose their node IDs
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
+            || !has(oldSelf.spec.storage) || oldSelf.spec.storage.replicas == 0 ||
+            !has(oldSelf.spec.storage.metadata) || has(self.spec.storage.metadata)
+            && (has(self.spec.storage.metadata.type) && self.spec.storage.metadata.type
+            == ''EmptyDir'') == (has(oldSelf.spec.storage.metadata.type) && oldSelf.spec.storage.metadata.type
+            == ''EmptyDir'')'
+        - message: storage.metadata.size cannot decrease, because PVCs cannot shrink;
+            move the data to nodes with smaller volumes instead
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.metadata)
+            || !has(oldSelf.spec.storage.metadata) || !has(self.spec.storage.metadata.size)
+            || !has(oldSelf.spec.storage.metadata.size) || double(self.spec.storage.metadata.size.find(''^[0-9.]+''))
+            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
+            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[self.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]
+            >= double(oldSelf.spec.storage.metadata.size.find(''^[0-9.]+'')) * {"":
+            1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
+            1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]'
+        - message: storage.data cannot be removed or change type once nodes have started,
+            because they would lose their data
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
+            || !has(oldSelf.spec.storage) || oldSelf.spec.storage.replicas == 0 ||
+            !has(oldSelf.spec.storage.data) || has(self.spec.storage.data) && (has(self.spec.storage.data.type)
+            && self.spec.storage.data.type == ''EmptyDir'') == (has(oldSelf.spec.storage.data.type)
+            && oldSelf.spec.storage.data.type == ''EmptyDir'')'
+        - message: storage.data.size cannot decrease, because PVCs cannot shrink;
+            move the data to nodes with smaller volumes instead
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
+            || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.size)
+            || !has(oldSelf.spec.storage.data.size) || double(self.spec.storage.data.size.find(''^[0-9.]+''))
+            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
+            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[self.spec.storage.data.size.find(''[a-zA-Z]*$'')]
+            >= double(oldSelf.spec.storage.data.size.find(''^[0-9.]+'')) * {"": 1.0,
+            ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
+            1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')]'
+        - message: storage.data.paths cannot be added, changed, reordered or removed
+            once nodes have started; increase a size, mark a path readOnly, or create
+            a new GarageCluster
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
+            || !has(oldSelf.spec.storage) || oldSelf.spec.storage.replicas == 0 ||
+            !has(self.spec.storage.data) || !has(oldSelf.spec.storage.data) || ([has(self.spec.storage.data.paths)
+            ? self.spec.storage.data.paths.map(p, p.path) : []]) == ([has(oldSelf.spec.storage.data.paths)
+            ? oldSelf.spec.storage.data.paths.map(p, p.path) : []])'
+        - message: storage.data.paths[].volume.type is immutable, because the volume's
+            data would be lost
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
+            || !has(oldSelf.spec.storage) || oldSelf.spec.storage.replicas == 0 ||
+            !has(self.spec.storage.data) || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.paths)
+            || !has(oldSelf.spec.storage.data.paths) || self.spec.storage.data.paths.all(p,
+            oldSelf.spec.storage.data.paths.all(q, p.path != q.path || (has(p.volume.type)
+            && p.volume.type == ''EmptyDir'') == (has(q.volume.type) && q.volume.type
+            == ''EmptyDir'')))'
+        - message: storage.data.paths[].volume.size cannot decrease, because PVCs
+            cannot shrink; move the data to nodes with smaller volumes instead
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
+            || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.paths)
+            || !has(oldSelf.spec.storage.data.paths) || self.spec.storage.data.paths.all(p,
+            oldSelf.spec.storage.data.paths.all(q, p.path != q.path || !has(p.volume.size)
+            || !has(q.volume.size) || double(p.volume.size.find(''^[0-9.]+'')) * {"":
+            1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
+            1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[p.volume.size.find(''[a-zA-Z]*$'')] >= double(q.volume.size.find(''^[0-9.]+''))
+            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
+            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[q.volume.size.find(''[a-zA-Z]*$'')]))'
         - message: name must be at most 41 characters, so that the names and labels
             derived from it fit in 63
           rule: size(self.metadata.name) <= 41

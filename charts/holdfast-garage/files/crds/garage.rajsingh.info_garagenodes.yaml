@@ -537,8 +537,8 @@ spec:
                 - name
                 type: object
                 x-kubernetes-validations:
-                - message: clusterRef is immutable; create a new GarageNode and drain
-                    this one
+                - message: clusterRef is immutable; delete and recreate the GarageNode,
+                    after draining it if it has had a role
                   rule: self == oldSelf
               containerSecurityContext:
                 description: |-
@@ -946,7 +946,7 @@ spec:
               nodeId:
                 description: |-
                   nodeId is the expected Garage node ID, 64 hexadecimal digits. It is required for an external node. A managed node
-                  generates its own ID and is blocked if that differs from this value. Immutable.
+                  generates its own ID and is blocked if that differs from this value. Immutable once the node has had a role.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[a-fA-F0-9]{64}$
@@ -1121,12 +1121,13 @@ spec:
                   choice is immutable.
                 properties:
                   data:
-                    description: data is the single volume for data blocks. Immutable,
-                      except that size can increase.
+                    description: |-
+                      data is the single volume for data blocks. Its source is immutable once the node has
+                      started.
                     properties:
                       accessModes:
                         description: accessModes are the access modes of the PVC.
-                          Defaults to [ReadWriteOnce]. Immutable.
+                          Defaults to [ReadWriteOnce]. A change applies to new PVCs.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1140,25 +1141,27 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. Immutable.
+                        description: annotations are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       existingClaim:
                         description: |-
                           existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
-                          Immutable.
+                          Immutable once the node has started.
                         maxLength: 253
                         minLength: 1
                         type: string
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. Immutable.
+                        description: labels are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       selector:
                         description: selector restricts the PersistentVolumes that
-                          the PVC can bind to. Immutable.
+                          the PVC can bind to. A change applies to new PVCs.
                         properties:
                           matchExpressions:
                             items:
@@ -1187,30 +1190,20 @@ spec:
                       size:
                         description: |-
                           size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
-                          Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
+                          Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
-                        x-kubernetes-validations:
-                        - message: size cannot decrease, because PVCs cannot shrink;
-                            move the data to nodes with smaller volumes instead
-                          rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')]
-                            >= double(oldSelf.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
-                        description: storageClassName is the StorageClass of the PVC.
-                          Defaults to the default StorageClass. Immutable.
+                        description: |-
+                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+                          PVCs.
                         maxLength: 253
                         type: string
                       type:
                         description: type is PersistentVolumeClaim (the default) or
-                          EmptyDir. Immutable.
+                          EmptyDir. Immutable once the node has started.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
@@ -1226,22 +1219,6 @@ spec:
                         remove them or set size
                       rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
                         || has(self.accessModes) || has(self.labels) || has(self.annotations))
-                    - message: the volume source is immutable, because its data would
-                        be lost; create a new GarageNode and drain this one
-                      rule: '(has(self.existingClaim) ? self.existingClaim : ''-'')
-                        == (has(oldSelf.existingClaim) ? oldSelf.existingClaim : ''-'')
-                        && has(self.size) == has(oldSelf.size)'
-                    - message: storageClassName, accessModes, selector, labels and
-                        annotations cannot change; only size can increase
-                      rule: has(self.storageClassName) == has(oldSelf.storageClassName)
-                        && (!has(self.storageClassName) || self.storageClassName ==
-                        oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes)
-                        && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes)
-                        && has(self.selector) == has(oldSelf.selector) && (!has(self.selector)
-                        || self.selector == oldSelf.selector) && has(self.labels)
-                        == has(oldSelf.labels) && (!has(self.labels) || self.labels
-                        == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations)
-                        && (!has(self.annotations) || self.annotations == oldSelf.annotations)
                   dataFsync:
                     description: |-
                       dataFsync flushes data blocks to disk before a write is acknowledged. Defaults to the GarageCluster setting.
@@ -1250,13 +1227,13 @@ spec:
                   dataPaths:
                     description: |-
                       dataPaths stores data blocks on several volumes, as an alternative to data. Entries cannot be added, removed or
-                      reordered. capacity and readOnly are mutable, and size can increase.
+                      reordered once the node has started. capacity and readOnly are mutable, and size can increase.
                     items:
                       description: NodeDataPath is one of several disks of a node.
                       properties:
                         accessModes:
                           description: accessModes are the access modes of the PVC.
-                            Defaults to [ReadWriteOnce]. Immutable.
+                            Defaults to [ReadWriteOnce]. A change applies to new PVCs.
                           items:
                             enum:
                             - ReadWriteOnce
@@ -1270,7 +1247,8 @@ spec:
                         annotations:
                           additionalProperties:
                             type: string
-                          description: annotations are added to the PVC. Immutable.
+                          description: annotations are added to the PVC. A change
+                            applies to new PVCs.
                           maxProperties: 64
                           type: object
                         capacity:
@@ -1284,14 +1262,15 @@ spec:
                         existingClaim:
                           description: |-
                             existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
-                            Immutable.
+                            Immutable once the node has started.
                           maxLength: 253
                           minLength: 1
                           type: string
                         labels:
                           additionalProperties:
                             type: string
-                          description: labels are added to the PVC. Immutable.
+                          description: labels are added to the PVC. A change applies
+                            to new PVCs.
                           maxProperties: 64
                           type: object
                         path:
@@ -1315,7 +1294,7 @@ spec:
                           type: boolean
                         selector:
                           description: selector restricts the PersistentVolumes that
-                            the PVC can bind to. Immutable.
+                            the PVC can bind to. A change applies to new PVCs.
                           properties:
                             matchExpressions:
                               items:
@@ -1344,30 +1323,20 @@ spec:
                         size:
                           description: |-
                             size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
-                            Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
+                            Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
                           maxLength: 20
                           minLength: 1
                           pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                           type: string
-                          x-kubernetes-validations:
-                          - message: size cannot decrease, because PVCs cannot shrink;
-                              move the data to nodes with smaller volumes instead
-                            rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                              1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                              ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                              ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')]
-                              >= double(oldSelf.find(''^[0-9.]+'')) * {'''': 1.0,
-                              ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'':
-                              1e15, ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                              ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                         storageClassName:
-                          description: storageClassName is the StorageClass of the
-                            PVC. Defaults to the default StorageClass. Immutable.
+                          description: |-
+                            storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+                            PVCs.
                           maxLength: 253
                           type: string
                         type:
                           description: type is PersistentVolumeClaim (the default)
-                            or EmptyDir. Immutable.
+                            or EmptyDir. Immutable once the node has started.
                           enum:
                           - PersistentVolumeClaim
                           - EmptyDir
@@ -1389,23 +1358,6 @@ spec:
                           existingClaim or EmptyDir
                         rule: has(self.size) || has(self.capacity) || (has(self.readOnly)
                           && self.readOnly)
-                      - message: the volume source is immutable, because its data
-                          would be lost; create a new GarageNode and drain this one
-                        rule: '(has(self.existingClaim) ? self.existingClaim : ''-'')
-                          == (has(oldSelf.existingClaim) ? oldSelf.existingClaim :
-                          ''-'') && has(self.size) == has(oldSelf.size)'
-                      - message: storageClassName, accessModes, selector, labels and
-                          annotations cannot change; only size can increase
-                        rule: has(self.storageClassName) == has(oldSelf.storageClassName)
-                          && (!has(self.storageClassName) || self.storageClassName
-                          == oldSelf.storageClassName) && has(self.accessModes) ==
-                          has(oldSelf.accessModes) && (!has(self.accessModes) || self.accessModes
-                          == oldSelf.accessModes) && has(self.selector) == has(oldSelf.selector)
-                          && (!has(self.selector) || self.selector == oldSelf.selector)
-                          && has(self.labels) == has(oldSelf.labels) && (!has(self.labels)
-                          || self.labels == oldSelf.labels) && has(self.annotations)
-                          == has(oldSelf.annotations) && (!has(self.annotations) ||
-                          self.annotations == oldSelf.annotations)
                     maxItems: 32
                     minItems: 1
                     type: array
@@ -1418,17 +1370,14 @@ spec:
                     - message: paths must not be nested inside each other
                       rule: self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path
                         + '/')))
-                    - message: dataPaths cannot be added, changed, reordered or removed;
-                        mark a path readOnly, or create a new GarageNode and drain
-                        this one
-                      rule: '[self.map(p, p.path)] == [oldSelf.map(p, p.path)]'
                   metadata:
-                    description: metadata is the volume for the node's key and metadata
-                      database. Immutable, except that size can increase.
+                    description: |-
+                      metadata is the volume for the node's key and metadata database. Its source is immutable once the node has
+                      started.
                     properties:
                       accessModes:
                         description: accessModes are the access modes of the PVC.
-                          Defaults to [ReadWriteOnce]. Immutable.
+                          Defaults to [ReadWriteOnce]. A change applies to new PVCs.
                         items:
                           enum:
                           - ReadWriteOnce
@@ -1442,25 +1391,27 @@ spec:
                       annotations:
                         additionalProperties:
                           type: string
-                        description: annotations are added to the PVC. Immutable.
+                        description: annotations are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       existingClaim:
                         description: |-
                           existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
-                          Immutable.
+                          Immutable once the node has started.
                         maxLength: 253
                         minLength: 1
                         type: string
                       labels:
                         additionalProperties:
                           type: string
-                        description: labels are added to the PVC. Immutable.
+                        description: labels are added to the PVC. A change applies
+                          to new PVCs.
                         maxProperties: 64
                         type: object
                       selector:
                         description: selector restricts the PersistentVolumes that
-                          the PVC can bind to. Immutable.
+                          the PVC can bind to. A change applies to new PVCs.
                         properties:
                           matchExpressions:
                             items:
@@ -1489,30 +1440,20 @@ spec:
                       size:
                         description: |-
                           size is the size of the PVC to create, in bytes, as a string with an optional suffix (k, M, G, T, P, Ki, Mi, Gi,
-                          Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease.
+                          Ti or Pi). It can increase if the StorageClass allows expansion, and cannot decrease once the node has started.
                         maxLength: 20
                         minLength: 1
                         pattern: ^[1-9][0-9]{0,16}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
                         type: string
-                        x-kubernetes-validations:
-                        - message: size cannot decrease, because PVCs cannot shrink;
-                            move the data to nodes with smaller volumes instead
-                          rule: 'double(self.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[self.find(''[a-zA-Z]*$'')]
-                            >= double(oldSelf.find(''^[0-9.]+'')) * {'''': 1.0, ''k'':
-                            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
-                            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0,
-                            ''Ti'': 1099511627776.0, ''Pi'': 1125899906842624.0}[oldSelf.find(''[a-zA-Z]*$'')]'
                       storageClassName:
-                        description: storageClassName is the StorageClass of the PVC.
-                          Defaults to the default StorageClass. Immutable.
+                        description: |-
+                          storageClassName is the StorageClass of the PVC. Defaults to the default StorageClass. A change applies to new
+                          PVCs.
                         maxLength: 253
                         type: string
                       type:
                         description: type is PersistentVolumeClaim (the default) or
-                          EmptyDir. Immutable.
+                          EmptyDir. Immutable once the node has started.
                         enum:
                         - PersistentVolumeClaim
                         - EmptyDir
@@ -1528,22 +1469,6 @@ spec:
                         remove them or set size
                       rule: has(self.size) || !(has(self.storageClassName) || has(self.selector)
                         || has(self.accessModes) || has(self.labels) || has(self.annotations))
-                    - message: the volume source is immutable, because its data would
-                        be lost; create a new GarageNode and drain this one
-                      rule: '(has(self.existingClaim) ? self.existingClaim : ''-'')
-                        == (has(oldSelf.existingClaim) ? oldSelf.existingClaim : ''-'')
-                        && has(self.size) == has(oldSelf.size)'
-                    - message: storageClassName, accessModes, selector, labels and
-                        annotations cannot change; only size can increase
-                      rule: has(self.storageClassName) == has(oldSelf.storageClassName)
-                        && (!has(self.storageClassName) || self.storageClassName ==
-                        oldSelf.storageClassName) && has(self.accessModes) == has(oldSelf.accessModes)
-                        && (!has(self.accessModes) || self.accessModes == oldSelf.accessModes)
-                        && has(self.selector) == has(oldSelf.selector) && (!has(self.selector)
-                        || self.selector == oldSelf.selector) && has(self.labels)
-                        == has(oldSelf.labels) && (!has(self.labels) || self.labels
-                        == oldSelf.labels) && has(self.annotations) == has(oldSelf.annotations)
-                        && (!has(self.annotations) || self.annotations == oldSelf.annotations)
                   metadataAutoSnapshotInterval:
                     description: |-
                       metadataAutoSnapshotInterval is the time between metadata snapshots, such as 6h or "1d 12h". The minimum is 10m.
@@ -1574,9 +1499,6 @@ spec:
                 x-kubernetes-validations:
                 - message: exactly one of data and dataPaths must be set
                   rule: has(self.data) != has(self.dataPaths)
-                - message: a node cannot switch between data and dataPaths; create
-                    a new GarageNode and drain this one
-                  rule: has(self.data) == has(oldSelf.data)
               tags:
                 description: |-
                   tags are added to the node's layout role, along with the operator's tags and the GarageCluster's
@@ -1693,10 +1615,6 @@ spec:
             - message: a node cannot switch between storage and external; create a
                 new GarageNode and drain this one
               rule: has(self.external) == has(oldSelf.external)
-            - message: nodeId cannot be added, changed or removed; create a new GarageNode
-                and drain this one
-              rule: has(self.nodeId) == has(oldSelf.nodeId) && (!has(self.nodeId)
-                || self.nodeId == oldSelf.nodeId)
             - message: initContainers, extraContainers and extraVolumes require storage,
                 because only such a node has its own Pod template
               rule: has(self.storage) || !has(self.initContainers) && !has(self.extraContainers)
@@ -1921,7 +1839,7 @@ spec:
               nodeId:
                 description: |-
                   nodeId is the Garage node ID, 64 hexadecimal digits. It is recorded before the node gets its first layout role
-                  and does not change afterwards.
+                  and does not change afterwards, unless the metadata was on an EmptyDir and no data remains.
                 maxLength: 64
                 minLength: 64
                 pattern: ^[0-9a-f]{64}$
@@ -1995,6 +1913,83 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
+        - message: nodeId cannot be added, changed or removed once the node has had
+            a role; create a new GarageNode and drain this one
+          rule: '!(has(oldSelf.status) && has(oldSelf.status.everInLayout)) || (has(self.spec.nodeId)
+            ? self.spec.nodeId : ''-'') == (has(oldSelf.spec.nodeId) ? oldSelf.spec.nodeId
+            : ''-'')'
+        - message: a node cannot switch between data and dataPaths; create a new GarageNode
+            and drain this one
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(self.spec.storage.data))
+            == (has(oldSelf.spec.storage.data))'
+        - message: dataPaths cannot be added, changed, reordered or removed; mark
+            a path readOnly, or create a new GarageNode and drain this one
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths)
+            || !has(oldSelf.spec.storage.dataPaths) || ([self.spec.storage.dataPaths.map(p,
+            p.path)]) == ([oldSelf.spec.storage.dataPaths.map(p, p.path)])'
+        - message: 'storage.metadata: the volume source is immutable, because its
+            data would be lost; create a new GarageNode and drain this one'
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(self.spec.storage.metadata.existingClaim)
+            ? self.spec.storage.metadata.existingClaim : ''-'') == (has(oldSelf.spec.storage.metadata.existingClaim)
+            ? oldSelf.spec.storage.metadata.existingClaim : ''-'') && has(self.spec.storage.metadata.size)
+            == has(oldSelf.spec.storage.metadata.size)'
+        - message: 'storage.data: the volume source is immutable, because its data
+            would be lost; create a new GarageNode and drain this one'
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
+            || !has(oldSelf.spec.storage.data) || (has(self.spec.storage.data.existingClaim)
+            ? self.spec.storage.data.existingClaim : ''-'') == (has(oldSelf.spec.storage.data.existingClaim)
+            ? oldSelf.spec.storage.data.existingClaim : ''-'') && has(self.spec.storage.data.size)
+            == has(oldSelf.spec.storage.data.size)'
+        - message: 'storage.dataPaths[]: the volume source is immutable, because its
+            data would be lost; create a new GarageNode and drain this one'
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths)
+            || !has(oldSelf.spec.storage.dataPaths) || self.spec.storage.dataPaths.all(p,
+            oldSelf.spec.storage.dataPaths.all(q, p.path != q.path || (has(p.existingClaim)
+            ? p.existingClaim : ''-'') == (has(q.existingClaim) ? q.existingClaim
+            : ''-'') && has(p.size) == has(q.size)))'
+        - message: storage.metadata.size cannot decrease, because PVCs cannot shrink;
+            move the data to nodes with smaller volumes instead
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.metadata.size)
+            || !has(oldSelf.spec.storage.metadata.size) || double(self.spec.storage.metadata.size.find(''^[0-9.]+''))
+            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
+            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[self.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]
+            >= double(oldSelf.spec.storage.metadata.size.find(''^[0-9.]+'')) * {"":
+            1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
+            1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find(''[a-zA-Z]*$'')]'
+        - message: storage.data.size cannot decrease, because PVCs cannot shrink;
+            move the data to nodes with smaller volumes instead
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data)
+            || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.size)
+            || !has(oldSelf.spec.storage.data.size) || double(self.spec.storage.data.size.find(''^[0-9.]+''))
+            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
+            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[self.spec.storage.data.size.find(''[a-zA-Z]*$'')]
+            >= double(oldSelf.spec.storage.data.size.find(''^[0-9.]+'')) * {"": 1.0,
+            ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
+            1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')]'
+        - message: storage.dataPaths[].size cannot decrease, because PVCs cannot shrink;
+            move the data to nodes with smaller volumes instead
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths)
+            || !has(oldSelf.spec.storage.dataPaths) || self.spec.storage.dataPaths.all(p,
+            oldSelf.spec.storage.dataPaths.all(q, p.path != q.path || !has(p.size)
+            || !has(q.size) || double(p.size.find(''^[0-9.]+'')) * {"": 1.0, ''k'':
+            1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'': 1024.0,
+            ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0, ''Pi'':
+            1125899906842624.0}[p.size.find(''[a-zA-Z]*$'')] >= double(q.size.find(''^[0-9.]+''))
+            * {"": 1.0, ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15,
+            ''Ki'': 1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
+            ''Pi'': 1125899906842624.0}[q.size.find(''[a-zA-Z]*$'')]))'
         - message: name must be at most 52 characters, so that the StatefulSet revision
             label fits in 63
           rule: size(self.metadata.name) <= 52

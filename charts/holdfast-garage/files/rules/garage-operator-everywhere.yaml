@@ -2,3 +2,7 @@
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [get]
+# A drain restarts its source only if the Kubernetes node would accept the new Pod.
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [get]

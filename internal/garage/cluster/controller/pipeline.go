@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
@@ -59,6 +60,17 @@ func (p *pipeline) run(ctx context.Context) {
 	if p.out.failed() && !p.routing.synced {
 		p.keepServing(ctx)
 	}
+	p.guardEvictions(ctx)
+}
+
+// guardEvictions runs however the other steps ended, because a stale budget either risks quorum or blocks kubectl drain.
+func (p *pipeline) guardEvictions(ctx context.Context) {
+	if p.snap.Processes == nil || len(p.snap.Nodes) == 0 || ctx.Err() != nil {
+		return
+	}
+	p.out.proceed(evictions.Step{
+		Env: p.env, Memory: &p.memory.Restarts, CatchUp: &p.memory.CatchUp, Budget: workload.Budget(p.snap),
+	}.Run(ctx, p.snap))
 }
 
 // converge defines the order of the steps.
@@ -152,6 +164,7 @@ func (p *pipeline) observeMembers(ctx context.Context) bool {
 	p.snap.Processes = observe.Observe(ctx, p.env.Admin.Connect, p.snap.Nodes)
 	p.queryTime = p.env.Clock.Since(start)
 	p.out.report.Processes, p.out.report.ObservedAt, p.out.queryTime = p.snap.Processes, start, p.queryTime
+	p.out.report.PodProblems = observe.PodProblems(ctx, p.env.Live, p.snap.Nodes)
 
 	identities, result := identity.Run(ctx, p.env, p.snap)
 	p.routing.identities, p.out.report.Identity = identities, identities

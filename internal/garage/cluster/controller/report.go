@@ -36,9 +36,10 @@ var (
 				v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
+				v1beta2.ConditionDiskPressure,
 			},
 			Warnings: []string{
-				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum,
+				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
 			},
 		},
@@ -47,7 +48,7 @@ var (
 		Conditions: func(s v1beta1.GarageNodeStatus) []metav1.Condition { return s.Conditions },
 		EventRules: events.Rules{
 			Types:    []string{v1beta1.ConditionReady, v1beta1.ConditionDrainPrepared, v1beta1.ConditionSuspended},
-			Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonPreparationBlocked},
+			Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonPreparationBlocked, v1beta1.ReasonDiskFull},
 		},
 	}
 )
@@ -92,7 +93,9 @@ func (r *reporter) proceed(result step.Result) bool {
 		}
 	}
 	r.report.Warning = msgfmt.Clauses(r.total.Warnings)
-	r.report.Failure.Text = cmp.Or(result.Failure, r.report.Failure.Text)
+	if result.Failure != "" {
+		r.report.Failure.Text, r.report.Retrying = result.Failure, result.Retrying
+	}
 	if result.Skipped {
 		r.report.Failure.KeepPrevious()
 	}
@@ -107,6 +110,7 @@ func (r *reporter) timedOut() {
 	if r.report.Processes != nil && r.total.Stops() && !r.failed() {
 		r.report.Failure.Text = "The reconcile timed out because Garage or the Kubernetes API server responds slowly. " +
 			"Check the load on the Garage Pods."
+		r.report.Retrying = true
 	}
 }
 
@@ -183,7 +187,8 @@ func (r *reporter) requeueAfter() time.Duration {
 	switch {
 	case plan == nil || plan.RequeueAfter == 0:
 		return r.requeueWithoutDrain()
-	case plan.Journal != nil && !r.total.Acted: // all other operations wait for the drain
+	case plan.Journal != nil && !r.total.Acted && (r.report.Rollout == nil || r.report.Rollout.Next != plan.Source):
+		// All other operations wait for the drain, except for the restart of its source.
 		return plan.RequeueAfter
 	}
 	return min(plan.RequeueAfter, r.requeueWithoutDrain())
@@ -202,7 +207,8 @@ func (r *reporter) requeueWithoutDrain() time.Duration {
 		return rolloutPlan.Wake
 	case rolloutPlan.Journal != nil:
 		return poll
-	case r.report.Cluster.Status.Phase == v1beta2.PhaseRunning:
+	case r.report.Cluster.Status.Phase == v1beta2.PhaseRunning &&
+		ptr.Equal(r.report.Cluster.Status.ReadyReplicas, r.report.Cluster.Status.Replicas):
 		return cmp.Or(r.resyncPeriod, step.WhenSettled)
 	}
 	return step.WhenUnsettled

@@ -11,8 +11,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -47,13 +49,21 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
 		switch object.(type) {
-		case *appsv1.StatefulSet, *policyv1.PodDisruptionBudget: // their status only mirrors the Pods
+		case *appsv1.StatefulSet:
+			options = append(options, builder.WithPredicates(predicate.Or(manager.IgnoreStatusUpdates, revisionChanged)))
+		case *policyv1.PodDisruptionBudget: // its status only mirrors the Pods
 			options = append(options, builder.WithPredicates(manager.IgnoreStatusUpdates))
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta2.LabelCluster), options...)
 	}
 	return build.Complete(r.ByName())
 }
+
+// revisionChanged passes the StatefulSet status update that reveals a restart request.
+var revisionChanged = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+	before, after := e.ObjectOld.(*appsv1.StatefulSet), e.ObjectNew.(*appsv1.StatefulSet)
+	return before.Status.UpdateRevision != after.Status.UpdateRevision
+}}
 
 // ByName returns a reconciler that fetches the requested GarageCluster, or cleans up if it no longer exists.
 func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Client, r, r.forget) }

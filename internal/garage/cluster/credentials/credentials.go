@@ -168,9 +168,9 @@ func checkStoredRPC(plan *Plan, stored, named string, ref *Reference) bool {
 }
 
 // bearer matches a valid static token. Dots are excluded, because Garage treats such a token as a dynamic one.
-var bearer = regexp.MustCompile(`^[A-Za-z0-9_~-]{1,512}$`)
+var bearer = regexp.MustCompile(`^[^.[:^graph:]]{1,512}$`)
 
-const bearerForm = "up to 512 letters, digits, -, _ or ~"
+const bearerForm = "up to 512 printable ASCII characters without spaces or dots"
 
 // planTokens plans the token Secret and reports whether it is ready.
 func planTokens(in Input, plan *Plan) bool {

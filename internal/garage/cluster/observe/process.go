@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -129,7 +130,20 @@ func (n Node) AdminURL(port int32) string {
 	if n.Address() == "" {
 		return ""
 	}
-	return "http://" + net.JoinHostPort(n.Address(), strconv.Itoa(int(port)))
+	return "http://" + net.JoinHostPort(n.Address(), strconv.Itoa(int(n.Port(render.PortAdmin, port))))
+}
+
+// Port returns the number of the Pod's named port, or fallback if it has none. The number differs from the spec while
+// a port change rolls out.
+func (n Node) Port(name string, fallback int32) int32 {
+	for _, container := range n.Pod.Spec.Containers {
+		for _, port := range container.Ports {
+			if container.Name == render.ContainerGarage && port.Name == name {
+				return port.ContainerPort
+			}
+		}
+	}
+	return fallback
 }
 
 // Incarnation identifies one run of the process. It changes when the container restarts or the Pod is replaced.

@@ -52,6 +52,16 @@ func (s Snapshot) HasDesiredConfig(node Node) bool {
 	return node.Pod.Annotations[v1beta2.AnnotationConfigHash] == s.Rendered[node.Name()].ConfigHash
 }
 
+// Bootstrapping reports whether neither the status nor any responding node shows a layout.
+func (s Snapshot) Bootstrapping() bool {
+	for _, response := range s.Processes {
+		if process, _ := response.Get(); process.Layout.Version > 0 {
+			return false
+		}
+	}
+	return s.Cluster.Status.LayoutVersion == nil
+}
+
 // MayHaveStarted reports whether any node may already have started with this cluster's credentials.
 func (s Snapshot) MayHaveStarted() bool {
 	for _, node := range s.Nodes {

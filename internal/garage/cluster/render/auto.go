@@ -92,7 +92,7 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 	out := &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Metadata.VolumeShape)}}
 	total := int64(0)
 	if len(group.Data.Paths) == 0 {
-		bytes, ok := bytesOf(orSize(group.Data.Size, nil))
+		bytes, ok := bytesOf(orSize(group.Data.Size, defaultSize(group.Data.Type)))
 		if !ok {
 			return nil, 0, refuse("spec.storage.data.size", "must be between 1 byte and 64Pi")
 		}
@@ -125,6 +125,14 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 			"each node would have a capacity of %d bytes, but Garage requires at least %d", capacity, minCapacity)
 	}
 	return out, capacity, nil
+}
+
+// defaultSize returns the capacity of an EmptyDir without a size, and nil for other volume types.
+func defaultSize(volume v1beta2.VolumeType) *resource.Quantity {
+	if volume != v1beta2.VolumeTypeEmptyDir {
+		return nil
+	}
+	return new(resource.MustParse("10Gi"))
 }
 
 // wholeBytes rounds a size up to an integer. A size such as 1.8Ti would otherwise be serialized in millibytes.

@@ -57,6 +57,8 @@ func (p *Plan) container(t template) corev1.Container {
 		Env:             p.env(t),
 		EnvFrom:         t.EnvFrom,
 		SecurityContext: t.ContainerSecurityContext,
+		// The status quotes the last log line of a crashed container.
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		// The probe removes a hung node from the Service and counts it as disrupted without waiting for the operator.
 		// Layout membership is handled by a label instead. Garage's health endpoint is unsuitable: it reports on the
 		// entire cluster and would fail all Pods at once. The short period lets a started node become ready quickly.

@@ -16,6 +16,9 @@ import (
 const (
 	defaultFactor   = 3
 	defaultReplicas = 3
+	// Garage's defaults, in bytes.
+	defaultRAMBuffer = 256 << 20
+	defaultBlockSize = 1 << 20
 	// maxBytes (64Pi) exceeds any real disk, and 32 such sizes can be summed without overflow.
 	maxBytes = 1 << 56
 	// minSnapshotInterval is the shortest interval that Garage accepts, in seconds.
@@ -69,6 +72,10 @@ func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 			return settings{}, refuse(size.path, "%s is not a number of bytes from 1 to 64Pi", size.of)
 		}
 		*size.into = bytes
+	}
+	if cmp.Or(out.ramBufferMax, defaultRAMBuffer) < cmp.Or(out.blockSize, defaultBlockSize) {
+		return settings{}, refuse("spec.blocks.ramBufferMax",
+			"must be at least spec.blocks.size, or uploads wait forever; the defaults are 256Mi and 1Mi")
 	}
 	var err error
 	if network := spec.Network; network != nil {

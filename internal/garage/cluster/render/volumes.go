@@ -244,7 +244,10 @@ func sizePath(volume string) string {
 	return "spec.storage." + volume + ".size"
 }
 
-// Ephemeral returns the name of a metadata or data volume that is an emptyDir, or "" if there is none.
+// EphemeralMetadata reports whether the node ID and the metadata are lost with the Pod.
+func EphemeralMetadata(spec corev1.PodSpec) bool { return Ephemeral(spec) == volumeMetadata }
+
+// Ephemeral returns the name of the first metadata or data volume that is an emptyDir, or "" if there is none.
 func Ephemeral(spec corev1.PodSpec) string {
 	for _, volume := range spec.Volumes {
 		if storageVolume.MatchString(volume.Name) && volume.EmptyDir != nil {

@@ -83,7 +83,7 @@ func (a *Actor) replace(
 	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil || node.Pod == nil {
 		return outcome.Continue(), err
 	}
-	if node.Pod.Labels[v1beta2.LabelS3Member] != "" {
+	if serving.MayHaveClients(node.Pod) {
 		if err := serving.Act(ctx, a.Applier.Client, node.Pod, false); err != nil {
 			return outcome.Continue(), err
 		}

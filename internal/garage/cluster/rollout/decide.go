@@ -81,15 +81,16 @@ func Decide(in Input, now time.Time) Plan {
 }
 
 // drifted reports whether the workload needs an update that restarts nothing. Updating a workload without a Pod creates
-// the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs.
+// the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs. An ephemeral node gets its
+// template early, so that it applies when the user deletes the Pod.
 func (n Node) drifted() bool {
 	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered &&
-		(n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.PVCProblem == ""))
+		(n.Ephemeral || n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || n.PVCProblem == ""))
 }
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
-// (the others would wait for it) or was downgraded, and then the first by name. Suspended nodes and nodes that fail
-// with a proven revision come last.
+// (the others would wait for it), is about to drain or was downgraded, and then the first by name. Suspended nodes and
+// nodes that fail with a proven revision come last.
 func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
 	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool {
@@ -98,7 +99,10 @@ func (in Input) candidate() (Node, bool) {
 		waiting = free
 	}
 	older := func(node Node) bool { return in.downgradeReason(node) != "" }
-	for _, first := range []func(Node) bool{Node.fresh, Node.down, Node.unready, older, func(Node) bool { return true }} {
+	draining := func(node Node) bool { return node.Disconnect }
+	for _, first := range []func(Node) bool{
+		Node.fresh, Node.down, Node.unready, draining, older, func(Node) bool { return true },
+	} {
 		if at := slices.IndexFunc(waiting, first); at >= 0 {
 			return waiting[at], true
 		}

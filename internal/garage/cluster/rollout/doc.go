@@ -26,7 +26,8 @@
 // step.
 //
 // No step begins during a drain, so that the drain can always be cancelled. The exception is a node that is down after
-// the role was removed: both finishing and cancelling the drain need that node.
+// the role was removed: both finishing and cancelling the drain need that node. The source of a drain also gets one
+// step before it loses its role, which makes S3 clients reconnect to other nodes.
 //
 // # Crash safety
 //

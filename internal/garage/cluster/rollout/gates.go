@@ -14,6 +14,7 @@ const (
 	GateSuspended  = "NotSuspended"
 	GateLayout     = "LayoutSettled"
 	GatePVCs       = "PVCsRetained"
+	GateLimits     = "LimitsFit"
 	GateIdentified = "NodesIdentified"
 	GatePods       = "PodsReady"
 	GateHealthy    = "ClusterHealthy"
@@ -54,6 +55,7 @@ func (v view) checks() []gates.Check[view] {
 		{Name: GateSuspended, Blocks: suspended},
 		{Name: GateLayout, Blocks: otherOperation},
 		{Name: GatePVCs, Blocks: pvcsRetained},
+		{Name: GateLimits, Blocks: func(v view) (string, bool) { return v.node.LimitProblem, v.node.LimitProblem != "" }},
 		{Name: GateIdentified, Blocks: identified},
 		{Name: GatePods, Blocks: podsReady},
 		{Name: GateHealthy, Blocks: healthyTwice},

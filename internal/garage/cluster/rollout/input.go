@@ -65,6 +65,15 @@ type Node struct {
 	// Runs is the Garage version that the process reports. Ran is the newest version recorded before its Pod was
 	// replaced.
 	Runs, Ran fact.Fact[adminapi.Version]
+	// RestartRequested reports whether another tool, such as kubectl rollout restart, has added to the Pod template.
+	RestartRequested bool
+	// Disconnect reports whether the node is about to lose its role in a drain, and must restart first to close the
+	// connections of S3 clients.
+	Disconnect bool
+	// Ephemeral reports whether the Pod has data on an EmptyDir, so that only the user may delete it.
+	Ephemeral bool
+	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
+	LimitProblem string
 	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.
 	PVCProblem string
 	// PVCs are the node's PVCs, which a step protects with a finalizer.
@@ -102,11 +111,12 @@ func (n Node) down() bool { return n.unready() && !n.Reachable && !n.Seen }
 // fresh reports whether the node has never had a Garage node ID.
 func (n Node) fresh() bool { return n.ID == "" && !n.Reachable }
 
-// behind reports whether the Pod, or the template if there is no Pod, differs from the desired revision.
+// behind reports whether the Pod, or the template if there is no Pod, differs from the desired revision, or the
+// Pod must restart for another reason.
 func (n Node) behind() bool {
 	switch {
 	case n.Pod != nil:
-		return n.Pod.Revision != n.Rendered
+		return n.Pod.Revision != n.Rendered || n.RestartRequested || n.Disconnect
 	case n.Workload != nil:
 		return n.Workload.Revision != n.Rendered
 	}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -157,10 +158,7 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	if owner := metav1.GetControllerOf(pod); owner != nil {
 		built.Pod.Owner = owner.UID
 	}
-	if built.PVCProblem == "" && (snap.RolloutJournal() != nil || built.Pod.Revision != built.Rendered) {
-		built.PVCProblem = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, desired)
-	}
-	return built, nil
+	return withRestartState(ctx, env, snap, node, built), nil
 }
 
 func desiredRevision(desired render.Node) Revision {
@@ -189,13 +187,7 @@ func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptCl
 			pvcs = append(pvcs, v1beta2.KeptClaim{Name: volume.Name, UID: pvc.UID})
 		}
 	}
-	if node.Pod != nil {
-		if volume := render.Ephemeral(node.Pod.Spec); volume != "" {
-			problem = fmt.Sprintf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data; "+
-				"delete the Pod manually to accept that", volume, node.Pod.Name)
-		}
-	}
-	return pvcs, problem
+	return pvcs, cmp.Or(ephemeralProblem(node), problem)
 }
 
 // checkUserPVCs explains why an existingClaim PVC may not survive the Pod, or returns "".

@@ -63,20 +63,17 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if r.Operation != nil {
 		next.LastOperation = r.Operation
 	}
-	next.Phase = phase(next)
-	if r.Failure.Text != "" && r.PodExtras.Invalid == nil { // invalid extras do not affect the running Pods
-		next.Phase = v1beta2.PhaseFailed
-	}
+	next.Phase = r.phase(next, nodes)
 	topology, rolloutReady := r.topology(), r.rolloutReady(next, nodes)
 	ready := r.readiness(next, topology, rolloutReady)
 	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
-		ready.Message = joinSentences(ready.Message, r.unready(nodes))
+		ready.Message = joinSentences(ready.Message, r.unready(nodes), r.rootCause(next))
 	}
 	ready.Message = joinSentences(ready.Message, r.stranded(), r.terminatingPVCs())
 	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
 		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health),
-			r.unreachable(),
+			r.unreachable(), r.diskPressure(nodes),
 		}, r.podExtrasValid(), r.suspension())...))
 	return next
 }
@@ -117,16 +114,6 @@ func (r Report) count(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta
 	next.Replicas, next.StorageReplicas = &wanted, &wanted
 	next.ReadyReplicas, next.StorageReadyReplicas = &ready, &ready
 	next.ScaleReplicas = &created
-}
-
-func phase(next v1beta2.GarageClusterStatus) v1beta2.Phase {
-	switch {
-	case next.ReadyReplicas == nil || next.Replicas == nil || *next.ReadyReplicas == 0:
-		return v1beta2.PhasePending
-	case *next.ReadyReplicas < *next.Replicas:
-		return v1beta2.PhaseDegraded
-	}
-	return v1beta2.PhaseRunning
 }
 
 // clusterID keeps the previous ID while that node exists, and otherwise picks the smallest node ID.

@@ -121,6 +121,10 @@ func (r Report) preflightReason() string {
 	for _, known := range []struct{ gate, reason string }{
 		{drain.GateMode, v1beta2.ReasonUnsupportedConsistencyMode}, {drain.GatePeers, v1beta2.ReasonUnverifiedPeersBlocked},
 		{drain.GateBusy, v1beta2.ReasonWaitingForStorageRollout},
+		{drain.GateAnswers, v1beta2.ReasonWaitingForClusterHealth}, // the following gates need every response
+		{drain.GateVersions, v1beta2.ReasonUnsupportedVersion},
+		{drain.GateEngine, v1beta2.ReasonUnsupportedStorage}, {drain.GateDirectories, v1beta2.ReasonUnsupportedStorage},
+		{drain.GateSurvivors, v1beta2.ReasonInsufficientCapacity}, {drain.GateFreeSpace, v1beta2.ReasonInsufficientCapacity},
 	} {
 		if closed[known.gate] {
 			return known.reason

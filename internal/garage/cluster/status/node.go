@@ -38,8 +38,9 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	}
 	if process, known := r.known()[node.Name()]; known {
 		next.Version = msgfmt.Truncate(process.Info.GarageVersion, 128)
-		next.DataPartition = space(next.DataPartition, process.Info.Data)
-		next.MetadataPartition = space(next.MetadataPartition, process.Info.Metadata)
+		data, metadata := process.Disks()
+		next.DataPartition = space(next.DataPartition, data)
+		next.MetadataPartition = space(next.MetadataPartition, metadata)
 	}
 	// a replacement Pod's version may still be rolled back
 	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() {
@@ -217,7 +218,7 @@ func (r Report) connected(name string, id adminapi.NodeID) bool {
 	_, answers := r.known()[name]
 	others := 0
 	for other, process := range r.members() {
-		if other == name {
+		if other == name || other == r.Cluster.Status.StorageRollout.GarageNodeName { // a new Pod has no peers at first
 			continue
 		}
 		others++
@@ -233,13 +234,15 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
 	blocked := cmp.Or(r.Identity.Conflicts[node.Name()], r.PodExtras.problemOf(node.Name()))
-	why := r.Processes.Of(node.Name()).Why()
+	why := cmp.Or(r.PodProblems[node.Name()], r.Processes.Of(node.Name()).Why())
 	switch {
 	case blocked != "":
 		return notReady(v1beta1.ReasonReconcileFailed, blocked)
 	case r.recorded(node.Name()) == "":
 		return notReady(v1beta1.ReasonNodeDisconnected, "The node has not reported its node ID: "+why)
-	case next.Connected == nil || !*next.Connected:
+	case r.fullDisk(node) != "":
+		return notReady(v1beta1.ReasonDiskFull, r.fullDisk(node))
+	case !ptr.Deref(next.Connected, false):
 		return notReady(v1beta1.ReasonNodeDisconnected, disconnected(node, why))
 	case next.InLayout == nil || !*next.InLayout:
 		return notReady(v1beta1.ReasonNotInLayout, r.noRoleMessage(node, next))

@@ -51,6 +51,10 @@ type Report struct {
 	DeletedSnapshots []string
 	// Failure describes the error that stopped the reconcile, if any.
 	Failure kitstatus.Failure
+	// Retrying is true if the failure is expected to pass without the user's help.
+	Retrying bool
+	// PodProblems explains, by node name, why a Pod is missing or not ready.
+	PodProblems map[string]string
 	// Stranded names unused PVCs that may hold the only replica of some data.
 	Stranded []string
 	// Warning describes problems that do not block the reconcile.

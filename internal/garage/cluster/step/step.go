@@ -10,6 +10,7 @@ import (
 	"errors"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -55,6 +56,8 @@ type Result struct {
 	outcome.Outcome
 	// Failure is the message for the Ready condition. It is empty for transient errors such as conflicts.
 	Failure string
+	// Retrying means that the failure is expected to pass without the user's help.
+	Retrying bool
 	// Warnings describe problems that do not stop the reconcile.
 	Warnings []string
 	// Skipped means that the re-read no longer supported the action, so a previously reported failure still applies.
@@ -81,12 +84,29 @@ func Skip(out outcome.Outcome) Result { return Result{Outcome: out, Skipped: tru
 // Abort ends the reconcile with an error and without writing the status.
 func Abort(err error) Result { return Result{Outcome: outcome.Failed(err)} }
 
+// ErrStale marks an error that only means that an object changed between a decision and its action.
+var ErrStale = errors.New("changed since it was read")
+
+// isStale reports whether err is ErrStale, or shows that a Pod or GarageNode was deleted after it was read.
+func isStale(err error) bool {
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && apierrors.IsNotFound(err) {
+		details := status.Status().Details
+		return details != nil && (details.Kind == "pods" || details.Kind == "garagenodes")
+	}
+	return errors.Is(err, ErrStale)
+}
+
 // Fail ends the reconcile with an error, which is reported in the status unless it is a transient API server error.
 func Fail(cluster *v1beta2.GarageCluster, err error) Result {
+	if isStale(err) {
+		return Abort(err)
+	}
 	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
 	message, out := apply.ClassifyError(err, *owner, WhenUnsettled)
 	if garageErr, ok := errors.AsType[*adminapi.Error](err); ok {
-		message = garageErr.Error() // includes timeouts, because a slow member may stay slow
+		// Timeouts are reported too, because a slow member may stay slow.
+		retrying := garageErr.Class == adminapi.Unavailable || garageErr.Class == adminapi.Ambiguous
+		return Result{Outcome: out, Failure: garageErr.Error(), Retrying: retrying}
 	}
 	return Result{Outcome: out, Failure: message}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
@@ -22,9 +23,10 @@ import (
 
 // Memory contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
 type Memory struct {
-	Health  health.Memory
-	CatchUp catchup.Memory
-	Resync  resync.Memory
+	Health   health.Memory
+	CatchUp  catchup.Memory
+	Resync   resync.Memory
+	Restarts evictions.Memory
 }
 
 // Inputs builds decision inputs. It changes nothing in Kubernetes or Garage.
@@ -67,7 +69,9 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(snap.Cluster.UID, incarnations, healthy, b.Env.Clock.Now())
 	in.Missed = catchup.Missing(b.Memory.CatchUp.Observe(snap.Cluster.UID, incarnations, healthy))
-	in.Blocked = arbiter.Decide(b.demand(snap, layoutPlan)).Rollout
+	state := b.demand(snap, layoutPlan)
+	state.Rollout.Disconnecting = in.Disconnecting()
+	in.Blocked = arbiter.Decide(state).Rollout
 	return in, nil
 }
 
@@ -98,7 +102,7 @@ func (b Inputs) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutP
 		return fact.Unknown[string](err.Error())
 	}
 	plan, state := rollout.Decide(in, b.Env.Clock.Now()), b.demand(snap, layoutPlan)
-	state.Rollout.Pending = len(plan.Behind) > 0
+	state.Rollout.Pending, state.Rollout.Disconnecting = len(plan.Behind) > 0, in.Disconnecting()
 	if plan.Journal != nil {
 		state.Rollout.Starting = plan.Journal.GarageNodeName
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -29,10 +28,8 @@ type Objects struct {
 
 // act continues after an error, so that the joined error names every object that has another owner.
 func (s Step) act(ctx context.Context, snap observe.Snapshot, plan Plan) error {
-	budget := &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
-	}
-	errs := []error{s.Env.Applier.ApplyAll(ctx, snap.Cluster, s.Objects.Shared, budget)}
+	services := slices.DeleteFunc(slices.Clone(s.Objects.Shared), isBudget) // package evictions applies the budget
+	errs := []error{s.Env.Applier.ApplyAll(ctx, snap.Cluster, services)}
 	applied := map[string]bool{}
 	for _, name := range plan.Configured { // restores deleted ConfigMaps
 		node, _ := snap.Nodes.Get(name)
@@ -67,7 +64,10 @@ func (s Step) applyConfig(ctx context.Context, snap observe.Snapshot, node obser
 // applyNode updates a GarageNode, which restarts nothing by itself, or creates it if the plan allows.
 func (s Step) applyNode(ctx context.Context, snap observe.Snapshot, desired *v1beta1.GarageNode, plan Plan) error {
 	if current, exists := snap.Nodes.Get(desired.Name); exists {
-		_, err := s.Env.Applier.Apply(ctx, snap.Cluster, render.KeepLargerSizes(desired, current.GarageNode))
+		if !neverStarted(snap, current) {
+			desired = render.KeepLargerSizes(desired, current.GarageNode)
+		}
+		_, err := s.Env.Applier.Apply(ctx, snap.Cluster, desired)
 		return err
 	}
 	if !slices.Contains(plan.Add, desired.Name) {

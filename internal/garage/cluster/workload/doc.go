@@ -1,5 +1,5 @@
-// Package workload renders a GarageCluster's objects and creates the missing ones: Services, the PodDisruptionBudget,
-// GarageNodes, and each node's ConfigMap and workload.
+// Package workload renders a GarageCluster's objects and creates the missing ones: Services, GarageNodes, and
+// each node's ConfigMap and workload.
 //
 // # Guarantees
 //
@@ -10,6 +10,10 @@
 // This package never changes a Pod template, so an evicted Pod comes back unchanged. It never deletes a GarageNode. A
 // deleted node that package removal blocks gets its workload back, because only a running node can be drained. Under
 // the Manual layout policy, operator-created nodes are handed over to the user without a restart.
+//
+// If the volume settings of a node change before it has ever started, its StatefulSet is recreated, and so are the
+// outdated PVCs that never bound. The deletion of such a PVC has a resourceVersion precondition, so it fails if the PVC
+// binds meanwhile. This package never deletes a bound PVC.
 //
 // # Crash safety
 //

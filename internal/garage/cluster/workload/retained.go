@@ -35,9 +35,11 @@ func CheckRetained(
 		specs[node.Name()] = node.GarageNode
 	}
 	marked = slices.DeleteFunc(slices.Clone(marked), func(claim corev1.PersistentVolumeClaim) bool {
-		return specs[claim.Labels[v1beta2.LabelNode]] == nil || claim.DeletionTimestamp != nil
+		name := claim.Labels[v1beta2.LabelNode]
+		node, exists := nodes.Get(name)
+		return specs[name] == nil || claim.DeletionTimestamp != nil || exists && neverUsed(cluster, node, claim)
 	})
-	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if " +
+	const remedy = ". Restore the previous settings in the spec, or delete all PVCs of these nodes if " +
 		"their data is not needed."
 	if left := unmounted(specs, marked); len(left) > 0 {
 		return "Retained PVCs " + msgfmt.Names(left) + " may contain data, but spec.storage would not mount them" + remedy
@@ -48,6 +50,13 @@ func CheckRetained(
 			msgfmt.Names(unreadable)) + remedy
 	}
 	return ""
+}
+
+// neverUsed reports whether the PVC was created for this node, and the node has never had a role.
+func neverUsed(cluster *v1beta2.GarageCluster, node observe.Node, pvc corev1.PersistentVolumeClaim) bool {
+	return observe.NeverInLayout(node.GarageNode.Status) &&
+		pvc.Annotations[v1beta2.AnnotationClusterUID] == string(cluster.UID) &&
+		!pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
 }
 
 // ejected returns the desired nodes that already exist without an owner. It returns nil if the cluster owns any desired

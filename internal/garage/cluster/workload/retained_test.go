@@ -13,13 +13,15 @@ import (
 )
 
 func TestCheckRetained(t *testing.T) {
-	cluster := &v1beta2.GarageCluster{}
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{UID: "current"}}
 	one := new(resource.MustParse("1Gi"))
 	disk := v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{Size: one}}
 	node := func(change func(*v1beta1.GarageNode)) *v1beta1.GarageNode {
 		out := &v1beta1.GarageNode{
 			ObjectMeta: metav1.ObjectMeta{
-				Name: "n", OwnerReferences: []metav1.OwnerReference{{Kind: v1beta2.KindGarageCluster, Controller: new(true)}},
+				Name: "n", OwnerReferences: []metav1.OwnerReference{
+					{Kind: v1beta2.KindGarageCluster, UID: cluster.UID, Controller: new(true)},
+				},
 			},
 			Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{Metadata: disk, Data: &disk}},
 		}
@@ -42,7 +44,7 @@ func TestCheckRetained(t *testing.T) {
 		n.Spec.Storage.Data = &v1beta1.NodeVolume{NodeVolumeShape: v1beta1.NodeVolumeShape{ExistingClaim: "data-n-0"}}
 	}
 	users := func(n *v1beta1.GarageNode) { n.OwnerReferences = nil }
-	const remedy = ". Recreate the GarageCluster with its previous settings, or delete all PVCs of these nodes if " +
+	const remedy = ". Restore the previous settings in the spec, or delete all PVCs of these nodes if " +
 		"their data is not needed."
 	for name, c := range map[string]struct {
 		wanted, there *v1beta1.GarageNode

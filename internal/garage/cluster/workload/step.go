@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -90,13 +91,10 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 		return Objects{}, err
 	}
 	objects := Objects{Nodes: nodes, Rendered: map[string]render.Node{}}
-	managed, allServe := int32(0), snap.Draining() == ""
 	for _, node := range snap.Nodes {
 		if node.External() {
 			continue
 		}
-		managed++
-		allServe = allServe && ptr.Deref(node.GarageNode.Status.InLayout, false)
 		switch rendered, err := plan.Node(node.GarageNode); {
 		case err == nil:
 			objects.Rendered[node.Name()] = rendered
@@ -104,8 +102,33 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 			return Objects{}, err
 		}
 	}
-	objects.Shared = plan.Shared(managed, allServe)
+	objects.Shared = renderShared(plan, snap)
 	return objects, nil
+}
+
+func renderShared(plan *render.Plan, snap observe.Snapshot) []client.Object {
+	managed, allServe := int32(0), snap.Draining() == ""
+	for _, node := range snap.Nodes {
+		if !node.External() {
+			managed++
+			allServe = allServe && ptr.Deref(node.GarageNode.Status.InLayout, false)
+		}
+	}
+	return plan.Shared(managed, allServe)
+}
+
+// Budget returns the PodDisruptionBudget for a healthy cluster, or nil if the spec disables it.
+func Budget(snap observe.Snapshot) *policyv1.PodDisruptionBudget {
+	shared := renderShared(snap.Plan, snap)
+	if at := slices.IndexFunc(shared, isBudget); at >= 0 {
+		return shared[at].(*policyv1.PodDisruptionBudget)
+	}
+	return nil
+}
+
+func isBudget(object client.Object) bool {
+	_, is := object.(*policyv1.PodDisruptionBudget)
+	return is
 }
 
 // Step is the reconcile step that creates missing GarageNodes, workloads and shared objects.
@@ -131,10 +154,15 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot) (Plan, step.Result
 		KeepRunning: s.KeepRunning,
 		Rendered:    startable(snap),
 	})
+	if result := correctVolumes(ctx, s.Env, snap); result.Stops() {
+		return plan, result
+	}
 	if err := s.act(ctx, snap, plan); err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
-	return plan, step.Result{Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0}
+	return plan, step.Result{
+		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0, Warnings: classWarnings(snap),
+	}
 }
 
 // startable returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately.

@@ -11,6 +11,9 @@
 //   - its volume comes from another cluster. Garage has no cluster ID, and connected members adopt whichever layout is
 //     newer.
 //
+// The exception is metadata on an EmptyDir. Such a node gets a new ID if it never had a role, or if every node of the
+// cluster has restarted empty. No data then depends on the old ID.
+//
 // # Crash safety
 //
 // The ID is written to the GarageNode's status with a resourceVersion precondition, so only one of two leaders
@@ -23,7 +26,6 @@ package identity
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,6 +37,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -67,6 +70,8 @@ type Node struct {
 	Report fact.Fact[Report]
 	// Former are the tags of earlier GarageClusters with the same name, as recorded on the GarageNode and its PVCs.
 	Former []string
+	// Ephemeral reports whether the metadata is on an EmptyDir, and HadRole whether the node was ever given a role.
+	Ephemeral, HadRole bool
 	// External reports whether the node is unmanaged. External nodes are not queried.
 	External bool
 }
@@ -99,6 +104,7 @@ type Plan struct {
 // Decide compares each node's reported ID with its recorded ID.
 func Decide(in Input) Plan {
 	plan := Plan{Conflicts: map[string]string{}, Current: map[string]bool{}}
+	in.Nodes = in.withoutExpiredIDs()
 	// lazy: not needed while every node has a role
 	namesByID, ours := in.namesByID(), sync.OnceValue(in.findReferenceLayout)
 	for _, node := range in.Nodes {
@@ -120,6 +126,30 @@ func Decide(in Input) Plan {
 		plan.Records = append(plan.Records, Record{Node: node.Name, ID: report.ID, Pod: report.Pod})
 	}
 	return plan
+}
+
+// withoutExpiredIDs returns the nodes without the recorded IDs that were lost with an EmptyDir and can be replaced.
+func (in Input) withoutExpiredIDs() []Node {
+	isEmpty := func(node Node) bool {
+		report, known := node.Report.Get()
+		return node.Ephemeral && known && len(report.Roles) == 0
+	}
+	dataMayRemain := slices.ContainsFunc(in.Nodes, func(node Node) bool { return node.HadRole && !isEmpty(node) })
+	nodes := slices.Clone(in.Nodes)
+	for i, node := range nodes {
+		if isEmpty(node) && !node.confirmed() && (!node.HadRole || !dataMayRemain) {
+			nodes[i].Recorded = ""
+		}
+	}
+	return nodes
+}
+
+// changedIDRemedy returns what to do about a node that reports another ID.
+func (n Node) changedIDRemedy() string {
+	if n.Ephemeral {
+		return "the EmptyDir was lost with the previous Pod, so replace the node as a lost node"
+	}
+	return "restore the original volume"
 }
 
 // namesByID maps each node ID to the nodes that record or report it.
@@ -149,8 +179,8 @@ func (in Input) conflict(
 	}
 	switch {
 	case known && node.Recorded != "" && report.ID != node.Recorded:
-		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; "+
-			"restore the original volume", report.ID, node.Recorded)
+		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; %s",
+			report.ID, node.Recorded, node.changedIDRemedy())
 	case known && node.Pinned != "" && report.ID != node.Pinned:
 		return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", report.ID, node.Pinned)
 	case len(namesByID[id]) > 1:
@@ -317,7 +347,7 @@ type Actor struct {
 	Ask observe.ConnectFunc
 }
 
-var errPodChanged = errors.New("the Pod changed while its node ID was being confirmed")
+var errPodChanged = fmt.Errorf("the Pod %w", step.ErrStale)
 
 // Act confirms the node ID with the Pod and records it. node must be the object that Decide saw; it is updated in place
 // on success.

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -24,8 +25,13 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, step.R
 	actor := Actor{Client: env.Client, Live: env.Live, Ask: env.Admin.Connect}
 	for _, record := range plan.Records {
 		node, _ := snap.Nodes.Get(record.Node)
+		previous := observe.Recorded(node.GarageNode)
 		if err := actor.Act(ctx, node, record); err != nil {
-			return Plan{}, step.Fail(snap.Cluster, err)
+			return plan, step.Fail(snap.Cluster, err)
+		}
+		if previous != "" && previous != record.ID {
+			env.Events.Warning(snap.Cluster, node.GarageNode, "EphemeralDataLost", "Record", node.Name()+
+				" restarted with an empty EmptyDir and has a new node ID. Its buckets, keys and objects are lost.")
 		}
 		env.Events.Action(node.GarageNode, node.Pod, "IdentityRecorded", "Record",
 			fmt.Sprintf("Recorded node ID %s for Pod %s", record.ID, node.Pod.Name))
@@ -48,6 +54,8 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 			Recorded: observe.Recorded(node.GarageNode), RecordedPod: node.GarageNode.Status.ObservedPodUID,
 			Report: fact.Unknown[Report](response.Why()),
 		}
+		built.Ephemeral = node.Pod != nil && render.EphemeralMetadata(node.Pod.Spec)
+		built.HadRole = !observe.NeverInLayout(node.GarageNode.Status)
 		if !node.External() {
 			built.Pinned = adminapi.NodeID(strings.ToLower(node.GarageNode.Spec.NodeID))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -31,7 +32,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 		in.Nodes = append(in.Nodes, built)
 	}
 	requests := Decide(in)
-	if len(requests) == 0 {
+	if len(requests) == 0 || len(in.Static) == 0 && mustStayApart(snap) {
 		return step.Result{}
 	}
 	clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
@@ -48,6 +49,26 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 	return step.Requeue(step.WhenActed, "members are connecting")
 }
 
+// mustStayApart reports whether the nodes of a new cluster are too few for a layout, or run an outdated configuration.
+// Connected nodes store the replication factor, after which the user could no longer correct it.
+func mustStayApart(snap observe.Snapshot) bool {
+	if !snap.Bootstrapping() {
+		return false
+	}
+	running := int32(0)
+	for _, node := range snap.Nodes {
+		switch _, responds := snap.Processes.Of(node.Name()).Get(); {
+		case node.External():
+			return false // it may bring a layout
+		case responds && !snap.HasDesiredConfig(node):
+			return true
+		case responds:
+			running++
+		}
+	}
+	return running < render.Factor(snap.Cluster)
+}
+
 // rpcAddress returns the node's RPC address, or "" if other members must not connect to it yet.
 func rpcAddress(snap observe.Snapshot, node observe.Node, identities identity.Plan) string {
 	if external := node.GarageNode.Spec.External; external != nil && identities.Conflicts[node.Name()] == "" {
@@ -57,5 +78,5 @@ func rpcAddress(snap observe.Snapshot, node observe.Node, identities identity.Pl
 		return ""
 	}
 	_, port := snap.Plan.Ports()
-	return net.JoinHostPort(node.Address(), strconv.Itoa(int(port)))
+	return net.JoinHostPort(node.Address(), strconv.Itoa(int(node.Port(render.PortRPC, port))))
 }

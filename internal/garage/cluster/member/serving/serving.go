@@ -19,6 +19,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -41,6 +42,8 @@ type Node struct {
 	IdentityConflict bool
 	// Current reports whether the current Pod has confirmed the recorded node ID.
 	Current bool
+	// Quorate reports whether the node reaches a quorum for every partition.
+	Quorate bool
 	// Since is the layout version from which the node has continuously had a role, or 0 if unknown.
 	Since uint64
 	// Report is the layout state that the node reports.
@@ -62,11 +65,13 @@ type Plan struct {
 // Decide returns the nodes whose membership label must change.
 func Decide(nodes []Node) Plan {
 	var plan Plan
+	// A node that is still connecting would fail requests that another can serve.
+	betterExists := slices.ContainsFunc(nodes, func(n Node) bool { return n.Serves && n.Quorate })
 	for _, node := range nodes {
 		switch {
 		case node.Serves && node.mustLeave():
 			plan.Out = append(plan.Out, node.Name)
-		case !node.Serves && node.canServe():
+		case !node.Serves && node.canServe() && (node.Quorate || !betterExists):
 			plan.In = append(plan.In, node.Name)
 		}
 	}
@@ -102,6 +107,11 @@ func (n Node) hasRole(report Report) bool {
 	return slices.ContainsFunc(report.Layout.Roles, func(r adminapi.NodeRole) bool { return r.ID == n.ID })
 }
 
+// MayHaveClients reports whether the Pod is or has been in the S3 Service. Leaving the Service closes no connections.
+func MayHaveClients(pod *corev1.Pod) bool {
+	return pod.Labels[v1beta2.LabelS3Member] != "" || pod.Annotations[v1beta2.AnnotationFormerS3Member] != ""
+}
+
 // Act adds or removes the Pod's membership label. It returns a conflict error if the Pod changed since it was read.
 func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) error {
 	if _, err := apply.Patch(ctx, c, pod, func(pod *corev1.Pod) {
@@ -109,6 +119,7 @@ func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) err
 			pod.Labels[v1beta2.LabelS3Member] = "true"
 		} else {
 			delete(pod.Labels, v1beta2.LabelS3Member)
+			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, v1beta2.AnnotationFormerS3Member, "true")
 		}
 	}); err != nil {
 		return fmt.Errorf("labelling Pod %s for the S3 Service: %w", pod.Name, err)

@@ -53,6 +53,7 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 		}
 		if process, known := snap.Processes.Of(name).Get(); known {
 			built.Report = fact.Known(Report{Layout: process.Layout, History: process.History})
+			built.Quorate = process.Health.PartitionsQuorum == process.Health.Partitions
 		}
 		nodes = append(nodes, built)
 	}

@@ -155,7 +155,7 @@ kind: StatefulSet
 metadata:
   annotations:
     garage.rajsingh.info/config-hash: c9b19741a428a4bc
-    garage.rajsingh.info/pod-spec-hash: 58fff7ab2ae623bf
+    garage.rajsingh.info/pod-spec-hash: de9879f583ea3e14
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -182,7 +182,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: c9b19741a428a4bc
-        garage.rajsingh.info/pod-spec-hash: 58fff7ab2ae623bf
+        garage.rajsingh.info/pod-spec-hash: de9879f583ea3e14
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -264,6 +264,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/garage
           name: config

@@ -162,7 +162,7 @@ kind: StatefulSet
 metadata:
   annotations:
     garage.rajsingh.info/config-hash: 01129e8af0608304
-    garage.rajsingh.info/pod-spec-hash: 4bb5d77e3587f440
+    garage.rajsingh.info/pod-spec-hash: 56536616bd2963c7
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -189,7 +189,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: 01129e8af0608304
-        garage.rajsingh.info/pod-spec-hash: 4bb5d77e3587f440
+        garage.rajsingh.info/pod-spec-hash: 56536616bd2963c7
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -260,6 +260,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/garage
           name: config

@@ -142,7 +142,7 @@ kind: StatefulSet
 metadata:
   annotations:
     garage.rajsingh.info/config-hash: 710362abae06975c
-    garage.rajsingh.info/pod-spec-hash: 4ce06708efa8e2a5
+    garage.rajsingh.info/pod-spec-hash: fa0254c6808b9f6c
   labels:
     app.kubernetes.io/component: storage
     app.kubernetes.io/instance: demo
@@ -169,7 +169,7 @@ spec:
     metadata:
       annotations:
         garage.rajsingh.info/config-hash: 710362abae06975c
-        garage.rajsingh.info/pod-spec-hash: 4ce06708efa8e2a5
+        garage.rajsingh.info/pod-spec-hash: fa0254c6808b9f6c
       labels:
         app.kubernetes.io/component: storage
         app.kubernetes.io/instance: demo
@@ -240,6 +240,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/garage
           name: config

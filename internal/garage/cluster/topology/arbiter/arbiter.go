@@ -44,6 +44,9 @@ type RolloutDemand struct {
 	Pending bool
 	// Starting names the node whose Pod the rollout is ready to replace, if any.
 	Starting string
+	// Disconnecting means that the drain's source must restart before it loses its role. It is the one case in which a
+	// drain yields to a rollout, so both verdicts need it.
+	Disconnecting bool
 }
 
 // A Verdict states what blocks each operation. A zero field means that no other operation blocks it.
@@ -71,7 +74,7 @@ func (s State) blocksRollout() string {
 	switch {
 	case s.Layout.Foreign && s.Draining == "": // a drain stages its own change
 		return "the layout has staged changes that the operator did not make"
-	case s.Replacing != "": // the other operations wait for this replacement
+	case s.Replacing != "", s.Rollout.Disconnecting: // the other operations wait for this replacement
 		return ""
 	case s.Draining != "":
 		return s.Draining + " is draining"
@@ -83,6 +86,8 @@ func (s State) blocksRollout() string {
 
 func (s State) blocksDrain() string {
 	switch replacing := cmp.Or(s.Replacing, s.Rollout.Starting); {
+	case s.Rollout.Disconnecting:
+		return s.Draining + " restarts first, so that S3 clients reconnect to other nodes"
 	case replacing != "":
 		return "the Pod of " + replacing + " is being replaced"
 	case s.Draining != "":

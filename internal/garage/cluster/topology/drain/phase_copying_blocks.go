@@ -196,7 +196,7 @@ func blockErrors(name string, state MemberState) []string {
 	var why []string
 	blocks, known := state.Statistics.Blocks.Get()
 	switch {
-	case !known:
+	case !known && !predatesCounts(state): // older versions still list the errors, which is enough to restore a role
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
 	case blocks.ResyncErrors > 0 || len(state.BlockErrors) > 0:
 		why = append(why, name+resyncFailed)

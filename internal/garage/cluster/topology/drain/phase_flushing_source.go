@@ -29,7 +29,10 @@ func flushSource(p *proof) stepResult {
 		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlocks}
 		return seen
 	}
-	blocks, _ := state.Statistics.Blocks.Get() // if unknown, trackRepair has returned a reason
+	blocks, known := state.Statistics.Blocks.Get()
+	if !known {
+		return blockOn(p.j.Name + ": " + state.Statistics.Blocks.Why())
+	}
 	if why == "" && blocks.ResyncQueue > 0 {
 		p.resetScans()
 		why = p.j.Name + " still has blocks in its resync queue"

@@ -193,32 +193,38 @@ func checkPeers(p *proof) (string, bool) {
 // minVersion is the first Garage release that reports table row counts.
 var minVersion = adminapi.Version{Major: 2, Minor: 3}
 
-// checkVersions blocks unless all members run the same minor version, at least minVersion.
+// predatesCounts reports whether the member's Garage is too old to report row and block counts. A build without a
+// version number is judged by its response.
+func predatesCounts(state MemberState) bool {
+	if version, known := state.Info.Version.Get(); known {
+		return version.Compare(minVersion) < 0
+	}
+	_, counts := state.Statistics.Tables.Get()
+	return !counts
+}
+
+// checkVersions blocks unless all members run the same minor version, and that version reports row counts.
 func checkVersions(p *proof) (string, bool) {
-	var why []string
-	first, minor := "", adminapi.Version{}
+	var (
+		why                []string
+		first, firstSeries string
+	)
 	for _, m := range p.members() {
 		state, responded := m.State.Get()
-		version, known := state.Info.Version.Get()
-		target := adminapi.Version{Major: version.Major, Minor: version.Minor}
-		switch {
-		case !responded:
-			continue // reported by GateAnswers
+		switch series, known := state.Info.Series(); {
+		case !responded: // reported by GateAnswers
 		case !known:
-			why = append(why, m.Name+": "+state.Info.Version.Why()+"; set spec.image to a Garage release, 2.3 or later")
-			continue
-		case version.Compare(minVersion) < 0:
-			why = append(why, fmt.Sprintf("%s runs Garage %s, but a drain needs the row counts of 2.3 or later",
-				m.Name, version))
-		}
-		if first == "" {
-			first, minor = m.Name, target
-		}
-		if target != minor {
-			why = append(why, fmt.Sprintf("%s runs Garage %s, but %s runs a different minor version", m.Name, version, first))
+			why = append(why, m.Name+": "+state.Info.Version.Why())
+		case predatesCounts(state):
+			why = append(why, fmt.Sprintf("%s runs Garage %s, which reports no row counts", m.Name, series))
+		case first == "":
+			first, firstSeries = m.Name, series
+		case series != firstSeries:
+			why = append(why, fmt.Sprintf("%s runs Garage %s, but %s runs %s", m.Name, series, first, firstSeries))
 		}
 	}
-	return msgfmt.Reasons(why), len(why) > 0
+	return msgfmt.Reasons(why) + ". Set spec.image to Garage 2.3 or later; the drain starts after the rollout",
+		len(why) > 0
 }
 
 func checkEngine(p *proof) (string, bool) {
@@ -228,7 +234,8 @@ func checkEngine(p *proof) (string, bool) {
 	state, responded := p.source.State.Get()
 	name := strings.ToLower(state.Info.DBEngine)
 	exact := strings.HasPrefix(name, "lmdb") || strings.HasPrefix(name, "sqlite")
-	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite",
+	return fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite; "+
+		"cancel the drain, or copy the buckets to a new GarageCluster",
 		p.j.Name, state.Info.DBEngine), responded && !exact
 }
 
@@ -252,8 +259,8 @@ func checkSurvivors(p *proof) (string, bool) {
 	case p.latest.Version > 0 && p.j.Role.Zone == "":
 		return p.j.Name + " has no role in the layout, and the role to restore on cancellation is unknown", true
 	}
-	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor),
-		storage < max(p.Factor, 1)
+	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d; add a node first",
+		storage, p.Factor), storage < max(p.Factor, 1)
 }
 
 // checkForeignStaging blocks while any member has staged something other than change.

@@ -112,7 +112,8 @@ func (r Runner) abandon(ctx context.Context, cluster *v1beta2.GarageCluster, old
 		return step.Abort(err)
 	}
 	note := fmt.Sprintf("Drain abandoned: %s was deleted before its data was verified on the other nodes. "+
-		"If it still has a layout role, run /garage layout remove %.16s and /garage layout apply in a Garage Pod.",
+		"If it still has a layout role, run /garage layout remove %.16s in a Garage Pod, and then the apply command "+
+		"that /garage layout show prints.",
 		old.GarageNodeName, old.GarageNodeID)
 	r.Env.Events.Report(cluster, []events.Event{{Type: corev1.EventTypeWarning, Reason: "DrainAbandoned", Note: note}})
 	return step.Requeue(step.WhenActed, "the drain was abandoned")

@@ -180,7 +180,8 @@ func TestDecide(t *testing.T) {
 		},
 		"the first layout must meet the replication factor": {
 			given: func() *fixture { b := fresh(2); b.Factor = 3; return b },
-			want:  expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3"}},
+			want: expected{gates: []string{"NodesIdentified: 2 nodes are fewer than the replication factor of 3; " +
+				"add nodes or lower spec.replication.factor"}},
 		},
 		"no identified node": {
 			given: func() *fixture {

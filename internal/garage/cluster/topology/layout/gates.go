@@ -64,6 +64,8 @@ func unidentified(v view) (string, bool) {
 		few := fmt.Sprintf("%d nodes are fewer than the replication factor of %d", storage, v.Factor)
 		if len(going) > 0 {
 			few += "; add a node, or keep " + msgfmt.Names(going)
+		} else {
+			few += "; add nodes or lower spec.replication.factor"
 		}
 		why = append(why, few)
 	}

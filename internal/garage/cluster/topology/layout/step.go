@@ -105,6 +105,8 @@ func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string
 		return "the node is draining"
 	case observe.IsSurplus(snap.Cluster, node.GarageNode):
 		return "spec.storage.replicas no longer includes the node"
+	case node.Pod != nil && !snap.HasDesiredConfig(node) && snap.Bootstrapping(): // the factor or engine may differ
+		return "its Pod must restart with the current configuration"
 	}
 	return ""
 }

@@ -44,6 +44,11 @@ type Workload interface {
 	Template() *corev1.PodTemplateSpec
 	// Matches reports whether Update would change nothing. It makes no API calls.
 	Matches(applier *apply.Applier, desired render.Node) (bool, error)
+	// Outdated reports whether the template is known to have changed since it created pod, including changes by other
+	// tools such as kubectl rollout restart.
+	Outdated(pod *corev1.Pod) bool
+	// CreateFailure returns why the workload cannot create the missing Pod, or "" if no reason is known.
+	CreateFailure(ctx context.Context, live client.Reader) string
 	// DryRun checks that the API server would accept Update.
 	DryRun(ctx context.Context, applier *apply.Applier, desired render.Node) error
 	// Update sets the template of the node's next Pod without restarting the current Pod.

@@ -2,12 +2,12 @@ package expansion
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
 )
 
@@ -18,7 +18,7 @@ type Actor struct {
 	Live   client.Reader
 }
 
-var errChanged = errors.New("the PVC changed since it was read")
+var errChanged = fmt.Errorf("the PVC %w", step.ErrStale)
 
 // Act raises one PVC's storage request and returns the patched PVC. It fails if the live PVC no longer matches the
 // decision.

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/backing"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
 // Backing implements backing.Backing with one StatefulSet per node.
@@ -102,6 +103,18 @@ func (w Workload) Template() *corev1.PodTemplateSpec { return &w.Set.Spec.Templa
 // Matches implements backing.Workload.
 func (w Workload) Matches(applier *apply.Applier, desired render.Node) (bool, error) {
 	return applier.Matches(w.Node, w.updated(desired), w.Set)
+}
+
+// Outdated implements backing.Workload. It compares revisions, because admission webhooks can make a current Pod differ
+// from its template.
+func (w Workload) Outdated(pod *corev1.Pod) bool {
+	return w.Set.Status.ObservedGeneration == w.Set.Generation &&
+		pod.Labels[appsv1.ControllerRevisionHashLabelKey] != w.Set.Status.UpdateRevision
+}
+
+// CreateFailure implements backing.Workload.
+func (w Workload) CreateFailure(ctx context.Context, live client.Reader) string {
+	return pods.CreateFailure(ctx, live, w.Set)
 }
 
 // DryRun implements backing.Workload.

@@ -1,0 +1,149 @@
+// Package evictions maintains the PodDisruptionBudget, so that evictions wait for the same conditions as a rollout.
+//
+// # Guarantees
+//
+// While a member is down, disconnected, out of disk space or catching up, the default budget refuses to evict the
+// healthy members. A member that restarts outside a rollout receives the writes that it missed (package catchup) before
+// the budget opens again. A budget with an explicit minAvailable or maxUnavailable is never restricted.
+//
+// # Crash safety
+//
+// The budget is derived from each observation, and keeps its last state while the operator is down. Restarts are
+// tracked in memory, so a new leader assumes that running members have caught up. Garage's own table sync then closes
+// the gap within ten minutes.
+package evictions
+
+import (
+	"context"
+	"slices"
+
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/catchup"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// Memory tracks the restarts of one cluster's members. The zero value is ready to use.
+type Memory struct {
+	// synced maps a node ID to its last process that is not known to have missed writes.
+	synced map[adminapi.NodeID]string
+}
+
+// restarted returns the names of the members that have restarted and not caught up. caughtUp is true if a table sync
+// has completed among the current processes.
+func (m *Memory) restarted(snap observe.Snapshot, caughtUp bool) []string {
+	var names []string
+	synced := map[adminapi.NodeID]string{}
+	for _, node := range members(snap) {
+		id := observe.Recorded(node.GarageNode)
+		synced[id] = m.synced[id]
+		switch process, responds := snap.Processes.Verified(node).Get(); {
+		case !responds:
+		case caughtUp || synced[id] == "":
+			synced[id] = process.Incarnation()
+		case synced[id] != process.Incarnation():
+			names = append(names, node.Name())
+		}
+	}
+	m.synced = synced
+	return names
+}
+
+// Step is the reconcile step that maintains the PodDisruptionBudget.
+type Step struct {
+	Env     step.Env
+	Memory  *Memory
+	CatchUp *catchup.Memory
+	// Budget is the budget for a healthy cluster, or nil if it is disabled. Run modifies it.
+	Budget *policyv1.PodDisruptionBudget
+}
+
+// Run applies the budget and advances the catch-up of a member that restarted outside a rollout.
+func (s Step) Run(ctx context.Context, snap observe.Snapshot) step.Result {
+	healthy := health.Why(health.Members(snap), "") == ""
+	round := s.CatchUp.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), healthy)
+	restarted := s.Memory.restarted(snap, catchup.Missing(round) == "")
+	if err := s.apply(ctx, snap, restarted); err != nil {
+		return step.Fail(snap.Cluster, err)
+	}
+	if len(restarted) == 0 || !healthy || snap.RolloutJournal() != nil {
+		return step.Result{}
+	}
+	result := catchup.Run(ctx, s.Env, snap, s.CatchUp, restarted[0])
+	result.Incomplete = true
+	return result
+}
+
+func (s Step) apply(ctx context.Context, snap observe.Snapshot, restarted []string) error {
+	if s.Budget == nil {
+		return s.Env.Applier.ApplyAll(ctx, snap.Cluster, nil, &policyv1.PodDisruptionBudget{
+			ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
+		})
+	}
+	reasons := restrict(s.Budget, snap, restarted)
+	changed, err := s.Env.Applier.Apply(ctx, snap.Cluster, s.Budget)
+	if err == nil && changed && len(reasons) > 0 {
+		s.Env.Events.Action(snap.Cluster, s.Budget, "EvictionsBlocked", "Restrict",
+			"Evictions of healthy Pods are blocked until every node has recovered: "+msgfmt.Reasons(reasons))
+	}
+	return err
+}
+
+// restrict closes the default budget if a member is unhealthy, and returns the reasons.
+func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, restarted []string) (reasons []string) {
+	spec, nodes := ptr.Deref(snap.Cluster.Spec.Storage.PodDisruptionBudget, v1beta2.PodDisruptionBudget{}), members(snap)
+	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(nodes) < 2 {
+		return nil
+	}
+	var unhealthy []disruption.Member
+	for _, node := range nodes {
+		if state, why := classify(snap, node, restarted); state != disruption.Healthy {
+			unhealthy = append(unhealthy, disruption.Member{Name: node.Name(), State: state})
+			reasons = append(reasons, node.Name()+" "+why)
+		}
+	}
+	if disruption.Restrict(budget, v1beta2.LabelNode, unhealthy) {
+		// Only an integer minAvailable works for Pods whose controller has no scale subresource.
+		budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = new(intstr.FromInt(len(snap.Nodes))), nil
+		delete(budget.Spec.Selector.MatchLabels, v1beta2.LabelS3Member) // a Pod outside the Service still counts for quorum
+	}
+	return reasons
+}
+
+// members returns the nodes that store data.
+func members(snap observe.Snapshot) observe.Nodes {
+	return slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool {
+		draining := node.Name() == snap.Draining() && snap.Cluster.Status.StorageDrain.CompletedAt == nil
+		return !ptr.Deref(node.GarageNode.Status.InLayout, false) && !draining
+	})
+}
+
+func classify(snap observe.Snapshot, node observe.Node, restarted []string) (disruption.State, string) {
+	process, responds := snap.Processes.Verified(node).Get()
+	switch {
+	case node.External() && snap.Processes.SeenByPeer(node):
+	case !node.Ready():
+		return disruption.Down, "is down"
+	case !responds:
+		return disruption.Impaired, "does not respond with its node ID"
+	case process.Health.ConnectedNodes < 2:
+		return disruption.Impaired, "is not connected to any peer"
+	case process.FullDisk() != "":
+		return disruption.Impaired, "has a full disk"
+	case node.Name() == snap.Cluster.Status.StorageRollout.GarageNodeName:
+		return disruption.Impaired, "is being replaced"
+	case slices.Contains(restarted, node.Name()):
+		return disruption.Impaired, "is catching up after a restart"
+	}
+	return disruption.Healthy, ""
+}

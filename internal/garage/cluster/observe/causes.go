@@ -1,0 +1,59 @@
+package observe
+
+import (
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// maxExplained bounds the event queries of one reconcile.
+const maxExplained = 8
+
+// PodProblems returns, by node name, the reason that Kubernetes reports for a missing or unready Pod.
+func PodProblems(ctx context.Context, live client.Reader, nodes Nodes) map[string]string {
+	problems := map[string]string{}
+	for _, node := range nodes {
+		switch {
+		case len(problems) == maxExplained:
+			return problems
+		case node.Pod == nil && node.Workload != nil:
+			problems[node.Name()] = node.Workload.CreateFailure(ctx, live)
+		case node.Pod != nil && node.Pod.DeletionTimestamp == nil && !node.Ready():
+			problems[node.Name()] = pods.Explain(ctx, live, node.Pod)
+		}
+	}
+	return problems
+}
+
+// Disks returns the usage of the node's data and metadata file systems. Before Garage 2.4, only the cluster status
+// reports them.
+func (p Process) Disks() (data, metadata fact.Fact[adminapi.Space]) {
+	if _, known := p.Info.Data.Get(); !known {
+		for _, node := range p.Status.Nodes {
+			if node.ID == p.ID {
+				return node.Data, node.Metadata
+			}
+		}
+	}
+	return p.Info.Data, p.Info.Metadata
+}
+
+// FullDisk returns "metadata" or "data" if that file system has less than 16 MiB and less than 1% free, and ""
+// otherwise. Garage keeps reporting a healthy cluster while writes to such a node fail.
+func (p Process) FullDisk() string {
+	isFull := func(disk fact.Fact[adminapi.Space]) bool {
+		space, known := disk.Get()
+		return known && space.Available < min(16<<20, space.Total/100)
+	}
+	switch data, metadata := p.Disks(); {
+	case isFull(metadata):
+		return "metadata"
+	case isFull(data):
+		return "data"
+	}
+	return ""
+}

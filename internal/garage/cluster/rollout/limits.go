@@ -1,0 +1,62 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// limitProblem explains why a limit in the spec does not fit the node's memory or current usage, or returns "".
+func limitProblem(snap observe.Snapshot, node observe.Node) string {
+	spec := snap.Cluster.Spec
+	database := ptr.Deref(spec.Database, v1beta2.DatabaseSpec{})
+	var buffers resource.Quantity
+	buffers.Add(ptr.Deref(spec.Blocks.RAMBufferMax, resource.Quantity{}))
+	buffers.Add(ptr.Deref(database.FjallBlockCacheSize, resource.Quantity{}))
+	if limit := nextMemoryLimit(snap.Cluster, node); !limit.IsZero() && buffers.Cmp(*limit) >= 0 {
+		return fmt.Sprintf("blocks.ramBufferMax and database.fjallBlockCacheSize total %s, but the memory limit of %s is "+
+			"%s; lower them or raise resources.limits.memory", &buffers, node.Name(), limit)
+	}
+	if size, used := database.LMDBMapSize, metadataUsage(node); size != nil && size.Value() <= used {
+		return fmt.Sprintf("database.lmdbMapSize is %s, but the metadata volume of %s already uses %dMi; raise or unset it",
+			size, node.Name(), used>>20)
+	}
+	return ""
+}
+
+// nextMemoryLimit returns the memory limit of the node's next Pod, or zero if there is none. A limit that the current
+// Pod has but its template lacks comes from a LimitRange or a webhook, and will apply again.
+func nextMemoryLimit(cluster *v1beta2.GarageCluster, node observe.Node) *resource.Quantity {
+	desired := cmp.Or(node.GarageNode.Spec.Resources, cluster.Spec.Storage.Resources, &corev1.ResourceRequirements{})
+	limit := desired.Limits.Memory()
+	if limit.IsZero() && node.Workload != nil && memoryLimit(node.Workload.Template().Spec).IsZero() {
+		return memoryLimit(node.Pod.Spec)
+	}
+	return limit
+}
+
+func memoryLimit(pod corev1.PodSpec) *resource.Quantity {
+	for _, container := range pod.Containers {
+		if container.Name == render.ContainerGarage {
+			return container.Resources.Limits.Memory()
+		}
+	}
+	return &resource.Quantity{}
+}
+
+// metadataUsage returns the used bytes of the metadata volume, or 0 if unknown. A file system that is larger than its
+// PVC is shared with other data, so its usage does not describe the database.
+func metadataUsage(node observe.Node) int64 {
+	disk, pvc := node.GarageNode.Status.MetadataPartition, node.PVC(render.PVCName("metadata", node.Name()))
+	if disk == nil || pvc == nil || disk.Total.Cmp(*pvc.Status.Capacity.Storage()) > 0 {
+		return 0
+	}
+	return disk.Total.Value() - disk.Available.Value()
+}

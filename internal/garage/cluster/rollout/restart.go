@@ -1,0 +1,82 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+)
+
+// Disconnecting reports whether the source of a drain must restart before it loses its role.
+func (in Input) Disconnecting() bool {
+	return slices.ContainsFunc(in.Nodes, func(node Node) bool { return node.Disconnect })
+}
+
+// withRestartState adds the reasons for and against restarting a node that has a Pod.
+func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, built Node) Node {
+	// An edit to a field that the operator renders is reverted instead.
+	built.RestartRequested = built.Workload != nil && built.Workload.Rendered && node.Workload.Outdated(node.Pod)
+	built.Disconnect = hasClientsToMove(snap, node) && canReschedule(ctx, env.Live, node.Pod)
+	built.Ephemeral = ephemeralProblem(node) != ""
+	if built.Pod.Revision != built.Rendered {
+		built.LimitProblem = limitProblem(snap, node)
+	}
+	if built.PVCProblem == "" && (snap.RolloutJournal() != nil || built.behind()) {
+		built.PVCProblem = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, snap.Rendered[node.Name()])
+	}
+	if built.PVCProblem != "" || built.Suspended != "" {
+		built.Disconnect = false // the drain matters more than the open connections
+	}
+	return built
+}
+
+// hasClientsToMove reports whether the node is about to lose its role while S3 clients may be connected to it. Without
+// a role it drops the access keys and returns 403, which SDKs do not retry. Garage never closes a connection by itself.
+func hasClientsToMove(snap observe.Snapshot, node observe.Node) bool {
+	process, responds := snap.Processes.Verified(node).Get()
+	return snap.Draining() == node.Name() && !ptr.Deref(snap.Cluster.Status.StorageDrain.Cancelled, false) &&
+		responds && adminapi.HasRole(process.Layout.Roles, process.ID) && serving.MayHaveClients(node.Pod)
+}
+
+// canReschedule reports whether the Pod's Kubernetes node is known to accept a replacement. Users often cordon a
+// Kubernetes node before they drain the Garage node on it, and a Pod with a local volume could then not return.
+func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) bool {
+	var host corev1.Node
+	if err := live.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &host); err != nil {
+		return false
+	}
+	for _, taint := range host.Spec.Taints {
+		tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(log.FromContext(ctx), &taint, false) }
+		if taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Spec.Tolerations, tolerates) {
+			return false
+		}
+	}
+	return labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(host.Labels))
+}
+
+// ephemeralProblem explains what replacing a Pod with an EmptyDir would lose, or returns "".
+func ephemeralProblem(node observe.Node) string {
+	if node.Pod == nil || render.Ephemeral(node.Pod.Spec) == "" {
+		return ""
+	}
+	problem := fmt.Sprintf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data; ",
+		render.Ephemeral(node.Pod.Spec), node.Pod.Name)
+	switch recorded := node.GarageNode.Status; {
+	case !render.EphemeralMetadata(node.Pod.Spec):
+		return problem + "Garage does not start without the data volume that its metadata refers to, so revert the change"
+	case observe.NeverInLayout(recorded) || recorded.ObservedPodUID != node.Pod.UID:
+		return "" // this Pod has never stored anything
+	}
+	return problem + "to start again with an empty cluster, delete all Garage Pods together"
+}

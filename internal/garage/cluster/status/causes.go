@@ -1,0 +1,66 @@
+package status
+
+import (
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+const (
+	// pressurePercent is the disk usage from which DiskPressure is True.
+	pressurePercent = 90
+	freeSpaceHint   = "Expand the volume, add nodes or delete objects."
+)
+
+// rootCause returns the first known reason why nodes are not ready, or "".
+func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
+	for _, node := range r.nodes() {
+		if problem := r.PodProblems[node.Name()]; problem != "" {
+			return "The Pod of " + node.Name() + " is not running: " + problem
+		}
+		if problem := r.fullDisk(node); problem != "" {
+			return problem
+		}
+	}
+	if factor := render.Factor(r.Cluster); next.LayoutVersion == nil && ptr.Deref(next.Replicas, 0) < factor {
+		return fmt.Sprintf("Replication factor %d needs at least %d nodes. Add nodes or lower spec.replication.factor.",
+			factor, factor)
+	}
+	return ""
+}
+
+// fullDisk describes the node's full volume, or returns "".
+func (r Report) fullDisk(node observe.Node) string {
+	process, _ := r.Processes.Of(node.Name()).Get()
+	if volume := process.FullDisk(); volume != "" {
+		return fmt.Sprintf("The %s volume of %s is full, so writes to it fail. %s", volume, node.Name(), freeSpaceHint)
+	}
+	return ""
+}
+
+// diskPressure builds the DiskPressure condition from the usage in the node statuses, which does not flap.
+func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.Condition {
+	var volumes []string
+	for _, node := range r.nodes() {
+		check := func(volume string, usage *v1beta1.Partition) {
+			if usage != nil && ptr.Deref(usage.UsedPercent, 0) >= pressurePercent {
+				volumes = append(volumes, node.Name()+" ("+volume+")")
+			}
+		}
+		check("metadata", nodes[node.Name()].MetadataPartition)
+		check("data", nodes[node.Name()].DataPartition)
+	}
+	if len(volumes) > 0 {
+		return condition(v1beta2.ConditionDiskPressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
+			fmt.Sprintf("At least %d%% full: %s. %s", pressurePercent, msgfmt.Names(volumes), freeSpaceHint))
+	}
+	return condition(v1beta2.ConditionDiskPressure, metav1.ConditionFalse, v1beta2.ReasonSufficientDiskSpace,
+		fmt.Sprintf("No node reports a volume that is %d%% full.", pressurePercent))
+}

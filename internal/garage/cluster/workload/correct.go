@@ -1,0 +1,148 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// correctVolumes applies changed volume settings to the nodes that have never started. Claim templates and PVC specs
+// are immutable, so it deletes those objects, and ends the reconcile if it did. A later reconcile recreates them.
+func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) step.Result {
+	var result step.Result
+	for _, node := range snap.Nodes {
+		stop, discard := planCorrection(snap, node)
+		if stop {
+			if err := node.Workload.Stop(ctx, env.Applier); err != nil {
+				return step.Fail(snap.Cluster, err)
+			}
+			env.Events.Action(node.GarageNode, nil, "VolumesCorrected", "Stop",
+				"Recreating the StatefulSet, because the node's volumes changed before it first started")
+		}
+		for _, pvc := range discard {
+			if err := discardPVC(ctx, env, node, pvc); err != nil {
+				return step.Fail(snap.Cluster, err)
+			}
+		}
+		if stop || len(discard) > 0 {
+			result = step.Requeue(step.WhenActed, "volumes are being recreated")
+		}
+	}
+	return result
+}
+
+// planCorrection returns whether to delete the node's StatefulSet or, once that and the Pod are gone, which PVCs to
+// discard.
+func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discard []*corev1.PersistentVolumeClaim) {
+	desired := snap.Rendered[node.Name()].StatefulSet
+	if desired == nil || !neverStarted(snap, node) || node.Suspended() != "" {
+		return false, nil
+	}
+	templates := desired.Spec.VolumeClaimTemplates
+	if live, exists := node.Workload.(statefulset.Workload); exists {
+		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(a.Spec, b.Spec) }
+		return !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, templates, same) ||
+			slices.ContainsFunc(node.PVCs, deletedUnbound), nil
+	}
+	if node.Pod != nil {
+		return false, nil
+	}
+	for _, pvc := range node.PVCs {
+		if isOutdated(pvc, node.Name(), templates, neverUsed(snap.Cluster, node, pvc)) {
+			discard = append(discard, &pvc)
+		}
+	}
+	return false, discard
+}
+
+// isOutdated reports whether a PVC with the operator's finalizer never bound and differs from its template, or is
+// unused and no longer has a template.
+func isOutdated(
+	pvc corev1.PersistentVolumeClaim, node string, templates []corev1.PersistentVolumeClaim, unused bool,
+) bool {
+	at := slices.IndexFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
+		return render.PVCName(template.Name, node) == pvc.Name
+	})
+	switch {
+	case !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
+		return false
+	case !neverBound(pvc):
+		return at < 0 && unused
+	}
+	return at < 0 || pvc.DeletionTimestamp != nil || !sameRequest(templates[at].Spec, pvc.Spec)
+}
+
+func neverStarted(snap observe.Snapshot, node observe.Node) bool {
+	_, responds := snap.Processes.Of(node.Name()).Get()
+	return !responds && observe.Recorded(node.GarageNode) == "" && observe.NeverInLayout(node.GarageNode.Status)
+}
+
+// neverBound reports whether the PVC has no volume and is not waiting to be restored from a snapshot.
+func neverBound(pvc corev1.PersistentVolumeClaim) bool {
+	return pvc.Status.Phase == corev1.ClaimPending && pvc.Spec.VolumeName == "" &&
+		pvc.Spec.DataSource == nil && pvc.Spec.DataSourceRef == nil
+}
+
+// deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound.
+func deletedUnbound(pvc corev1.PersistentVolumeClaim) bool {
+	return neverBound(pvc) && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
+}
+
+func sameRequest(a, b corev1.PersistentVolumeClaimSpec) bool {
+	return ptr.Equal(a.StorageClassName, b.StorageClassName) && slices.Equal(a.AccessModes, b.AccessModes) &&
+		equality.Semantic.DeepEqual(a.Selector, b.Selector) && equality.Semantic.DeepEqual(a.Resources, b.Resources)
+}
+
+// discardPVC stops protecting a PVC, and deletes it if it never bound.
+func discardPVC(ctx context.Context, env step.Env, node observe.Node, pvc *corev1.PersistentVolumeClaim) error {
+	released, err := apply.Patch(ctx, env.Client, pvc, func(pvc *corev1.PersistentVolumeClaim) {
+		controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerClaim)
+		delete(pvc.Annotations, v1beta2.AnnotationClusterUID)
+	})
+	if err != nil {
+		return fmt.Errorf("removing the finalizer from PVC %s: %w", pvc.Name, err)
+	}
+	if !neverBound(*released) {
+		env.Events.Action(node.GarageNode, pvc, "VolumesCorrected", "Release", "PVC "+pvc.Name+" is no longer managed")
+		return nil
+	}
+	if err := env.Applier.Delete(ctx, released, apply.At(released)); err != nil {
+		return err
+	}
+	env.Events.Action(node.GarageNode, pvc, "VolumesCorrected", "Delete", "Deleted unbound PVC "+pvc.Name)
+	return nil
+}
+
+// classWarnings reports the PVCs that keep a StorageClass other than the one in the spec.
+func classWarnings(snap observe.Snapshot) []string {
+	var names []string
+	for _, node := range snap.Nodes {
+		desired := snap.Rendered[node.Name()].StatefulSet
+		if desired == nil {
+			continue
+		}
+		for _, template := range desired.Spec.VolumeClaimTemplates {
+			class, pvc := template.Spec.StorageClassName, node.PVC(render.PVCName(template.Name, node.Name()))
+			if class != nil && pvc != nil && *class != ptr.Deref(pvc.Spec.StorageClassName, "") {
+				names = append(names, pvc.Name)
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"The new StorageClass applies only to new nodes, not to PVC " + msgfmt.Names(names)}
+}
