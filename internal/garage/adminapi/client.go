@@ -68,12 +68,11 @@ type Client struct {
 	bound   int
 }
 
-// bearer matches a subset of RFC 6750 tokens. It excludes the dot, which makes Garage treat the token as a dynamic one.
-// These characters are never escaped, so a token echoed in a response can always be redacted.
-var bearer = regexp.MustCompile(`^[A-Za-z0-9_~-]+$`)
+// bearer matches the tokens that fit in an Authorization header.
+var bearer = regexp.MustCompile(`^[[:graph:]]+$`)
 
 // New returns a client for the Admin API at base, such as "http://10.0.0.7:3903". base must be an HTTP or HTTPS URL
-// without a path. token is the static admin token and may contain letters, digits, "-", "_" and "~". A nil transport
+// without a path. token is an admin token of printable ASCII characters without spaces. A nil transport
 // connects directly. Errors never include the token.
 func New(base, token string, transport http.RoundTripper) (*Client, error) {
 	address, err := url.Parse(base)
@@ -85,8 +84,8 @@ func New(base, token string, transport http.RoundTripper) (*Client, error) {
 			address.Host)
 	}
 	if !bearer.MatchString(token) {
-		return nil, fmt.Errorf("the token for the Garage Admin API at %s must be letters, digits, \"-\", \"_\" and "+
-			"\"~\", and not empty", address.Host)
+		return nil, fmt.Errorf("the token for the Garage Admin API at %s must be printable ASCII without spaces, "+
+			"and not empty", address.Host)
 	}
 	if transport == nil {
 		transport = direct

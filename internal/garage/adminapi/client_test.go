@@ -190,7 +190,7 @@ func TestRequests(t *testing.T) {
 func TestNew(t *testing.T) {
 	for name, tc := range map[string]struct{ base, token, want string }{
 		"good":                      {base: "http://10.0.0.7:3903", token: secret},
-		"https, with a slash":       {base: "https://garage.example/", token: "a-b_c~9"},
+		"https, with a slash":       {base: "https://garage.example/", token: "a-b_c~9+/="},
 		"no scheme":                 {base: "10.0.0.7:3903", token: secret, want: "must be like"},
 		"another scheme":            {base: "ftp://10.0.0.7", token: secret, want: "must be like"},
 		"no host":                   {base: "http://", token: secret, want: "must be like"},
@@ -200,10 +200,10 @@ func TestNew(t *testing.T) {
 		"a query":                   {base: "http://h/?t=" + secret, token: secret, want: "must not have a user"},
 		"a fragment":                {base: "http://h/#" + secret, token: secret, want: "must not have a user"},
 		"empty token":               {base: "http://h", want: "not empty"},
-		"a dot, so a dynamic token": {base: "http://h", token: secret + ".x", want: "must be letters"},
-		"a line break":              {base: "http://h", token: secret + "\r\nX: y", want: "must be letters"},
-		"a space":                   {base: "http://h", token: secret + " ", want: "must be letters"},
-		"not ASCII":                 {base: "http://h", token: secret + "é", want: "must be letters"},
+		"a dot, so a dynamic token": {base: "http://h", token: secret + ".x"},
+		"a line break":              {base: "http://h", token: secret + "\r\nX: y", want: "must be printable"},
+		"a space":                   {base: "http://h", token: secret + " ", want: "must be printable"},
+		"not ASCII":                 {base: "http://h", token: secret + "é", want: "must be printable"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := New(tc.base, tc.token, nil)

@@ -61,7 +61,8 @@ const maxMessage = 500
 
 // fail creates an Error. All call errors must be created here, so that the token is always redacted.
 func (c *Client) fail(op call, class Class, message string) *Error {
-	message = strings.ReplaceAll(message, c.token(), "[token]")
+	quoted := strconv.Quote(c.token()) // quotes and backslashes are escaped in JSON and by %q
+	message = strings.NewReplacer(c.token(), "[token]", quoted[1:len(quoted)-1], "[token]").Replace(message)
 	message = strings.Join(strings.Fields(strings.ToValidUTF8(message, "?")), " ")
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
