@@ -37,6 +37,8 @@ const (
 // call is one endpoint of the Admin API.
 type call struct {
 	endpoint, method string
+	// query is the encoded query of a call that does not target a node.
+	query string
 	// node is true if the endpoint targets one node: the member itself, or the node passed to Through.
 	node bool
 	// mutates is true if the call changes the cluster.
@@ -159,6 +161,8 @@ func (c *Client) request(ctx context.Context, op call, body any) (*http.Request,
 	address := c.base + "/v2/" + op.endpoint
 	if op.node {
 		address += "?node=" + cmp.Or(string(c.target), "self")
+	} else if op.query != "" {
+		address += "?" + op.query
 	}
 	var text []byte
 	if body != nil {

@@ -37,6 +37,7 @@ type Error struct {
 	// Message gives the details, usually from Garage, as one line of at most 500 bytes.
 	Message string
 
+	code    string
 	mutates bool
 	cause   error
 }
@@ -49,6 +50,28 @@ func (e *Error) Error() string {
 // Unwrap returns context.DeadlineExceeded or context.Canceled if the context ended the call, and nil otherwise. Errors
 // from net/http are not wrapped because they can contain the token.
 func (e *Error) Unwrap() error { return e.cause }
+
+// Error codes of refused calls, for errors.Is. They match only Garage's own error body, never a proxy's status 404.
+var (
+	ErrNoSuchBucket      = errors.New("NoSuchBucket")
+	ErrNoSuchKey         = errors.New("NoSuchAccessKey")
+	ErrBucketExists      = errors.New("BucketAlreadyExists")
+	ErrKeyExists         = errors.New("KeyAlreadyExists")
+	ErrBucketNotEmpty    = errors.New("BucketNotEmpty")
+	ErrInvalidBucketName = errors.New("InvalidBucketName")
+	ErrInvalidRequest    = errors.New("InvalidRequest")
+)
+
+// Is reports whether Garage refused the call with the given error code.
+func (e *Error) Is(target error) bool { return e.code != "" && e.code == target.Error() }
+
+// IgnoreNotFound returns nil if Garage reported that a bucket or key does not exist, and err otherwise.
+func IgnoreNotFound(err error) error {
+	if errors.Is(err, ErrNoSuchBucket) || errors.Is(err, ErrNoSuchKey) {
+		return nil
+	}
+	return err
+}
 
 // MayHaveHappened reports whether the call may have changed the cluster despite the error. It is false for read-only
 // calls and for requests that were rejected or never sent.
@@ -128,7 +151,9 @@ func (c *Client) apiError(op call, status int, code, message string) *Error {
 	case status < 400:
 		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d with the error %s: %s", status, code, message))
 	case status < 500 || refusal(code, message):
-		return c.fail(op, Refused, message)
+		e := c.fail(op, Refused, message)
+		e.code = code
+		return e
 	}
 	return c.fail(op, op.uncertainClass(), message)
 }

@@ -1,0 +1,174 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// Bucket is the configuration and usage of a bucket.
+type Bucket struct {
+	ID            string
+	Created       time.Time
+	GlobalAliases []string
+	Website       Website
+	Quotas        Quotas
+	// Lifecycle is always empty before Garage 2.3.
+	Lifecycle []LifecycleRule
+	Keys      []BucketKey
+	// The counters can lag behind recent writes.
+	Objects, Bytes, Uploads, UploadBytes int64
+}
+
+// BucketKey is one key's access to a bucket.
+type BucketKey struct {
+	ID           string      `json:"accessKeyId"`
+	Name         string      `json:"name"`
+	Permissions  Permissions `json:"permissions"`
+	LocalAliases []string    `json:"bucketLocalAliases"`
+}
+
+// Permissions are a key's permissions on a bucket.
+type Permissions struct {
+	Read  bool `json:"read"`
+	Write bool `json:"write"`
+	Owner bool `json:"owner"`
+}
+
+// Website is a bucket's website configuration. The documents must be empty unless it is enabled.
+type Website struct {
+	Enabled       bool   `json:"enabled"`
+	IndexDocument string `json:"indexDocument,omitempty"`
+	ErrorDocument string `json:"errorDocument,omitempty"`
+}
+
+// Quotas are a bucket's limits. Nil is unlimited.
+type Quotas struct {
+	MaxSize    *int64 `json:"maxSize"`
+	MaxObjects *int64 `json:"maxObjects"`
+}
+
+// LifecycleRule is an S3 lifecycle rule. Its JSON field names are those of the S3 API.
+type LifecycleRule struct {
+	ID, Status string
+	Filter     LifecycleFilter `json:",omitzero"`
+	Expiration struct {
+		Days int64  `json:",omitempty"`
+		Date string `json:",omitempty"`
+	} `json:",omitzero"`
+	AbortIncompleteMultipartUpload struct{ DaysAfterInitiation int64 } `json:",omitzero"`
+}
+
+// LifecycleFilter selects objects. Several conditions must be nested in And.
+type LifecycleFilter struct {
+	And                   *LifecycleFilter `json:",omitempty"`
+	Prefix                string           `json:",omitempty"`
+	ObjectSizeGreaterThan *int64           `json:",omitempty"`
+	ObjectSizeLessThan    int64            `json:",omitempty"`
+}
+
+// BucketUpdate replaces the settings that are not nil.
+type BucketUpdate struct {
+	Website *Website `json:"websiteAccess,omitempty"`
+	Quotas  *Quotas  `json:"quotas,omitempty"`
+	// Lifecycle must point to an empty slice, not a nil one, to remove all rules.
+	Lifecycle *[]LifecycleRule `json:"lifecycleRules,omitempty"`
+}
+
+// Alias is a bucket name. Set either Global, or Local and KeyID.
+type Alias struct {
+	BucketID string `json:"bucketId"`
+	Global   string `json:"globalAlias,omitempty"`
+	Local    string `json:"localAlias,omitempty"`
+	KeyID    string `json:"accessKeyId,omitempty"`
+}
+
+// PermissionChange allows or denies the permissions that are true, and leaves the others unchanged.
+type PermissionChange struct {
+	BucketID    string      `json:"bucketId"`
+	KeyID       string      `json:"accessKeyId"`
+	Permissions Permissions `json:"permissions"`
+}
+
+func readBucket(o *object) Bucket {
+	bucket := Bucket{
+		ID:            required[string](o, "id"),
+		Created:       required[time.Time](o, "created"),
+		GlobalAliases: stringList(o, "globalAliases"),
+		Quotas:        required[Quotas](o, "quotas"),
+		Keys:          required[[]BucketKey](o, "keys"),
+		Objects:       required[int64](o, "objects"),
+		Bytes:         required[int64](o, "bytes"),
+		Uploads:       required[int64](o, "unfinishedMultipartUploads"),
+		UploadBytes:   required[int64](o, "unfinishedMultipartUploadBytes"),
+	}
+	bucket.Lifecycle, _ = maybe[[]LifecycleRule](o, "lifecycleRules").Get()
+	bucket.Website, _ = maybe[Website](o, "websiteConfig").Get()
+	bucket.Website.Enabled = required[bool](o, "websiteAccess")
+	slices.SortFunc(bucket.Keys, func(a, b BucketKey) int { return cmp.Compare(a.ID, b.ID) })
+	return bucket
+}
+
+func readCall(endpoint string, query url.Values) call {
+	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodGet, timeout: quickTimeout}
+}
+
+func writeCall(endpoint string, query url.Values) call {
+	return call{endpoint: endpoint, query: query.Encode(), method: http.MethodPost, mutates: true, timeout: quickTimeout}
+}
+
+// ListBucketIDs returns the ID of every bucket.
+func (c *Client) ListBucketIDs(ctx context.Context) ([]string, error) {
+	return invoke(ctx, c, readCall("ListBuckets", nil), nil, func(o *object) []string {
+		return list(o, o.raw, "the reply", func(o *object) string { return required[string](o, "id") })
+	})
+}
+
+// GetBucket returns the bucket with the given ID, or ErrNoSuchBucket.
+func (c *Client) GetBucket(ctx context.Context, id string) (Bucket, error) {
+	return invoke(ctx, c, readCall("GetBucketInfo", url.Values{"id": {id}}), nil, readBucket)
+}
+
+// GetBucketByAlias returns the bucket with the given global alias, or ErrNoSuchBucket.
+func (c *Client) GetBucketByAlias(ctx context.Context, alias string) (Bucket, error) {
+	return invoke(ctx, c, readCall("GetBucketInfo", url.Values{"globalAlias": {alias}}), nil, readBucket)
+}
+
+// CreateBucket creates a bucket with a global alias, or returns ErrBucketExists.
+func (c *Client) CreateBucket(ctx context.Context, alias string) (Bucket, error) {
+	return invoke(ctx, c, writeCall("CreateBucket", nil), map[string]string{"globalAlias": alias}, readBucket)
+}
+
+// UpdateBucket changes a bucket's settings and returns what Garage stored.
+func (c *Client) UpdateBucket(ctx context.Context, id string, update BucketUpdate) (Bucket, error) {
+	return invoke(ctx, c, writeCall("UpdateBucket", url.Values{"id": {id}}), update, readBucket)
+}
+
+// DeleteBucket deletes a bucket, or returns ErrBucketNotEmpty. A missing bucket is not an error.
+func (c *Client) DeleteBucket(ctx context.Context, id string) error {
+	_, err := c.exchange(ctx, writeCall("DeleteBucket", url.Values{"id": {id}}), nil)
+	return IgnoreNotFound(err)
+}
+
+// AddBucketAlias adds an alias. It is idempotent, and is refused if the alias names another bucket.
+func (c *Client) AddBucketAlias(ctx context.Context, alias Alias) (Bucket, error) {
+	return invoke(ctx, c, writeCall("AddBucketAlias", nil), alias, readBucket)
+}
+
+// RemoveBucketAlias removes an alias, which must exist and must not be the bucket's last.
+func (c *Client) RemoveBucketAlias(ctx context.Context, alias Alias) (Bucket, error) {
+	return invoke(ctx, c, writeCall("RemoveBucketAlias", nil), alias, readBucket)
+}
+
+// AllowBucketKey grants permissions. It is idempotent.
+func (c *Client) AllowBucketKey(ctx context.Context, change PermissionChange) (Bucket, error) {
+	return invoke(ctx, c, writeCall("AllowBucketKey", nil), change, readBucket)
+}
+
+// DenyBucketKey revokes permissions. It is idempotent.
+func (c *Client) DenyBucketKey(ctx context.Context, change PermissionChange) (Bucket, error) {
+	return invoke(ctx, c, writeCall("DenyBucketKey", nil), change, readBucket)
+}

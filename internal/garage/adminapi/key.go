@@ -1,0 +1,88 @@
+package adminapi
+
+import (
+	"context"
+	"net/url"
+	"time"
+)
+
+// Key is an S3 access key.
+type Key struct {
+	ID, Name string
+	// Secret is set only by GetKey.
+	Secret string
+	// Created is zero for keys from Garage 1. Expiration is zero if the key never expires.
+	Created, Expiration time.Time
+	Permissions         KeyPermissions
+	Buckets             []KeyBucket
+}
+
+// KeyPermissions are the permissions of a key that apply to no particular bucket.
+type KeyPermissions struct {
+	CreateBucket bool `json:"createBucket"`
+}
+
+// KeyBucket is a key's access to one bucket.
+type KeyBucket struct {
+	ID            string      `json:"id"`
+	GlobalAliases []string    `json:"globalAliases"`
+	LocalAliases  []string    `json:"localAliases"`
+	Permissions   Permissions `json:"permissions"`
+}
+
+// KeyUpdate changes the settings that are not zero.
+type KeyUpdate struct {
+	Name         string         `json:"name,omitempty"`
+	Expiration   time.Time      `json:"expiration,omitzero"`
+	NeverExpires bool           `json:"neverExpires,omitempty"`
+	Allow        KeyPermissions `json:"allow,omitzero"`
+	Deny         KeyPermissions `json:"deny,omitzero"`
+}
+
+func readKey(o *object) Key {
+	key := Key{
+		ID:          required[string](o, "accessKeyId"),
+		Name:        required[string](o, "name"),
+		Permissions: required[KeyPermissions](o, "permissions"),
+		Buckets:     required[[]KeyBucket](o, "buckets"),
+	}
+	key.Created, _ = maybe[time.Time](o, "created").Get()
+	key.Expiration, _ = maybe[time.Time](o, "expiration").Get()
+	return key
+}
+
+// ListKeys returns the ID and name of every key.
+func (c *Client) ListKeys(ctx context.Context) ([]Key, error) {
+	return invoke(ctx, c, readCall("ListKeys", nil), nil, func(o *object) []Key {
+		return list(o, o.raw, "the reply", func(o *object) Key {
+			return Key{ID: required[string](o, "id"), Name: required[string](o, "name")}
+		})
+	})
+}
+
+// GetKey returns a key with its secret, or ErrNoSuchKey.
+func (c *Client) GetKey(ctx context.Context, id string) (Key, error) {
+	op := readCall("GetKeyInfo", url.Values{"id": {id}, "showSecretKey": {"true"}})
+	return invoke(ctx, c, op, nil, func(o *object) Key {
+		key := readKey(o)
+		key.Secret = required[string](o, "secretAccessKey")
+		return key
+	})
+}
+
+// ImportKey creates a key with the given credentials. It returns ErrKeyExists if the ID exists or ever existed.
+func (c *Client) ImportKey(ctx context.Context, id, secret, name string) (Key, error) {
+	body := map[string]string{"accessKeyId": id, "secretAccessKey": secret, "name": name}
+	return invoke(ctx, c, writeCall("ImportKey", nil), body, readKey)
+}
+
+// UpdateKey changes a key's settings.
+func (c *Client) UpdateKey(ctx context.Context, id string, update KeyUpdate) (Key, error) {
+	return invoke(ctx, c, writeCall("UpdateKey", url.Values{"id": {id}}), update, readKey)
+}
+
+// DeleteKey deletes a key with its permissions and local aliases. A missing key is not an error.
+func (c *Client) DeleteKey(ctx context.Context, id string) error {
+	_, err := c.exchange(ctx, writeCall("DeleteKey", url.Values{"id": {id}}), nil)
+	return IgnoreNotFound(err)
+}

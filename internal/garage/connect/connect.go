@@ -1,0 +1,107 @@
+// Package connect finds the Admin API and the client endpoints of a GarageCluster.
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+// maxHops bounds a chain of connectTo.clusterRef, which may be a cycle.
+const maxHops = 8
+
+// ErrClusterGone reports that a GarageCluster does not exist or is being deleted.
+var ErrClusterGone = errors.New("does not exist or is being deleted")
+
+// A Target is a Garage cluster as reached through one GarageCluster.
+type Target struct {
+	// Cluster runs the nodes or has their Admin API endpoint. It is at the end of any connectTo.clusterRef chain.
+	Cluster *v1beta2.GarageCluster
+	// S3 is the URL for S3 clients.
+	S3 string
+}
+
+// Resolve returns the target of the named GarageCluster, or an error that may wrap ErrClusterGone.
+func Resolve(ctx context.Context, reader client.Reader, name client.ObjectKey) (Target, error) {
+	var s3 string
+	for range maxHops {
+		cluster := &v1beta2.GarageCluster{}
+		err := reader.Get(ctx, name, cluster)
+		if apierrors.IsNotFound(err) || cluster.DeletionTimestamp != nil {
+			return Target{}, fmt.Errorf("GarageCluster %s %w", name, ErrClusterGone)
+		}
+		if err != nil {
+			return Target{}, fmt.Errorf("reading GarageCluster %s: %w", name, err)
+		}
+		to := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{})
+		s3, name.Name = cmp.Or(s3, strings.TrimSuffix(to.S3Endpoint, "/")), to.ClusterRef.Name
+		if name.Name == "" {
+			fallback, err := defaultS3(cluster)
+			return Target{Cluster: cluster, S3: cmp.Or(s3, fallback)}, err
+		}
+	}
+	return Target{}, fmt.Errorf("connectTo.clusterRef forms a cycle, or a chain of over %d GarageClusters", maxHops)
+}
+
+func defaultS3(cluster *v1beta2.GarageCluster) (string, error) {
+	plan, err := render.Listeners(cluster)
+	if err != nil {
+		return "", err
+	}
+	service := plan.Endpoints().S3
+	if cluster.Spec.ConnectTo == nil {
+		return service, nil
+	}
+	admin, err := url.Parse(cluster.Spec.ConnectTo.AdminAPIEndpoint)
+	if err != nil {
+		return "", err
+	}
+	port := service[strings.LastIndex(service, ":")+1:]
+	return admin.Scheme + "://" + net.JoinHostPort(admin.Hostname(), port), nil
+}
+
+// Region returns the region that S3 clients must sign for.
+func (t Target) Region() string {
+	return cmp.Or(ptr.Deref(t.Cluster.Spec.S3API, v1beta2.S3APISpec{}).Region, "garage")
+}
+
+// WebsiteURL returns the URL of a bucket's website, or "" if the cluster serves none or its domain is unknown.
+func (t Target) WebsiteURL(alias string) string {
+	web := ptr.Deref(t.Cluster.Spec.WebAPI, v1beta2.WebAPISpec{})
+	domain := strings.TrimPrefix(web.RootDomain, ".")
+	if !ptr.Deref(web.Enabled, true) || domain == "" && t.Cluster.Spec.ConnectTo != nil {
+		return ""
+	}
+	return "http://" + alias + "." + cmp.Or(domain, t.Cluster.Name+"."+t.Cluster.Namespace+".svc")
+}
+
+// Endpoint returns a client for spec.connectTo.adminApiEndpoint, which must be set. It fails if the token is unusable.
+func Endpoint(
+	ctx context.Context, live client.Reader, transport http.RoundTripper, handle *v1beta2.GarageCluster,
+) (*adminapi.Client, error) {
+	var secret corev1.Secret
+	ref := handle.Spec.ConnectTo.AdminTokenSecretRef
+	if err := live.Get(ctx, client.ObjectKey{Namespace: handle.Namespace, Name: ref.Name}, &secret); err != nil {
+		return nil, fmt.Errorf("reading the admin token: %w", err)
+	}
+	key := cmp.Or(ref.Key, render.KeyAdminToken)
+	token := strings.TrimSpace(string(secret.Data[key]))
+	if token == "" {
+		return nil, fmt.Errorf("key %s of Secret %s is missing or empty", key, ref.Name)
+	}
+	return adminapi.New(handle.Spec.ConnectTo.AdminAPIEndpoint, token, transport)
+}
