@@ -153,8 +153,17 @@ func (p *pipeline) renderSpec(secrets credentials.Plan, retained workload.Retain
 	p.snap.Plan, p.snap.Rendered = plan, objects.Rendered
 	if !result.Stops() {
 		p.out.report.Endpoints = new(plan.Endpoints())
+		p.warnAboutTags()
 	}
 	return objects, p.out.proceed(result)
+}
+
+func (p *pipeline) warnAboutTags() {
+	for _, node := range p.snap.Nodes {
+		for _, tag := range p.snap.Plan.IgnoredTags(node.GarageNode) {
+			p.out.proceed(step.Result{Warnings: []string{"Ignoring the tag " + tag + ", whose prefix is reserved"}})
+		}
+	}
 }
 
 // observeMembers completes the snapshot with the Admin API responses, and verifies the node IDs.

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/monitoring"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -72,7 +73,12 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	}
 	stepCtx, cancel := step.Reserve(ctx, statusReserve)
 	defer cancel()
-	steps.run(stepCtx)
+	if cluster.Spec.ConnectTo != nil {
+		steps.runHandle(stepCtx)
+	} else {
+		out.report.Monitoring = monitoring.Sync(stepCtx, env, cluster)
+		steps.run(stepCtx)
+	}
 	if errors.Is(stepCtx.Err(), context.DeadlineExceeded) {
 		out.timedOut()
 	}

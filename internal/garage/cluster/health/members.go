@@ -21,7 +21,7 @@ func Members(snap observe.Snapshot) []Member {
 		}
 		response := snap.Processes.Verified(node)
 		member := Member{
-			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.External(),
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.Unobserved(),
 			Report: fact.Unknown[Report](response.Why()),
 		}
 		if p, known := response.Get(); known {

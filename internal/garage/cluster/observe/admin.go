@@ -24,10 +24,15 @@ type Admin struct {
 	Port int32
 	// Secret names the current token Secret and Token is its value. They are optional and save a Secret read.
 	Secret, Token string
+	// Endpoint is the Admin API of a management handle, and nil for other clusters. It relays all calls.
+	Endpoint *adminapi.Client
 }
 
 // Client returns a client for the node's Pod, using the token that the Pod was started with.
 func (a Admin) Client(ctx context.Context, node Node) (*adminapi.Client, error) {
+	if a.Endpoint != nil {
+		return adminapi.Through(a.Endpoint, Recorded(node.GarageNode)), nil
+	}
 	if node.Pod == nil {
 		return nil, fmt.Errorf("%s has no Pod", node.Name())
 	}
@@ -52,6 +57,9 @@ func (a Admin) ByName(ctx context.Context, nodes Nodes, name string) (*adminapi.
 
 // ByID returns a client for the managed node with the given recorded ID.
 func (a Admin) ByID(ctx context.Context, nodes Nodes, id adminapi.NodeID) (*adminapi.Client, error) {
+	if a.Endpoint != nil {
+		return adminapi.Through(a.Endpoint, id), nil
+	}
 	for _, node := range nodes {
 		if Recorded(node.GarageNode) == id && node.Pod != nil && !node.External() {
 			return a.Client(ctx, node)
@@ -65,6 +73,9 @@ func (a Admin) ByID(ctx context.Context, nodes Nodes, id adminapi.NodeID) (*admi
 func (a Admin) Relay(
 	ctx context.Context, nodes Nodes, processes Processes, id adminapi.NodeID,
 ) (*adminapi.Client, adminapi.ClusterStatus, error) {
+	if view, _ := processes.Of(EndpointName).Get(); view.SeesUp(id) {
+		return adminapi.Through(a.Endpoint, id), view.Status, nil
+	}
 	for _, node := range nodes {
 		process, known := processes.Verified(node).Get()
 		if !known || node.Pod == nil || !process.SeesUp(id) {

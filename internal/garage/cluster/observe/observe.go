@@ -28,6 +28,8 @@ type Node struct {
 	GarageNode *v1beta1.GarageNode
 	Workload   backing.Workload
 	Pod        *corev1.Pod
+	// Relayed is true for an external node of a management handle, which is queried through the handle's endpoint.
+	Relayed bool
 	// ScanPods are the disk-scan Pods that a drain created for this node.
 	ScanPods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
@@ -153,7 +155,9 @@ func Read(
 	nodes := Nodes{}
 	for i := range garageNodes.Items {
 		if node := &garageNodes.Items[i]; node.Spec.ClusterRef.Name == cluster.Name {
-			nodes = append(nodes, assemble(node, inventory, podList.Items, pvcs.Items))
+			found := assemble(node, inventory, podList.Items, pvcs.Items)
+			found.Relayed = found.External() && cluster.Spec.ConnectTo != nil
+			nodes = append(nodes, found)
 		}
 	}
 	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Name(), b.Name()) })

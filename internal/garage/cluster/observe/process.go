@@ -61,7 +61,7 @@ func (p Processes) StillRunning(nodes Nodes) Processes {
 	found := Processes{}
 	for name, response := range p {
 		node, _ := nodes.Get(name)
-		if process, known := response.Get(); known &&
+		if process, known := response.Get(); known && name != EndpointName && !node.Relayed &&
 			(node.Pod == nil || node.Pod.UID != process.PodUID || node.Restarts() != process.Restarts) {
 			response = fact.Unknown[Process]("the Garage process restarted during the query")
 		}

@@ -88,7 +88,7 @@ func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) Input {
 		if node.DrainRequested() || node.Name() == snap.Draining() {
 			in.Draining = append(in.Draining, node.Name())
 		}
-		if !node.External() {
+		if !node.Unobserved() {
 			in.Members = append(in.Members, Member{Name: node.Name(), Unavailable: snap.Processes.Verified(node).Why()})
 		}
 	}

@@ -109,6 +109,9 @@ func ScaleSelector(cluster *v1beta2.GarageCluster) string {
 // Policy returns the effective layout policy: Auto (the default) if the operator creates the GarageNodes, Manual if the
 // user does.
 func Policy(cluster *v1beta2.GarageCluster) v1beta2.LayoutPolicy {
+	if cluster.Spec.ConnectTo != nil {
+		return v1beta2.LayoutPolicyManual
+	}
 	return cmp.Or(cluster.Spec.Storage.LayoutPolicy, cmp.Or(cluster.Spec.LayoutPolicy, v1beta2.LayoutPolicyAuto))
 }
 

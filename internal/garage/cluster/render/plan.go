@@ -75,6 +75,12 @@ func NewPlan(in Input) (*Plan, error) {
 	return p, p.check()
 }
 
+// HandlePlan returns the partial Plan of a management handle. It provides roles and settings, but renders no objects.
+func HandlePlan(cluster *v1beta2.GarageCluster) (*Plan, error) {
+	settings, err := settingsOf(cluster)
+	return &Plan{cluster: cluster, settings: settings}, err
+}
+
 func trueOrUnset(b *bool) bool { return b == nil || *b }
 func isTrue(b *bool) bool      { return b != nil && *b }
 

@@ -47,7 +47,7 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 		tags = append(tags, v1beta2.TagRPCAddress+address)
 	}
 	for _, tag := range slices.Concat(p.cluster.Spec.DefaultNodeTags, node.Spec.Tags) {
-		if !slices.Contains(tags, tag) {
+		if !slices.Contains(tags, tag) && !isReservedTag(tag) {
 			tags = append(tags, tag)
 		}
 	}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -63,6 +64,9 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if r.Operation != nil {
 		next.LastOperation = r.Operation
 	}
+	if r.Cluster.Spec.ConnectTo != nil {
+		return r.finishHandle(next, now)
+	}
 	next.Phase = r.phase(next, nodes)
 	topology, rolloutReady := r.topology(), r.rolloutReady(next, nodes)
 	ready := r.readiness(next, topology, rolloutReady)
@@ -74,7 +78,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(), r.diskPressure(nodes),
-		}, r.podExtrasValid(), r.suspension())...))
+		}, r.podExtrasValid(), r.Monitoring, r.suspension())...))
 	return next
 }
 
@@ -167,9 +171,9 @@ func (r Report) worst(counts func(adminapi.ClusterHealth) bool) *v1beta2.Cluster
 	var worst *adminapi.ClusterHealth
 	rank := []adminapi.HealthStatus{adminapi.OutOfService, adminapi.Degraded, adminapi.Healthy}
 	members := r.members()
-	for _, node := range r.nodes() {
-		process, is := members[node.Name()]
-		if !is || !counts(process.Health) {
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		process := members[name]
+		if !counts(process.Health) {
 			continue
 		}
 		reported := process.Health

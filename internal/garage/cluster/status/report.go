@@ -3,6 +3,8 @@ package status
 import (
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
@@ -43,6 +45,10 @@ type Report struct {
 	Operation *v1beta2.LastOperation
 	// Endpoints is nil if the spec could not be rendered.
 	Endpoints *v1beta2.Endpoints
+	// HandleReason is the reason of a management handle's ManagementHandleReady condition.
+	HandleReason string
+	// Monitoring has the MonitoringReady condition, if monitoring is enabled.
+	Monitoring []metav1.Condition
 	// ScaleSelector selects the Pods that the scale subresource counts.
 	ScaleSelector string
 	// CurrentSnapshot names the current credential Secret, or is "" until it exists. DeletedSnapshots names earlier
@@ -121,7 +127,7 @@ func (r Report) view() (observe.Process, bool) {
 		}
 	}
 	if first == nil {
-		return observe.Process{}, false
+		return r.Processes.Of(observe.EndpointName).Get()
 	}
 	return *first, true
 }

@@ -139,7 +139,7 @@ func Reread[Input any](
 	if err != nil {
 		return zero, nil, err
 	}
-	processes := observe.Observe(ctx, env.Admin.Connect, queried)
+	processes := env.Admin.Observe(ctx, queried)
 	if snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, snap.Cluster); err != nil {
 		return zero, nil, err
 	}

@@ -69,6 +69,29 @@ func mustStayApart(snap observe.Snapshot) bool {
 	return running < render.Factor(snap.Cluster)
 }
 
+// RunThroughEndpoint is Run for a management handle. Only its endpoint can be told to connect. The other members learn
+// the addresses from it.
+func RunThroughEndpoint(
+	ctx context.Context, env step.Env, snap observe.Snapshot, identities identity.Plan,
+) step.Result {
+	view, _ := snap.Processes.Of(observe.EndpointName).Get()
+	request := Request{Node: "the Admin API endpoint"}
+	for _, node := range snap.Nodes {
+		id, address := observe.Recorded(node.GarageNode), rpcAddress(snap, node, identities)
+		if address != "" && !view.SeesUp(id) {
+			request.To = append(request.To, string(id)+"@"+address)
+		}
+	}
+	if len(request.To) == 0 {
+		return step.Result{}
+	}
+	if err := Act(ctx, func(string) (API, error) { return env.Admin.Endpoint, nil }, []Request{request}); err != nil {
+		return step.Result{Warnings: []string{err.Error()}, Incomplete: true}
+	}
+	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect", "Connected the Admin API endpoint to missing peers")
+	return step.Requeue(step.WhenActed, "members are connecting")
+}
+
 // rpcAddress returns the node's RPC address, or "" if other members must not connect to it yet.
 func rpcAddress(snap observe.Snapshot, node observe.Node, identities identity.Plan) string {
 	if external := node.GarageNode.Spec.External; external != nil && identities.Conflicts[node.Name()] == "" {

@@ -237,6 +237,7 @@ func TestPreflightBlocks(t *testing.T) {
 			func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []string{GateEngine},
 		},
 		"below the replication factor": {func(w *Input) { w.Factor = 4 }, []string{GateSurvivors}},
+		"below minNodesHealthy":        {func(w *Input) { w.MinHealthy = 4 }, []string{"MinNodesHealthy"}},
 		"gateway source": {func(w *Input) {
 			editAll(w, func(s *MemberState) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
 		}, []string{GateSurvivors}},

@@ -24,6 +24,8 @@ type Input struct {
 	AssumeConsistent bool
 	// Factor is the replication factor.
 	Factor int
+	// MinHealthy is the number of connected nodes that the new layout must have.
+	MinHealthy int
 	// BlockSize is the maximum block size in bytes. Zero means Garage's default.
 	BlockSize uint64
 	// Unhealthy is the reason why the cluster is not healthy (see package health), or "" if it is.

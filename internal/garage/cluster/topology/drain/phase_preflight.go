@@ -39,6 +39,7 @@ var preflightChecks = []gates.Check[*proof]{
 	{Name: GateVersions, Blocks: checkVersions},
 	{Name: GateEngine, Blocks: checkEngine},
 	{Name: GateSurvivors, Blocks: checkSurvivors},
+	{Name: layout.GateMinHealthy, Blocks: checkMinHealthy},
 	{Name: GateFreeSpace, Blocks: checkFreeSpace},
 	{Name: GateDirectories, Blocks: func(p *proof) (string, bool) {
 		directories, known := p.Directories.Get()
@@ -261,6 +262,12 @@ func checkSurvivors(p *proof) (string, bool) {
 	}
 	return fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d; add a node first",
 		storage, p.Factor), storage < max(p.Factor, 1)
+}
+
+// checkMinHealthy blocks a role removal that would leave too few nodes. GateHealthy ensures that all of them are up.
+func checkMinHealthy(p *proof) (string, bool) {
+	why, blocks := layout.BelowMinHealthy(len(p.latest.Roles)-1, p.MinHealthy)
+	return why, blocks && adminapi.HasRole(p.latest.Roles, p.j.ID)
 }
 
 // checkForeignStaging blocks while any member has staged something other than change.

@@ -137,15 +137,16 @@ func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResul
 }
 
 // QueryMembers returns every node with its workers, statistics and block errors. An external node is queried only
-// if it is, or may become, the source of the drain.
+// if it is, or may become, the source of the drain, or if a management handle relays to it.
 func QueryMembers(ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input) []Member {
+	snap = admin.WithUndeclaredNodes(ctx, snap)
 	q := memberQuery{admin: admin, snap: snap, journal: in.Journal}
 	return observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
 		member := Member{
-			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.External(),
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.Unobserved(),
 			Serves: node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
 		}
-		if !node.External() {
+		if !node.Unobserved() {
 			member.RPCTimeout = snap.Plan.RPCTimeout()
 		}
 		if process, known := snap.Processes.Of(node.Name()).Get(); known {
@@ -154,7 +155,7 @@ func QueryMembers(ctx context.Context, admin observe.Admin, snap observe.Snapsho
 		query := q.direct
 		if node.External() && in.MayBeSource(member.ID) {
 			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
-			member.Incarnation, query = "elsewhere", q.relayed
+			member.External, member.Incarnation, query = true, "elsewhere", q.relayed
 		}
 		if report, err := query(ctx, node); err != nil {
 			member.State = fact.Unknown[MemberState](err.Error())

@@ -19,6 +19,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 	in := Input{
 		Mode:             string(render.Consistency(snap.Cluster)),
 		Factor:           int(render.Factor(snap.Cluster)),
+		MinHealthy:       int(ptr.Deref(snap.Cluster.Spec.LayoutManagement.MinNodesHealthy, 0)),
 		BlockSize:        snap.Plan.BlockSize(),
 		AssumeConsistent: policy == v1beta2.UnverifiedPeersAssumeConsistent,
 		Journal:          JournalFromStatus(snap.Cluster.Status.StorageDrain),

@@ -95,6 +95,7 @@ const (
 	GateDrain      = "NoDrain"
 	GateLost       = "RolesKept"
 	GateRoom       = "RoomForRoles"
+	GateMinHealthy = "MinNodesHealthy"
 	GateBlocks     = "BlocksMoved"
 )
 
@@ -110,6 +111,7 @@ var checks = []gates.Check[view]{
 	{Name: GateDrain, Blocks: func(v view) (string, bool) { return v.Drained + " is draining", v.Drained != "" }},
 	{Name: GateLost, Blocks: lost},
 	{Name: GateRoom, Blocks: full},
+	{Name: GateMinHealthy, Blocks: tooFewHealthy},
 	{
 		Name: GateBlocks, Blocks: func(v view) (string, bool) { return v.PendingResync, v.PendingResync != "" && v.wanted() },
 	},

@@ -151,6 +151,19 @@ func (v view) expected() map[adminapi.NodeID]string {
 	return found
 }
 
+// tooFewHealthy blocks a change whose layout would have fewer nodes than MinHealthy. GateConnected ensures that all of
+// them are up.
+func tooFewHealthy(v view) (string, bool) {
+	why, blocks := BelowMinHealthy(len(v.expected()), v.MinHealthy)
+	return why, blocks && !empty(v.change)
+}
+
+// BelowMinHealthy reports whether a layout with the given number of nodes violates minNodesHealthy, and explains why.
+func BelowMinHealthy(nodes, minimum int) (string, bool) {
+	return fmt.Sprintf("the layout would have %d nodes, but spec.layoutManagement.minNodesHealthy is %d; "+
+		"add nodes or lower it", nodes, minimum), nodes < minimum
+}
+
 // syncing blocks until every member has finished syncing the current version.
 func syncing(v view) (string, bool) {
 	var why []string

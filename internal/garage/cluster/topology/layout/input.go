@@ -16,6 +16,8 @@ type Input struct {
 	Redundancy adminapi.ZoneRedundancy
 	// Factor is the replication factor.
 	Factor int
+	// MinHealthy is the number of connected nodes that the new layout must have.
+	MinHealthy int
 	// Expanding reports whether volumes are still being expanded. Capacity increases wait, so that data moves only
 	// once.
 	Expanding bool

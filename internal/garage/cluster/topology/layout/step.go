@@ -38,16 +38,20 @@ type Constraints struct {
 
 // BuildInput returns the input of Decide, except for the state of block movement.
 func BuildInput(snap observe.Snapshot, c Constraints) Input {
-	atLeast, _ := render.ZoneRedundancy(snap.Cluster)
+	atLeast, maximum := render.ZoneRedundancy(snap.Cluster)
 	in := Input{
 		Redundancy: adminapi.ZoneRedundancy{AtLeast: uint64(atLeast)},
 		Factor:     int(render.Factor(snap.Cluster)),
+		MinHealthy: int(ptr.Deref(snap.Cluster.Spec.LayoutManagement.MinNodesHealthy, 0)),
 		Mixed:      snap.MixedVersions(),
 		Journal:    JournalFromStatus(snap.Cluster.Status.LayoutChange),
 		Drained:    c.Blockers.Draining,
 		Replaced:   c.Blockers.Replacing,
 		Expanding:  c.Expanding,
 		Request:    c.Request,
+	}
+	if view, isHandle := snap.Processes.Of(observe.EndpointName).Get(); isHandle && atLeast == 0 && !maximum {
+		in.Redundancy = view.Layout.Redundancy // an existing cluster keeps its setting
 	}
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, buildNode(snap, node, c))
@@ -65,7 +69,7 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 	name, response := node.Name(), snap.Processes.Verified(node)
 	role, err := DesiredRole(snap, node, c.Shares)
 	built := Node{
-		Name: name, ID: observe.Recorded(node.GarageNode), External: node.External(), Role: role,
+		Name: name, ID: observe.Recorded(node.GarageNode), External: node.Unobserved(), Role: role,
 		Blocked:   cmp.Or(c.Unverified[name], roleBlocker(snap, node, err)),
 		Leaving:   isBeingRemoved(snap, node),
 		Since:     uint64(max(observe.RoleVersion(snap.Cluster, node), 0)),

@@ -203,7 +203,7 @@ func addUnlabelled(ctx context.Context, env step.Env, node *observe.Node) error 
 func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.Fact[observe.Process]) Node {
 	object := node.GarageNode
 	built := Node{
-		Name: object.Name, Namespace: object.Namespace, External: node.External(), ID: observe.Recorded(object),
+		Name: object.Name, Namespace: object.Namespace, External: node.Unobserved(), ID: observe.Recorded(object),
 		Guarded:      controllerutil.ContainsFinalizer(object, v1beta2.FinalizerGarageNode),
 		Deleting:     object.DeletionTimestamp != nil,
 		Marked:       object.Status.TeardownSince != nil,

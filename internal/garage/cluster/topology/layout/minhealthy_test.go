@@ -1,0 +1,24 @@
+package layout
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+)
+
+func TestMinHealthyBlocksOnlyChanges(t *testing.T) {
+	b := settled(3)
+	b.MinHealthy = 4
+	if plan := Decide(b.input()); !plan.Settled {
+		t.Errorf("an unchanged layout is not settled: %+v", plan)
+	}
+	b.node(0).Role.Zone = "z2"
+	if plan := Decide(b.input()); plan.Action != nil || !slices.Equal(gates.Names(plan.Gates), []string{GateMinHealthy}) {
+		t.Errorf("below the minimum: %+v", plan)
+	}
+	b.MinHealthy = 3
+	if plan := Decide(b.input()); plan.Action == nil {
+		t.Errorf("at the minimum: %+v", plan)
+	}
+}
