@@ -52,10 +52,12 @@ operator:
     renewDeadline: 10s
     # Time between attempts to acquire or renew the Lease.
     retryPeriod: 2s
-  # Number of GarageClusters that are reconciled in parallel.
+  # Number of objects of each kind that are reconciled in parallel.
   maxConcurrentReconciles: 8
   # Time between reconciles of a GarageCluster in steady state. At least 1s.
   resyncPeriod: 1m
+  # Time between checks of an unchanged bucket or key in Garage, which also refresh bucket usage. At least 1s.
+  driftPeriod: 10m
   # One of debug, info, warn and error.
   logLevel: info
   resources:

@@ -1,4 +1,5 @@
 {{- $args := list (printf "--default-garage-image=%s" .Values.operator.garageImage) (printf "--operator-image=%s" (include "holdfast.image" (dict "root" $ "values" .Values.operator))) }}
+{{- $args = append $args (printf "--drift-period=%s" .Values.operator.driftPeriod) }}
 {{- $election := .Values.operator.leaderElection }}
 {{- if not $election.enabled }}
 {{- if not $election.unsafeAllowDisabled }}

@@ -1,4 +1,4 @@
-// Package operator parses the flags of garage-operator and starts its controller.
+// Package operator parses the flags of garage-operator and starts its controllers.
 package operator
 
 import (
@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -32,7 +33,8 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 		return scanDisks(ctx, args[1:], terminationLog)
 	}
 	var webhooks webhook.Options
-	options, images, err := parse(args, &webhooks)
+	var driftPeriod time.Duration
+	options, images, err := parse(args, &webhooks, &driftPeriod)
 	if err != nil {
 		return err
 	}
@@ -51,7 +53,10 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 
 			ResyncPeriod: options.ResyncPeriod,
 		}
-		return reconciler.Setup(mgr, options.Controller())
+		return errors.Join(
+			reconciler.Setup(mgr, options.Controller()),
+			SetupResources(ctx, mgr, options.Controller(), reconciler, driftPeriod),
+		)
 	})
 }
 
@@ -60,9 +65,11 @@ type images struct {
 	garage, own string
 }
 
-func parse(args []string, webhooks *webhook.Options) (options manager.Options, images images, err error) {
+func parse(
+	args []string, webhooks *webhook.Options, driftPeriod *time.Duration,
+) (options manager.Options, images images, err error) {
 	options = manager.Options{
-		Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: garagecontroller.Cached(),
+		Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: Cached(),
 	}
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
@@ -70,6 +77,8 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, i
 	flags.StringVar(&images.garage, "default-garage-image", defaultImage,
 		"Garage image for GarageClusters that do not specify one.")
 	flags.StringVar(&images.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
+	flags.DurationVar(driftPeriod, "drift-period", 10*time.Minute,
+		"Interval between checks of an unchanged bucket or key in Garage.")
 	allowUnelected := flags.Bool("unsafe-allow-no-leader-election", false,
 		"Allow --leader-elect=false. Safe only if two replicas can never run at once, because both would write layouts.")
 	if err := flags.Parse(args); err != nil {
@@ -78,6 +87,8 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, i
 	switch {
 	case flags.NArg() > 0:
 		return options, images, fmt.Errorf("unknown argument %q", flags.Arg(0))
+	case *driftPeriod < time.Second:
+		return options, images, errors.New("--drift-period must be at least 1s")
 	case images.garage == "":
 		return options, images, errors.New("--default-garage-image is empty: specify an image or omit the flag")
 	case !options.LeaderElection && !*allowUnelected:

@@ -14,6 +14,25 @@
 - apiGroups: [garage.rajsingh.info]
   resources: [garageclusters/finalizers, garagenodes/finalizers]
   verbs: [update]
+# Buckets, keys and admin tokens. patch manages their finalizers.
+- apiGroups: [garage.rajsingh.info]
+  resources: [garagebuckets, garagekeys, garageadmintokens]
+  verbs: [get, list, watch, patch]
+- apiGroups: [garage.rajsingh.info]
+  resources: [garagereferencegrants]
+  verbs: [list, watch]
+- apiGroups: [garage.rajsingh.info]
+  resources: [garagebuckets/status, garagekeys/status, garageadmintokens/status, garagereferencegrants/status,
+    garagekeys/finalizers, garageadmintokens/finalizers]
+  verbs: [update]
+# Used only with spec.monitoring.
+- apiGroups: [monitoring.coreos.com]
+  resources: [servicemonitors]
+  verbs: [get, create, patch, delete]
+# The labels of a namespace are read for a grant's namespaceSelector. In a Role, this covers only its own namespace.
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [get]
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]
@@ -35,6 +54,7 @@
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]
 # No list or watch. The operator reads referenced Secrets by name and manages immutable snapshots of them.
+# It also writes the Secrets of GarageKeys and GarageAdminTokens.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]

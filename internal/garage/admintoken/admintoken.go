@@ -1,0 +1,114 @@
+// Package admintoken reconciles GarageAdminTokens. It only generates a Secret and never calls Garage. Deleting the
+// Secret generates a new token, which the GarageCluster then rolls out.
+package admintoken
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+)
+
+// Setup registers the reconciler with the manager.
+func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
+	return builder.ControllerManagedBy(mgr).WithOptions(options).
+		For(&v1beta1.GarageAdminToken{}, managed.SpecChanges).
+		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges).
+		Complete(managed.Reconciler(env, managed.Kind[*v1beta1.GarageAdminToken]{
+			Name: v1beta1.KindGarageAdminToken, Finalizer: v1beta1.FinalizerAdminToken, Sync: sync, Finalize: finalize,
+			ReadyReason: v1beta1.ReasonTokenReady, ReadyMessage: "The GarageCluster refers to the token's Secret.",
+		}))
+}
+
+func secretRef(token *v1beta1.GarageAdminToken) v1beta2.SecretKeyRef {
+	t := token.Spec.SecretTemplate
+	return v1beta2.SecretKeyRef{Name: cmp.Or(t.Name, token.Name), Key: cmp.Or(t.TokenKey, render.KeyAdminToken)}
+}
+
+func usesToken(cluster *v1beta2.GarageCluster, token *v1beta1.GarageAdminToken) bool {
+	ref := ptr.Deref(cluster.Spec.Admin, v1beta2.AdminSpec{}).AdminTokenSecretRef
+	if cluster.Spec.ConnectTo != nil {
+		ref = cluster.Spec.ConnectTo.AdminTokenSecretRef
+	}
+	own := secretRef(token)
+	return ref != nil && ref.Name == own.Name && cmp.Or(ref.Key, render.KeyAdminToken) == own.Key
+}
+
+func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
+	name := managed.Locate(token, token.Spec.ClusterRef)
+	if name.Namespace != token.Namespace {
+		return managed.Blocked(v1beta1.ReasonInvalidSpec,
+			"spec.clusterRef must be in the same namespace. Create the GarageAdminToken in namespace %s.", name.Namespace)
+	}
+	target, err := connect.Resolve(ctx, s.Client, name)
+	if err != nil {
+		return managed.Blocked(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", err)
+	}
+	if err := s.AddFinalizer(ctx); err != nil {
+		return err
+	}
+	if err := writeSecret(ctx, s, token, target.Cluster); err != nil {
+		return err
+	}
+	if ref := secretRef(token); !usesToken(target.Cluster, token) {
+		return managed.Blocked(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token. "+
+			"Set its adminTokenSecretRef to {name: %s, key: %s}.", target.Cluster.Name, ref.Name, ref.Key)
+	}
+	return nil
+}
+
+func writeSecret(
+	ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken, cluster *v1beta2.GarageCluster,
+) error {
+	t, ref := token.Spec.SecretTemplate, secretRef(token)
+	plan, err := render.Listeners(cluster)
+	if err != nil {
+		return err
+	}
+	live, err := s.ReadSecret(ctx, ref.Name)
+	if err != nil {
+		return err
+	}
+	value := cmp.Or(string(live.Data[ref.Key]), managed.RandomHex(32))
+	data := map[string][]byte{ref.Key: []byte(value)}
+	if ptr.Deref(t.IncludeEndpoint, true) {
+		external := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{}).AdminAPIEndpoint
+		data[cmp.Or(t.EndpointKey, "admin-endpoint")] = []byte(cmp.Or(external, plan.Endpoints().Admin))
+	}
+	if err := s.WriteSecret(ctx, live, t.SecretMetadata, corev1.SecretTypeOpaque, data); err != nil {
+		return err
+	}
+	token.Status.SecretRef = &v1beta1.ObjectReference{Namespace: token.Namespace, Name: ref.Name}
+	token.Status.TokenID = digest.Of(value)[:12]
+	return nil
+}
+
+func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
+	if token.Status.SecretRef == nil { // a Secret with that name belongs to the user
+		return nil
+	}
+	var clusters v1beta2.GarageClusterList
+	if err := s.Live.List(ctx, &clusters, client.InNamespace(token.Namespace)); err != nil {
+		return fmt.Errorf("listing GarageClusters: %w", err)
+	}
+	for _, cluster := range clusters.Items {
+		if cluster.DeletionTimestamp == nil && usesToken(&cluster, token) {
+			return managed.Blocked(v1beta1.ReasonTokenInUse,
+				"GarageCluster %s still uses the token. Change or remove its adminTokenSecretRef.", cluster.Name)
+		}
+	}
+	return nil
+}

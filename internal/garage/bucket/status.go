@@ -1,0 +1,104 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// fillStatus copies the observation to the status. Keys wait for createdAt, so quotas apply before the first upload.
+func (s *syncer) fillStatus() {
+	status, observed := &s.bucket.Status, s.observed
+	if slices.Contains(observed.GlobalAliases, s.alias()) {
+		status.GlobalAlias = s.alias()
+	}
+	status.CreatedAt, status.Size = managed.Timestamp(observed.Created), formatSize(max(observed.Bytes, 0))
+	status.QuotaUsage = (&v1beta1.QuotaUsage{
+		ObjectCount: new(max(observed.Objects, 0)), ObjectLimit: observed.Quotas.MaxObjects,
+		SizeBytes: new(max(observed.Bytes, 0)), SizeLimit: observed.Quotas.MaxSize,
+	}).DeepCopy()
+	status.IncompleteUploads, status.IncompleteUploadBytes = max(observed.Uploads, 0), max(observed.UploadBytes, 0)
+	status.WebsiteEnabled, status.WebsiteURL = new(observed.Website.Enabled), ""
+	if observed.Website.Enabled {
+		status.WebsiteURL = s.Target.WebsiteURL(status.GlobalAlias)
+	}
+	status.Keys, status.LifecycleRules = nil, nil
+	for _, key := range managed.Listed(observed.Keys) {
+		status.Keys = append(status.Keys, v1beta1.BucketKey{
+			KeyID: msgfmt.Truncate(key.ID, 253), Name: msgfmt.Truncate(key.Name, 253),
+			Permissions: v1beta1.Permissions(key.Permissions), LocalAliases: slices.Clone(managed.Listed(key.LocalAliases)),
+		})
+	}
+	for _, rule := range managed.Listed(observed.Lifecycle) {
+		if rule.ID != "" {
+			status.LifecycleRules = append(status.LifecycleRules,
+				v1beta1.LifecycleRuleState{ID: msgfmt.Truncate(rule.ID, 255), Status: rule.Status})
+		}
+	}
+}
+
+func formatSize(bytes int64) string {
+	text, size := fmt.Sprintf("%d B", bytes), float64(bytes)
+	for _, unit := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
+		if size /= 1024; size >= 1 {
+			text = fmt.Sprintf("%.1f %s", size, unit)
+		}
+	}
+	return text
+}
+
+// reportPermissions sets PermissionsConfigured. It is separate from Ready, so that one key cannot fail a shared bucket.
+func (s *syncer) reportPermissions(ctx context.Context) error {
+	const condition = v1beta1.ConditionPermissionsConfigured
+	declared := managed.DeclaredAccess(s.bucket)
+	if len(declared) == 0 {
+		meta.RemoveStatusCondition(&s.bucket.Status.Conditions, condition)
+		return nil
+	}
+	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
+	for _, name := range slices.SortedFunc(maps.Keys(declared), byName) {
+		err := s.checkAccess(ctx, name, policy.AccessOf(declared[name]...))
+		if blocked, ok := errors.AsType[*managed.BlockedError](err); ok {
+			s.SetCondition(condition, false, blocked.Reason, blocked.Message)
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.SetCondition(condition, true, v1beta1.ReasonKeyReady, "Every listed key has its permissions and local aliases.")
+	return nil
+}
+
+func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declared policy.Access) error {
+	ref := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
+	if err := s.Authorize(ctx, v1beta1.KindGarageKey, ref); err != nil {
+		return err
+	}
+	var key v1beta1.GarageKey
+	if err := s.Client.Get(ctx, name, &key); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	applied := policy.Access{}
+	for _, has := range s.observed.Keys {
+		if has.ID == key.Status.AccessKeyID {
+			applied.Add(s.observed.ID, v1beta1.Permissions(has.Permissions), has.LocalAliases...)
+		}
+	}
+	if len(declared.Without(applied)) > 0 {
+		return managed.Blocked(v1beta1.ReasonKeyNotReady,
+			"GarageKey %s does not have its access yet. Check that it exists, uses the same cluster and is Ready.", name)
+	}
+	return nil
+}

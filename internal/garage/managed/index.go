@@ -1,0 +1,150 @@
+package managed
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+)
+
+// A link names something that buckets and keys can have in common. A change to one reconciles the objects of the other
+// kind that share a link with it.
+const (
+	linkIndex = "links"
+
+	linkBucket     = "bucket:"
+	linkBucketID   = "bucket-id:"
+	linkAlias      = "alias:"
+	linkAllBuckets = "all-buckets:"
+	linkKey        = "key:"
+	linkKeyID      = "key-id:"
+)
+
+// WithBucketID selects the GarageBuckets that manage a bucket.
+func WithBucketID(id string) client.ListOption { return linked(linkBucketID + id) }
+
+// WithBucketName selects a GarageBucket by namespace and name.
+func WithBucketName(name client.ObjectKey) client.ListOption {
+	return linked(linkBucket + name.String())
+}
+
+// WithKeyID selects the GarageKeys that manage a key.
+func WithKeyID(id string) client.ListOption { return linked(linkKeyID + id) }
+
+// ReferringToKey selects the GarageBuckets with a permission or local alias for a GarageKey.
+func ReferringToKey(name client.ObjectKey) client.ListOption { return linked(linkKey + name.String()) }
+
+func linked(link string) client.ListOption { return client.MatchingFields{linkIndex: link} }
+
+// AddIndexes registers the cache indexes that the reconcilers need.
+func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
+	return errors.Join(
+		indexer.IndexField(ctx, &v1beta1.GarageBucket{}, linkIndex, links),
+		indexer.IndexField(ctx, &v1beta1.GarageKey{}, linkIndex, links),
+	)
+}
+
+func links(object client.Object) []string {
+	var all []string
+	switch o := object.(type) {
+	case *v1beta1.GarageBucket:
+		all = bucketLinks(o)
+	case *v1beta1.GarageKey:
+		all = keyLinks(o)
+	}
+	return slices.DeleteFunc(all, func(link string) bool { return strings.HasSuffix(link, ":") }) // unset fields
+}
+
+func bucketLinks(bucket *v1beta1.GarageBucket) []string {
+	all := []string{
+		linkBucket + client.ObjectKeyFromObject(bucket).String(), linkBucketID + bucket.Status.BucketID,
+		linkAlias + bucket.Status.GlobalAlias,
+		linkAllBuckets + bucket.Namespace, linkAllBuckets + bucket.Spec.ClusterRef.Namespace,
+	}
+	for key := range DeclaredAccess(bucket) {
+		all = append(all, linkKey+key.String())
+	}
+	return all
+}
+
+func keyLinks(key *v1beta1.GarageKey) []string {
+	all := []string{linkKey + client.ObjectKeyFromObject(key).String()}
+	for _, id := range KeyIDs(key) {
+		all = append(all, linkKeyID+id)
+	}
+	if key.Spec.AllBuckets != nil {
+		all = append(all, linkAllBuckets+key.Namespace)
+	}
+	for _, entry := range key.Spec.BucketPermissions {
+		all = append(all, linkBucketID+entry.BucketID, linkAlias+entry.GlobalAlias)
+		if entry.BucketRef != nil {
+			all = append(all, linkBucket+Locate(key, *entry.BucketRef).String())
+		}
+	}
+	return all
+}
+
+// KeyIDs returns the access key IDs that a GarageKey manages. There are two during a rotation.
+func KeyIDs(key *v1beta1.GarageKey) []string {
+	ids := []string{key.Status.AccessKeyID, ptr.Deref(key.Status.PreviousKey, v1beta1.PreviousKey{}).AccessKeyID}
+	return slices.DeleteFunc(ids, func(id string) bool { return id == "" })
+}
+
+// DeclaredAccess returns the permissions and local aliases that a GarageBucket declares, by GarageKey.
+func DeclaredAccess(bucket *v1beta1.GarageBucket) map[client.ObjectKey][]v1beta1.BucketAccess {
+	declared, id := map[client.ObjectKey][]v1beta1.BucketAccess{}, bucket.Status.BucketID
+	for _, entry := range bucket.Spec.KeyPermissions {
+		key := Locate(bucket, entry.KeyRef)
+		declared[key] = append(declared[key], v1beta1.BucketAccess{BucketID: id, Permissions: entry.Permissions})
+	}
+	for _, entry := range bucket.Spec.LocalAliases {
+		key := client.ObjectKey{Namespace: bucket.Namespace, Name: entry.KeyRef}
+		declared[key] = append(declared[key], v1beta1.BucketAccess{BucketID: id, LocalAliases: []string{entry.Alias}})
+	}
+	return declared
+}
+
+// EnqueueLinked returns a handler that enqueues the objects of list's kind that share a link with the changed object.
+func (e Env) EnqueueLinked(list client.ObjectList) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, changed client.Object) []reconcile.Request {
+		var all []reconcile.Request
+		for _, link := range links(changed) {
+			all = append(all, e.requests(ctx, list, linked(link))...)
+		}
+		return all
+	})
+}
+
+// EnqueueAll returns a handler that enqueues every object of list's kind.
+func (e Env) EnqueueAll(list client.ObjectList) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []reconcile.Request {
+		return e.requests(ctx, list, client.InNamespace(metav1.NamespaceAll))
+	})
+}
+
+// requests ignores errors, because the next resync makes up for a missed event.
+func (e Env) requests(ctx context.Context, empty client.ObjectList, matching client.ListOption) []reconcile.Request {
+	var all []reconcile.Request
+	list := empty.DeepCopyObject().(client.ObjectList)
+	_ = e.Client.List(ctx, list, matching, client.UnsafeDisableDeepCopy)
+	_ = meta.EachListItem(list, func(item runtime.Object) error {
+		all = append(all, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(item.(client.Object))})
+		return nil
+	})
+	return all
+}
+
+// SpecChanges limits a watch to changes outside the status.
+var SpecChanges = builder.WithPredicates(manager.IgnoreStatusUpdates)

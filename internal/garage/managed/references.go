@@ -1,0 +1,99 @@
+package managed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+)
+
+// Reference returns the reference from an object of the given kind to another object.
+func Reference(fromKind string, from client.Object, toKind string, to v1beta1.ObjectReference) policy.Reference {
+	return policy.Reference{
+		FromKind: fromKind, FromNamespace: from.GetNamespace(),
+		ToKind: toKind, ToNamespace: Locate(from, to).Namespace, ToName: to.Name,
+	}
+}
+
+// Authorize returns a BlockedError unless the object may refer to the given object.
+func (s *Session) Authorize(ctx context.Context, kind string, to v1beta1.ObjectReference) error {
+	return s.Check(ctx, Reference(s.kind, s.object, kind, to))
+}
+
+// AuthorizeUnmanaged returns a BlockedError unless the object may use a bucket or key that no object manages.
+func (s *Session) AuthorizeUnmanaged(ctx context.Context, kind, id string) error {
+	ref := Reference(s.kind, s.object, kind, v1beta1.ObjectReference{Namespace: s.Target.Cluster.Namespace, Name: id})
+	ref.Unmanaged = true
+	return s.Check(ctx, ref)
+}
+
+// Check returns a BlockedError if the reference crosses namespaces and no grant allows it.
+func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
+	if ref.FromNamespace == ref.ToNamespace {
+		return nil
+	}
+	// Listing only the target namespace would fail if it is not watched. A tenant could use that to block revocations.
+	var grants v1beta1.GarageReferenceGrantList
+	if err := s.Client.List(ctx, &grants, client.UnsafeDisableDeepCopy); err != nil {
+		return fmt.Errorf("listing GarageReferenceGrants: %w", err)
+	}
+	for i := range grants.Items {
+		if allowed, err := s.Allows(ctx, &grants.Items[i], ref); allowed || err != nil {
+			return err
+		}
+	}
+	return Blocked(v1beta1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
+		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.",
+		ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName)
+}
+
+// Allows reports whether one grant allows the reference. It reads each namespace at most once per reconcile.
+func (s *Session) Allows(ctx context.Context, grant *v1beta1.GarageReferenceGrant, ref policy.Reference) (bool, error) {
+	return policy.Allows(grant, ref, func() (labels.Set, error) {
+		if set, known := s.namespaceLabels[ref.FromNamespace]; known {
+			return set, nil
+		}
+		var namespace corev1.Namespace
+		if err := s.Live.Get(ctx, client.ObjectKey{Name: ref.FromNamespace}, &namespace); err != nil {
+			return nil, fmt.Errorf("reading the labels of namespace %s: %w", ref.FromNamespace, err)
+		}
+		if s.namespaceLabels == nil {
+			s.namespaceLabels = map[string]labels.Set{}
+		}
+		s.namespaceLabels[ref.FromNamespace] = namespace.Labels
+		return namespace.Labels, nil
+	})
+}
+
+// InCluster reports whether another object's clusterRef leads to the connected cluster. An ID in a status means nothing
+// otherwise: a tenant can point its own GarageCluster at a server that reports any ID.
+func (s *Session) InCluster(ctx context.Context, other client.Object, cluster v1beta1.ObjectReference) bool {
+	name := Locate(other, cluster)
+	if name == client.ObjectKeyFromObject(s.Target.Cluster) {
+		return true
+	}
+	target, err := connect.Resolve(ctx, s.Client, name)
+	return err == nil && target.Cluster.UID == s.Target.Cluster.UID
+}
+
+// ListBuckets returns the matching GarageBuckets of the connected cluster, sorted by name. They must not be modified.
+func (s *Session) ListBuckets(ctx context.Context, matching client.ListOption) ([]v1beta1.GarageBucket, error) {
+	var list v1beta1.GarageBucketList
+	if err := s.Client.List(ctx, &list, matching, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, fmt.Errorf("listing GarageBuckets: %w", err)
+	}
+	slices.SortFunc(list.Items, func(a, b v1beta1.GarageBucket) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace))
+	})
+	return slices.DeleteFunc(list.Items, func(bucket v1beta1.GarageBucket) bool {
+		return !s.InCluster(ctx, &bucket, bucket.Spec.ClusterRef)
+	}), nil
+}

@@ -1,0 +1,76 @@
+package managed
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+// RandomHex returns the given number of random bytes in hexadecimal.
+func RandomHex(bytes int) string {
+	random := make([]byte, bytes)
+	_, _ = rand.Read(random) // never fails
+	return hex.EncodeToString(random)
+}
+
+// ReadSecret reads a Secret in the object's namespace. If it does not exist, the result has no UID and no data.
+func (s *Session) ReadSecret(ctx context.Context, name string) (*corev1.Secret, error) {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.object.GetNamespace(), Name: name}}
+	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("reading Secret %s: %w", name, err)
+	}
+	return secret, nil
+}
+
+// CheckOwnSecret returns an apply.ForeignError if the Secret exists and the object does not control it.
+func (s *Session) CheckOwnSecret(live *corev1.Secret) error {
+	if live.UID != "" && !metav1.IsControlledBy(live, s.object) {
+		return &apply.ForeignError{Kind: "Secret", Namespace: live.Namespace, Name: live.Name}
+	}
+	return nil
+}
+
+// WriteSecret creates or updates the Secret that ReadSecret returned as live. It fails if the Secret changed since.
+func (s *Session) WriteSecret(
+	ctx context.Context, live *corev1.Secret, metadata v1beta1.SecretMetadata, secretType corev1.SecretType,
+	data map[string][]byte,
+) error {
+	if err := s.CheckOwnSecret(live); err != nil {
+		return err
+	}
+	desired := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: live.Namespace, Name: live.Name, Annotations: metadata.Annotations,
+			Labels: podspec.Overlay(map[string]string{"app.kubernetes.io/managed-by": s.Applier.Owner}, metadata.Labels),
+		},
+		Type: secretType, Data: data,
+	}
+	if same, err := s.Applier.Matches(s.object, desired, live); same || err != nil {
+		return err
+	}
+	at := apply.At(live)
+	if live.UID != "" && live.Type != secretType { // the type is immutable
+		// The API server validates before it checks for an existing name, so a bad type cannot cost the old Secret.
+		if err := s.Client.Create(ctx, desired.DeepCopy(), client.DryRunAll); client.IgnoreAlreadyExists(err) != nil {
+			return err
+		}
+		if err := s.Applier.Delete(ctx, live, at); err != nil {
+			return err
+		}
+		at = apply.Precondition{}
+	}
+	if err := s.Applier.ApplyAt(ctx, s.object, desired, at); err != nil {
+		return err
+	}
+	s.Emit("SecretWritten", "Wrote Secret %s", live.Name)
+	return nil
+}

@@ -1,0 +1,135 @@
+package managed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+)
+
+// A Session is one reconcile of one object.
+type Session struct {
+	Env
+	// Target and Garage are set by Connect.
+	Target connect.Target
+	Garage connect.Connection
+
+	kind, finalizer string
+	object          Object
+	// saved is the object as the API server last returned it.
+	saved           runtime.Object
+	namespaceLabels map[string]labels.Set
+}
+
+// Locate returns the namespace and name that a reference in the given object points to.
+func Locate(from client.Object, ref v1beta1.ObjectReference) client.ObjectKey {
+	return client.ObjectKey{Namespace: cmp.Or(ref.Namespace, from.GetNamespace()), Name: ref.Name}
+}
+
+// Connect connects to the object's cluster. It does not check grants.
+func (s *Session) Connect(ctx context.Context, cluster v1beta1.ObjectReference) (err error) {
+	if s.Target, err = connect.Resolve(ctx, s.Client, Locate(s.object, cluster)); err == nil {
+		s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster)
+	}
+	if err != nil {
+		return Blocked(v1beta1.ReasonClusterNotReady, "Waiting for the cluster: %v.", err)
+	}
+	return nil
+}
+
+// ConnectToFinalize is Connect for a deleted object. It returns false and no error if the GarageCluster is gone too,
+// in which case the deletion must not wait.
+func (s *Session) ConnectToFinalize(ctx context.Context, cluster v1beta1.ObjectReference) (bool, error) {
+	err := s.Connect(ctx, cluster)
+	if err == nil {
+		return true, nil
+	}
+	if _, gone := connect.Resolve(ctx, s.Live, Locate(s.object, cluster)); errors.Is(gone, connect.ErrClusterGone) {
+		s.Events.Warning(s.object, nil, "CleanupSkipped", "Finalize", "Nothing was deleted in Garage: "+gone.Error())
+		return false, nil
+	}
+	return false, Blocked(v1beta1.ReasonClusterNotReady, "%v To skip the cleanup, set spec.deletionPolicy to Retain.", err)
+}
+
+// failOver reports whether err is a member's failure after which another member should be tried.
+func (s *Session) failOver(err error) bool {
+	if garageErr, ok := errors.AsType[*adminapi.Error](err); !ok || garageErr.Class == adminapi.Refused {
+		return false
+	}
+	s.Pool.MarkFailed(s.Garage)
+	return s.Garage.HasFallback
+}
+
+// AddFinalizer adds the kind's finalizer. Call it before creating anything.
+func (s *Session) AddFinalizer(ctx context.Context) error {
+	if controllerutil.ContainsFinalizer(s.object, s.finalizer) {
+		return nil
+	}
+	return apply.Edit(ctx, s.Client, s.object, func(next Object) { controllerutil.AddFinalizer(next, s.finalizer) })
+}
+
+// SaveStatus writes the status if it changed. It returns a conflict if the object changed after it was read, so a
+// journal entry fences the action that follows it.
+func (s *Session) SaveStatus(ctx context.Context) error {
+	if equality.Semantic.DeepEqual(s.saved, s.object) {
+		return nil
+	}
+	if err := s.Client.Status().Update(ctx, s.object); err != nil {
+		return fmt.Errorf("writing the status: %w", err)
+	}
+	before, after := s.saved.(Object).CommonStatus(), s.object.CommonStatus()
+	s.Events.Report(s.object, events.Transitions(before.Conditions, after.Conditions, eventRules))
+	s.saved = s.object.DeepCopyObject()
+	return nil
+}
+
+// SetCondition sets one condition in the object's status.
+func (s *Session) SetCondition(conditionType string, isTrue bool, reason, message string) {
+	condition := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, Reason: reason, Message: message}
+	if isTrue {
+		condition.Status = metav1.ConditionTrue
+	}
+	list := &s.object.CommonStatus().Conditions
+	meta.SetStatusCondition(list, kitstatus.Set(*list, s.object.GetGeneration(), s.Clock.Now(), condition)[0])
+}
+
+// Emit reports an action as an event and a log line.
+func (s *Session) Emit(reason, format string, args ...any) {
+	s.Events.Action(s.object, nil, reason, "Sync", fmt.Sprintf(format, args...))
+}
+
+// Version identifies the inputs that make an observation obsolete. It includes the annotations, so that the user can
+// request a drift check by changing any of them.
+func (s *Session) Version(more ...string) string {
+	return digest.Of([]any{
+		s.object.GetUID(), s.object.GetGeneration(), s.object.GetAnnotations(), s.Target.Cluster.Spec.ConnectTo, more,
+	})
+}
+
+// Timestamp returns t as the API server stores it, or nil for the zero time.
+func Timestamp(t time.Time) *metav1.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &metav1.Time{Time: t.Truncate(time.Second)}
+}
+
+// Listed shortens an informational list to the length that a status allows.
+func Listed[T any](list []T) []T { return list[:min(len(list), v1beta1.MaxListed)] }

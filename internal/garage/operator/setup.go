@@ -1,0 +1,64 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/admintoken"
+	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/grant"
+	"github.com/holdfast-dev/holdfast/internal/garage/key"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+)
+
+// Cached returns the manager's cache configuration for all controllers.
+func Cached() map[client.Object]cache.ByObject {
+	cached := garagecontroller.Cached()
+	for _, object := range []client.Object{
+		&v1beta1.GarageBucket{}, &v1beta1.GarageKey{}, &v1beta1.GarageAdminToken{}, &v1beta1.GarageReferenceGrant{},
+	} {
+		cached[object] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
+	}
+	return cached
+}
+
+// SetupResources registers the controllers of buckets, keys, admin tokens and grants. They use the same clients and
+// recorders as clusters. driftPeriod is the interval between requests to Garage for an unchanged bucket or key.
+func SetupResources(
+	ctx context.Context, mgr ctrlmanager.Manager, options controller.Options, clusters *garagecontroller.Reconciler,
+	driftPeriod time.Duration,
+) error {
+	env := managed.Env{
+		Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
+		Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
+		Pool:    connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
+		Buckets: managed.NewObservations[adminapi.Bucket](driftPeriod),
+		Keys:    managed.NewObservations[adminapi.Key](driftPeriod),
+		Applier: &apply.Applier{
+			Client: clusters.Client, Reader: clusters.Live,
+			Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
+		},
+	}
+	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
+	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{
+		bucket.Setup, key.Setup, admintoken.Setup, grant.Setup,
+	} {
+		options.RateLimiter = manager.RateLimiter() // a bucket and a key often have the same name
+		errs = append(errs, setup(mgr, options, env))
+	}
+	return errors.Join(errs...)
+}

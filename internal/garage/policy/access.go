@@ -1,0 +1,57 @@
+package policy
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+)
+
+// Access is a key's set of permissions and local aliases, by bucket ID.
+type Access map[string]v1beta1.BucketAccess
+
+// AccessOf returns the union of the entries.
+func AccessOf(entries ...v1beta1.BucketAccess) Access {
+	access := Access{}
+	for _, entry := range entries {
+		access.Add(entry.BucketID, entry.Permissions, entry.LocalAliases...)
+	}
+	return access
+}
+
+// Add adds permissions and local aliases on one bucket.
+func (a Access) Add(bucketID string, p v1beta1.Permissions, aliases ...string) {
+	if p == (v1beta1.Permissions{}) && len(aliases) == 0 {
+		return
+	}
+	had := a[bucketID]
+	a[bucketID] = v1beta1.BucketAccess{
+		BucketID:     bucketID,
+		Permissions:  v1beta1.Permissions{Read: had.Read || p.Read, Write: had.Write || p.Write, Owner: had.Owner || p.Owner},
+		LocalAliases: slices.Compact(slices.Sorted(slices.Values(slices.Concat(had.LocalAliases, aliases)))),
+	}
+}
+
+// Without returns what a has and other lacks. The operator revokes journalled.Without(declared) and grants
+// declared.Without(observed), so it never changes a permission that was never declared.
+func (a Access) Without(other Access) Access {
+	left := Access{}
+	for id, has := range a {
+		drop := other[id]
+		aliases := slices.DeleteFunc(slices.Clone(has.LocalAliases), func(alias string) bool {
+			return slices.Contains(drop.LocalAliases, alias)
+		})
+		left.Add(id, v1beta1.Permissions{
+			Read: has.Read && !drop.Read, Write: has.Write && !drop.Write, Owner: has.Owner && !drop.Owner,
+		}, aliases...)
+	}
+	return left
+}
+
+// List returns the entries, sorted by bucket ID.
+func (a Access) List() []v1beta1.BucketAccess {
+	return slices.SortedFunc(maps.Values(a), func(x, y v1beta1.BucketAccess) int {
+		return cmp.Compare(x.BucketID, y.BucketID)
+	})
+}

@@ -1,0 +1,44 @@
+package policy
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+)
+
+// DeletesBucket reports whether finalizing the GarageBucket deletes its bucket. managers are all GarageBuckets with the
+// same bucket: concurrent adoptions can leave several, and they must agree. Garage itself refuses to delete a bucket
+// that has objects.
+func DeletesBucket(bucket *v1beta1.GarageBucket, managers []v1beta1.GarageBucket) bool {
+	keeps := func(b v1beta1.GarageBucket) bool {
+		return b.DeletionTimestamp == nil || b.Spec.DeletionPolicy != v1beta1.DeletionDelete
+	}
+	return bucket.Status.BucketID != "" && !keeps(*bucket) && !slices.ContainsFunc(managers, keeps)
+}
+
+// RecreatesBucket reports whether a bucket that disappeared from Garage is created again. An empty replacement for a
+// bucket that had objects would hide the loss.
+func RecreatesBucket(bucket *v1beta1.GarageBucket) bool {
+	usage := ptr.Deref(bucket.Status.QuotaUsage, v1beta1.QuotaUsage{})
+	return bucket.Spec.BucketID == "" && ptr.Deref(usage.ObjectCount, 0) == 0
+}
+
+const defaultOverlapSeconds = 3600
+
+// OverlapEnd returns when the key that a rotation replaced must stop working. It returns false if there is no such
+// key, or if the Secret may still contain it.
+func OverlapEnd(key *v1beta1.GarageKey) (time.Time, bool) {
+	previous := key.Status.PreviousKey
+	if previous == nil || previous.ReplacedAt == nil {
+		return time.Time{}, false
+	}
+	seconds := ptr.Deref(key.Spec.Rotation.OverlapSeconds, defaultOverlapSeconds)
+	end := previous.ReplacedAt.Add(time.Duration(seconds) * time.Second)
+	if expiry := key.Spec.ExpiresAt; expiry != nil && expiry.Time.Before(end) {
+		return expiry.Time, true
+	}
+	return end, true
+}

@@ -1,0 +1,53 @@
+// Package policy has the pure decisions about buckets and keys: which references are allowed, which permissions to
+// grant or revoke, and when a bucket may be deleted.
+package policy
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+)
+
+// A Reference leads from an object to another object, or to a bucket or key that exists only in Garage.
+type Reference struct {
+	FromKind, FromNamespace     string
+	ToKind, ToNamespace, ToName string
+	// Unmanaged means that ToName is a Garage ID and ToNamespace is the namespace of the GarageCluster. A grant must
+	// name such a target, because it may contain the retained data of any tenant.
+	Unmanaged bool
+}
+
+// Allows reports whether the grant allows the reference. namespaceLabels is called only for a selector. It returns the
+// labels of the referring namespace.
+func Allows(
+	grant *v1beta1.GarageReferenceGrant, ref Reference, namespaceLabels func() (labels.Set, error),
+) (bool, error) {
+	if grant.Namespace != ref.ToNamespace || grant.DeletionTimestamp != nil || !coversTarget(grant.Spec.To, ref) {
+		return false, nil
+	}
+	if slices.Contains(grant.Spec.From, v1beta1.GrantFrom{Kind: ref.FromKind, Namespace: ref.FromNamespace}) {
+		return true, nil
+	}
+	for _, from := range grant.Spec.From {
+		selector, invalid := metav1.LabelSelectorAsSelector(from.NamespaceSelector)
+		if from.Kind != ref.FromKind || from.NamespaceSelector == nil || invalid != nil {
+			continue
+		}
+		if set, err := namespaceLabels(); err != nil || selector.Matches(set) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+func coversTarget(targets []v1beta1.GrantTo, ref Reference) bool {
+	if len(targets) == 0 {
+		return !ref.Unmanaged && ref.ToKind != v1beta1.KindGarageKey
+	}
+	return slices.ContainsFunc(targets, func(to v1beta1.GrantTo) bool {
+		return to.Kind == ref.ToKind && (to.Name == ref.ToName || to.Name == "" && !ref.Unmanaged)
+	})
+}

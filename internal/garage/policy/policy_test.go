@@ -1,0 +1,149 @@
+package policy
+
+import (
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+)
+
+func TestAllows(t *testing.T) {
+	const bucket, key = v1beta1.KindGarageBucket, v1beta1.KindGarageKey
+	type grant = v1beta1.GarageReferenceGrant
+	selecting := func(kind, team string) func(*grant, *Reference) {
+		selector := &metav1.LabelSelector{MatchLabels: map[string]string{"team": team}}
+		return func(g *grant, _ *Reference) {
+			g.Spec.From[0] = v1beta1.GrantFrom{Kind: kind, NamespaceSelector: selector}
+		}
+	}
+	to := func(kind, name string, unmanaged bool) func(*grant, *Reference) {
+		return func(g *grant, r *Reference) {
+			g.Spec.To, r.Unmanaged = []v1beta1.GrantTo{{Kind: kind, Name: name}}, unmanaged
+		}
+	}
+	errLabels := errors.New("labels are unknown")
+	for name, c := range map[string]struct {
+		change func(*grant, *Reference)
+		want   bool
+		err    error
+	}{
+		"default targets":        {change: func(*grant, *Reference) {}, want: true},
+		"keys are no default":    {change: func(_ *grant, r *Reference) { r.ToKind = key }},
+		"IDs are no default":     {change: func(_ *grant, r *Reference) { r.Unmanaged = true }},
+		"other source namespace": {change: func(_ *grant, r *Reference) { r.FromNamespace = "b" }},
+		"other source kind":      {change: func(_ *grant, r *Reference) { r.FromKind = bucket }},
+		"grant from the source":  {change: func(g *grant, _ *Reference) { g.Namespace = "a" }},
+		"deleted grant":          {change: func(g *grant, _ *Reference) { g.DeletionTimestamp = &metav1.Time{} }},
+		"any name":               {change: to(bucket, "", false), want: true},
+		"other name":             {change: to(bucket, "y", false)},
+		"other kind":             {change: to(key, "x", false)},
+		"named ID":               {change: to(bucket, "x", true), want: true},
+		"unnamed ID":             {change: to(bucket, "", true)},
+		"matching selector":      {change: selecting(key, "red"), want: true},
+		"other labels":           {change: selecting(key, "blue")},
+		"selector of other kind": {change: selecting(bucket, "red")},
+		"invalid selector":       {change: selecting(key, "not valid")},
+		"unknown labels":         {change: selecting(key, "red"), err: errLabels},
+	} {
+		g := &grant{ObjectMeta: metav1.ObjectMeta{Namespace: "storage"}}
+		g.Spec.From = []v1beta1.GrantFrom{{Kind: key, Namespace: "a"}}
+		ref := Reference{FromKind: key, FromNamespace: "a", ToKind: bucket, ToNamespace: "storage", ToName: "x"}
+		c.change(g, &ref)
+		got, err := Allows(g, ref, func() (labels.Set, error) { return labels.Set{"team": "red"}, c.err })
+		if got != c.want || !errors.Is(err, c.err) {
+			t.Errorf("%s: got %t, %v", name, got, err)
+		}
+	}
+}
+
+// parseAccess parses entries such as "bucket:rw:alias".
+func parseAccess(text string) (entries []v1beta1.BucketAccess) {
+	for entry := range strings.FieldsSeq(text) {
+		parts := strings.Split(entry, ":")
+		has := func(letter string) bool { return strings.Contains(parts[1], letter) }
+		entries = append(entries, v1beta1.BucketAccess{
+			BucketID: parts[0], Permissions: v1beta1.Permissions{Read: has("r"), Write: has("w"), Owner: has("o")},
+			LocalAliases: append([]string(nil), parts[2:]...),
+		})
+	}
+	return entries
+}
+
+func TestWithout(t *testing.T) {
+	for _, c := range []struct{ has, drop, want string }{
+		{"a:rwo", "a:rwo", ""},
+		{"a:rwo", "a:r", "a:wo"},
+		{"a:rwo", "a:wo", "a:r"},
+		{"a:r", "a:w b:r", "a:r"},
+		{"b:r a:o a:w a:r a::x", "", "a:rwo:x b:r"},
+		{"a:r:z:x a::y:x", "a:r:y", "a::x:z"},
+	} {
+		got := AccessOf(parseAccess(c.has)...).Without(AccessOf(parseAccess(c.drop)...)).List()
+		if want := parseAccess(c.want); !reflect.DeepEqual(got, want) {
+			t.Errorf("%q without %q = %+v, want %q", c.has, c.drop, got, c.want)
+		}
+	}
+}
+
+func TestDeletesBucket(t *testing.T) {
+	bucket := func(id string, policy v1beta1.ResourceDeletionPolicy, deleted *metav1.Time) (b v1beta1.GarageBucket) {
+		b.Status.BucketID, b.Spec.DeletionPolicy, b.DeletionTimestamp = id, policy, deleted
+		return b
+	}
+	now := &metav1.Time{}
+	doomed := bucket("1", v1beta1.DeletionDelete, now)
+	for name, c := range map[string]struct {
+		bucket, other v1beta1.GarageBucket
+		want          bool
+	}{
+		"all agree":             {doomed, doomed, true},
+		"retained":              {bucket("1", v1beta1.DeletionRetain, now), doomed, false},
+		"no policy":             {bucket("1", "", now), doomed, false},
+		"not deleted":           {bucket("1", v1beta1.DeletionDelete, nil), doomed, false},
+		"never adopted":         {bucket("", v1beta1.DeletionDelete, now), doomed, false},
+		"other manager stays":   {doomed, bucket("1", v1beta1.DeletionDelete, nil), false},
+		"other manager retains": {doomed, bucket("1", v1beta1.DeletionRetain, now), false},
+	} {
+		if got := DeletesBucket(&c.bucket, []v1beta1.GarageBucket{c.other}); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestRecreatesOnlyOwnEmptyBuckets(t *testing.T) {
+	var empty, adopted, used v1beta1.GarageBucket
+	adopted.Spec.BucketID, used.Status.QuotaUsage = "1", &v1beta1.QuotaUsage{ObjectCount: new(int64(1))}
+	for bucket, want := range map[*v1beta1.GarageBucket]bool{&empty: true, &adopted: false, &used: false} {
+		if RecreatesBucket(bucket) != want {
+			t.Errorf("%+v: want %t", bucket, want)
+		}
+	}
+}
+
+func TestOverlapEnd(t *testing.T) {
+	at := func(seconds int64) *metav1.Time { return new(metav1.Unix(seconds, 0)) }
+	replaced := &v1beta1.PreviousKey{ReplacedAt: at(100)}
+	for name, c := range map[string]struct {
+		previous     *v1beta1.PreviousKey
+		overlap      *int32
+		expiry, want *metav1.Time
+	}{
+		"no rotation":        {},
+		"Secret not written": {previous: &v1beta1.PreviousKey{}, overlap: new(int32(0))},
+		"default":            {previous: replaced, want: at(3700)},
+		"no overlap":         {previous: replaced, overlap: new(int32(0)), want: at(100)},
+		"earlier expiry":     {previous: replaced, expiry: at(200), want: at(200)},
+		"later expiry":       {previous: replaced, expiry: at(9000), want: at(3700)},
+	} {
+		var key v1beta1.GarageKey
+		key.Status.PreviousKey, key.Spec.Rotation.OverlapSeconds, key.Spec.ExpiresAt = c.previous, c.overlap, c.expiry
+		if end, ok := OverlapEnd(&key); ok != (c.want != nil) || ok && !end.Equal(c.want.Time) {
+			t.Errorf("%s: got %s, %t", name, end, ok)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+func TestHandleReportsItsConnection(t *testing.T) {
+	t.Parallel()
+	const condition = v1beta2.ConditionManagementHandleReady
+	f := startHandle(t, 0)
+	f.apply(clusterKind, "alias", `connectTo: {clusterRef: {name: garage}, s3Endpoint: "https://s3.example"}`)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite+"clusterRef: {name: alias}")
+	f.must(f.s3("app", "photos").write())
+	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("endpoint", "https://s3.example"))
+	f.awaitCondition(clusterKind, "alias", condition, v1beta2.ReasonReconcileSuccess)
+	f.Expect(read(f, "garage", &v1beta2.GarageCluster{}).Status.Phase).To(gomega.Equal(v1beta2.PhaseRunning))
+	f.Expect(f.exists(v1beta1.KindGarageNode, "garage-storage-0")).To(gomega.BeFalse())
+
+	f.apply(clusterKind, "loop", "connectTo: {clusterRef: {name: loop}}")
+	f.awaitCondition(clusterKind, "loop", condition, v1beta2.ReasonReconcileFailed)
+	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: none}}", f.server.Admin)
+	f.awaitCondition(clusterKind, "other", condition, v1beta2.ReasonAdminTokenMissing)
+
+	// While Garage is down, a key's deletion waits, and the advice in its message works.
+	f.must(f.server.Kill())
+	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonAdminUnreachable)
+	f.delete(keyKind, "app")
+	f.Expect(f.await(keyKind, "app", v1beta1.ReasonClusterNotReady)).To(gomega.ContainSubstring("Retain"))
+	f.apply(keyKind, "app", "clusterRef: {name: alias}, deletionPolicy: Retain")
+	f.awaitGone(keyKind, "app")
+}
+
+func TestAdminToken(t *testing.T) {
+	t.Parallel()
+	const kind = v1beta1.KindGarageAdminToken
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.delete("Secret", "token")
+	f.apply(kind, "admin", "secretTemplate: {name: token}")
+	f.apply(kind, "unused", "secretTemplate: {tokenKey: bearer, includeEndpoint: false}")
+	f.startCluster(1)
+	f.await(kind, "admin", v1beta1.ReasonTokenReady)
+	f.await(kind, "unused", v1beta1.ReasonTokenNotUsed)
+	f.Expect(f.secret("unused")).To(gomega.And(gomega.HaveLen(1), gomega.HaveKey("bearer")))
+	f.Expect(f.secret("token")["admin-endpoint"]).To(gomega.Equal("http://garage-headless." + f.namespace + ".svc:3903"))
+	api, err := adminapi.New(f.server.Admin, f.secret("token")["admin-token"], nil)
+	f.must(err)
+	f.Expect(api.ListKeys(t.Context())).To(gomega.BeEmpty())
+
+	f.delete(kind, "admin")
+	f.await(kind, "admin", v1beta1.ReasonTokenInUse)
+	f.delete(clusterKind, "garage")
+	f.awaitGone(kind, "admin")
+}
+
+const serviceMonitorCRD = `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: servicemonitors.monitoring.coreos.com}
+spec:
+  group: monitoring.coreos.com
+  scope: Namespaced
+  names: {kind: ServiceMonitor, plural: servicemonitors}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+`
+
+func TestServiceMonitor(t *testing.T) {
+	t.Parallel()
+	const (
+		condition = v1beta2.ConditionMonitoringReady
+		base      = `storage: {replicas: 0}, admin: {metricsTokenSecretRef: {name: token, key: admin-token}}, `
+	)
+	var requests env.Requests
+	f := newFixture(t, 0)
+	f.startOperator(requests.Through, nil)
+	f.apply(clusterKind, "garage", base+`monitoring: {enabled: true, interval: 15s, additionalLabels: {release: main},
+		metricRelabelings: [{action: drop, sourceLabels: [__name__], regex: rpc_.*}]}`)
+	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonServiceMonitorCRDMissing)
+	f.must(f.env.Client.Create(t.Context(), env.Decode(t, []byte(serviceMonitorCRD))[0]))
+	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
+	monitor := read(f, "garage", f.object("ServiceMonitor", "garage"))
+	f.Expect(monitor.GetLabels()).To(gomega.HaveKeyWithValue("release", "main"))
+	f.Expect(json.Marshal(monitor.Object["spec"])).To(gomega.MatchJSON(`{
+		"jobLabel": "app.kubernetes.io/name", "selector": {"matchLabels": {"garage.rajsingh.info/cluster": "garage"}},
+		"endpoints": [{
+			"port": "admin", "interval": "15s", "authorization": {"credentials": {"name": "token", "key": "admin-token"}},
+			"relabelings": [{"action": "keep", "sourceLabels": ["__meta_kubernetes_service_name"], "regex": "garage-headless"}],
+			"metricRelabelings": [{"action": "drop", "sourceLabels": ["__name__"], "regex": "rpc_.*"}]}]}`))
+
+	f.apply(clusterKind, "garage", base+"monitoring: {enabled: true}")
+	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
+	f.Expect(read(f, "garage", monitor).GetLabels()).NotTo(gomega.HaveKey("release"))
+	requests.Take()
+	f.apply(clusterKind, "garage", base+"monitoring: {enabled: true}, zone: unrelated")
+	f.awaitCondition(clusterKind, "garage", condition, v1beta2.ReasonReconcileSuccess)
+	f.Expect(requests.Take()).NotTo(gomega.HaveKey(env.Request{Verb: "patch", Resource: "servicemonitors"}))
+
+	f.apply(clusterKind, "garage", base)
+	f.awaitGone("ServiceMonitor", "garage")
+}

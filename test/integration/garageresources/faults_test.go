@@ -1,0 +1,217 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func endpointOf(request *http.Request) string { return path.Base(request.URL.Path) }
+
+// The operator crashes before and after each write to Kubernetes or Garage, or loses its response.
+func TestFaultAtEveryWrite(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	for _, fault := range []crashinject.Ending{crashinject.Lost, crashinject.Before, crashinject.After} {
+		t.Run(string(fault), func(t *testing.T) {
+			t.Parallel()
+			checkFaults(newFixture(t, 0), fault)
+		})
+	}
+}
+
+func checkFaults(f *fixture, fault crashinject.Ending) {
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	stop()
+	injector := crashinject.New(crashinject.Options{
+		Ends: func(call crashinject.Call, _ string) []crashinject.Ending {
+			if !call.Effect() || call.Object == crashinject.Events || strings.HasPrefix(call.Object, "garageclusters") {
+				return nil
+			}
+			return []crashinject.Ending{fault}
+		},
+		Anytime: func(_, object string) bool { return !strings.HasSuffix(object, "/status") },
+		// Status writes are told apart by the journal fields that they contain.
+		Part: func(_ string, body []byte) (part string, ours bool) {
+			for _, field := range []string{"garage-rsv-", "managedGrants", "previousKey", "replacedAt", "createdAt"} {
+				if strings.Contains(string(body), field) {
+					part += field + " "
+				}
+			}
+			return part, true
+		},
+	})
+	// converge runs operators until the object is Ready or deleted, and then counts what exists in Garage.
+	converge := func(change, kind, name string, buckets, keys int) {
+		f.Helper()
+		injector.Begin(change)
+		before := injector.Fired(fault)
+		var victim *crashinject.Victim
+		injector.RunAll(func(v *crashinject.Victim) func() {
+			victim = v
+			return f.startOperator(v.Through, v.WrapServerTransport(http.DefaultTransport, endpointOf))
+		}, func(<-chan struct{}) {
+			f.Eventually(func() bool {
+				if strings.HasPrefix(change, "delete") {
+					return victim.IsDead() || !f.exists(kind, name)
+				}
+				return victim.IsDead() || f.condition(kind, name, v1beta1.ConditionReady).Status == metav1.ConditionTrue
+			}).Should(gomega.BeTrue(), change)
+		})
+		f.Expect(injector.Fired(fault)).To(gomega.BeNumerically(">", before), change)
+		f.Expect(f.admin.ListBucketIDs(f.Context())).To(gomega.HaveLen(buckets), change)
+		f.Expect(f.admin.ListKeys(f.Context())).To(gomega.HaveLen(keys), change)
+	}
+
+	f.apply(bucketKind, "photos", "quotas: {maxObjects: 9}, deletionPolicy: Delete")
+	converge("create bucket", bucketKind, "photos", 1, 0)
+	f.Expect(f.observed("photos").GlobalAliases).To(gomega.ConsistOf("photos"))
+	f.apply(keyKind, "app", readWrite)
+	converge("create key", keyKind, "app", 1, 1)
+	first := f.s3("app", "photos")
+	f.must(first.list())
+
+	f.apply(keyKind, "app", readOnly)
+	converge("revoke", keyKind, "app", 1, 1)
+	f.Expect(first.write()).To(beForbidden())
+	f.apply(keyKind, "app", readOnly+"rotation: {revision: a, overlapSeconds: 0}")
+	converge("rotate", keyKind, "app", 1, 1)
+	f.Expect(first.list()).To(beForbidden())
+	f.must(f.s3("app", "photos").list())
+
+	f.delete(keyKind, "app")
+	converge("delete key", keyKind, "app", 1, 0)
+	f.delete(bucketKind, "photos")
+	converge("delete bucket", bucketKind, "photos", 0, 0)
+	f.apply(keyKind, "imported", inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
+	converge("import", keyKind, "imported", 0, 1)
+	f.Logf("%d faults injected, not reached: %v", injector.Fired(fault), injector.Left())
+}
+
+// A proxy replaces Garage's responses with status 404, after the request has taken effect.
+func TestErrorIsNeverReadAsNotFound(t *testing.T) {
+	t.Parallel()
+	var (
+		broken atomic.Bool
+		seen   sync.Map
+	)
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		response, err := http.DefaultTransport.RoundTrip(request)
+		_, repeated := seen.LoadOrStore(endpointOf(request), true)
+		firstWrite := !repeated && request.Method == http.MethodPost
+		if err == nil && (firstWrite || broken.Load()) && endpointOf(request) != "GetClusterHealth" {
+			response.StatusCode = http.StatusNotFound
+		}
+		return response, err
+	}))
+	f.startServer()
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	app, id := f.s3("app", "photos"), f.bucket("photos").BucketID
+
+	broken.Store(true)
+	for kind, name := range map[string]string{bucketKind: "photos", keyKind: "app"} {
+		f.requestDriftCheck(kind, name)
+		f.await(kind, name, v1beta1.ReasonReconcileFailed)
+	}
+	f.must(app.write())
+	f.Expect(f.bucket("photos").BucketID).To(gomega.Equal(id))
+
+	// Deleting objects whose creation never finished leaves nothing behind.
+	f.apply(bucketKind, "unfinished", "")
+	f.apply(keyKind, "unfinished", inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
+	for _, kind := range []string{bucketKind, keyKind} {
+		f.await(kind, "unfinished", v1beta1.ReasonReconcileFailed)
+		f.delete(kind, "unfinished")
+		f.await(kind, "unfinished", v1beta1.ReasonReconcileFailed)
+	}
+	broken.Store(false)
+	f.awaitGone(bucketKind, "unfinished")
+	f.awaitGone(keyKind, "unfinished")
+	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.ConsistOf(id))
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.HaveLen(1))
+}
+
+func TestCallsAndSteadyState(t *testing.T) {
+	t.Parallel()
+	var (
+		calls    atomic.Int32
+		requests env.Requests
+	)
+	f := newFixture(t, 0)
+	f.startOperator(requests.Through, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if endpointOf(request) != "GetClusterHealth" {
+			calls.Add(1)
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	f.ready(bucketKind, "photos", "")
+	f.Expect(calls.Swap(0)).To(gomega.BeEquivalentTo(3))
+	f.ready(keyKind, "app", readWrite)
+	f.Eventually(func() []v1beta1.BucketKey { return f.bucket("photos").Keys }).Should(gomega.HaveLen(1))
+	f.Expect(calls.Swap(0)).To(gomega.BeEquivalentTo(2))
+
+	requests.Take()
+	secretReads := 0 // each reconcile of the key or the handle makes one
+	f.Eventually(func() int {
+		for request, n := range requests.Take() {
+			if request.Writes() && request.Resource != "events" { // earlier events may still be queued
+				t.Errorf("%d unexpected requests: %v", n, request)
+			}
+			if request.Resource == "secrets" {
+				secretReads += n
+			}
+		}
+		return secretReads
+	}).Should(gomega.BeNumerically(">=", 8))
+	f.Expect(calls.Load()).To(gomega.BeZero())
+}
+
+func TestBucketsAndKeysReconcileDuringDisruptions(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	k := f.startCluster(4)
+	provision := func(name string) {
+		f.Helper()
+		f.ready(bucketKind, name, "")
+		f.ready(keyKind, name, "bucketPermissions: [{bucketRef: {name: %s}, write: true}]", name)
+		f.useServer(&realgarage.Server{Admin: f.server.Admin, S3: "http://" + k.Addr("garage-storage-2-0") + ":3900"})
+		f.Eventually(f.s3(name, name).write).Should(gomega.Succeed())
+	}
+
+	// The preferred member hangs while its Pod still looks ready.
+	thaw := k.Halt("garage-storage-0-0")
+	provision("node-loss")
+	thaw()
+
+	f.apply(clusterKind, "garage", clusterSpec+", image: missing.example/garage:v2.4.99", 4, 3)
+	f.awaitCondition(clusterKind, "garage", v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut)
+	provision("rollout")
+	f.apply(clusterKind, "garage", clusterSpec, 4, 3)
+	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
+
+	f.annotate(v1beta1.KindGarageNode, "garage-storage-1", v1beta2.AnnotationDrain, "true")
+	f.await(v1beta1.KindGarageNode, "garage-storage-1", v1beta1.ReasonNotInLayout)
+	provision("drain")
+}

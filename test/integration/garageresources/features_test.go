@@ -1,0 +1,288 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+func TestFeaturesThroughHandle(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	checkFeatures(f, f.server.S3)
+}
+
+func TestFeaturesOnManagedCluster(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.apply(bucketKind, "early", "")
+	f.await(bucketKind, "early", v1beta1.ReasonClusterNotReady)
+	f.startCluster(1)
+	f.await(bucketKind, "early", v1beta1.ReasonBucketReady)
+	checkFeatures(f, "http://garage."+f.namespace+".svc:3900")
+}
+
+func checkFeatures(f *fixture, endpoint string) {
+	f.apply(keyKind, "app", readWrite)
+	f.await(keyKind, "app", v1beta1.ReasonBucketNotReady)
+	f.Expect(f.exists("Secret", "app")).To(gomega.BeFalse())
+	f.ready(bucketKind, "photos", "")
+	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	f.Expect(f.secret("app")).To(gomega.HaveKeyWithValue("endpoint", endpoint))
+	f.Eventually(func() []v1beta1.BucketKey { return f.bucket("photos").Keys }).Should(gomega.HaveLen(1))
+
+	checkQuotas(f)
+	checkWebsite(f)
+	checkLifecycle(f)
+	checkRotationAndRevocation(f)
+}
+
+func checkQuotas(f *fixture) {
+	app, large := f.s3("app", "photos"), strings.Repeat("x", 2048)
+	f.ready(bucketKind, "photos", "quotas: {maxObjects: 0}")
+	f.Expect(app.write()).To(failWith("Object quota"))
+	f.ready(bucketKind, "photos", "quotas: {maxSize: 1Ki}")
+	f.must(app.write())
+	f.Expect(app.put("large", large)).To(failWith("size quota"))
+	f.ready(bucketKind, "photos", "")
+	f.must(app.put("large", large))
+}
+
+func checkWebsite(f *fixture) {
+	app := f.s3("app", "photos")
+	f.must(errors.Join(app.put("index.html", "welcome"), app.put("404.html", "sorry")))
+	f.ready(bucketKind, "photos", "website: {enabled: true, errorDocument: 404.html}")
+	host := strings.TrimPrefix(f.bucket("photos").WebsiteURL, "http://")
+	get := func(page string) *http.Response {
+		request, err := http.NewRequestWithContext(f.Context(), http.MethodGet, "http://"+f.web+page, nil)
+		f.must(err)
+		request.Host, request.Close = host, true
+		response, err := http.DefaultClient.Do(request)
+		f.must(err)
+		return response
+	}
+	expect := func(page string, matcher gomega.OmegaMatcher) {
+		response := get(page)
+		defer response.Body.Close()
+		f.Expect(response).To(matcher)
+	}
+	expect("/", gomega.HaveHTTPBody("welcome"))
+	expect("/missing", gomega.HaveHTTPBody("sorry"))
+	f.ready(bucketKind, "photos", "")
+	expect("/", gomega.HaveHTTPStatus(http.StatusNotFound))
+}
+
+func checkLifecycle(f *fixture) {
+	f.ready(bucketKind, "photos", `lifecycle: {rules: [
+		{id: logs, expirationDays: 7, filter: {prefix: logs/, objectSizeGreaterThan: 0, objectSizeLessThan: 9}},
+		{id: old, status: Disabled, expirationDate: "2099-01-01T00:00:00Z", filter: {prefix: old/}},
+		{id: uploads, abortIncompleteMultipartUploadDays: 2, filter: {prefix: ""}}]}`)
+	f.Expect(json.Marshal(f.observed("photos").Lifecycle)).To(gomega.MatchJSON(`[
+		{"ID": "logs", "Status": "Enabled", "Expiration": {"Days": 7},
+			"Filter": {"And": {"Prefix": "logs/", "ObjectSizeGreaterThan": 0, "ObjectSizeLessThan": 9}}},
+		{"ID": "old", "Status": "Disabled", "Expiration": {"Date": "2099-01-01T00:00:00Z"}, "Filter": {"Prefix": "old/"}},
+		{"ID": "uploads", "Status": "Enabled", "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 2}}]`))
+	f.ready(bucketKind, "photos", "")
+	f.Expect(f.observed("photos").Lifecycle).To(gomega.BeEmpty())
+}
+
+func checkRotationAndRevocation(f *fixture) {
+	first := f.s3("app", "photos")
+	f.ready(keyKind, "app", readWrite+"rotation: {revision: a}")
+	second := f.s3("app", "photos")
+	f.Expect(second.SecretKey).NotTo(gomega.Equal(first.SecretKey))
+	f.must(errors.Join(first.write(), second.write()))
+	end := f.key("app").PreviousKey.ReplacedAt.Add(time.Hour)
+	f.Expect(f.admin.GetKey(f.Context(), first.AccessKey)).
+		To(gomega.HaveField("Expiration", gomega.BeTemporally("==", end)))
+
+	// A revocation reaches both keys, and another rotation waits for the overlap.
+	f.apply(keyKind, "app", readOnly+"rotation: {revision: b}")
+	f.await(keyKind, "app", v1beta1.ReasonRotationPending)
+	f.Expect([]error{first.write(), second.write()}).To(gomega.HaveEach(beForbidden()))
+	f.must(errors.Join(first.list(), second.list()))
+
+	f.ready(keyKind, "app", readOnly+"rotation: {revision: b, overlapSeconds: 0}")
+	third := f.s3("app", "photos")
+	f.Expect([]error{first.list(), second.list()}).To(gomega.HaveEach(beForbidden()))
+	f.must(third.list())
+
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(third.list()).To(beForbidden())
+	f.Expect(f.admin.ListKeys(f.Context())).To(gomega.BeEmpty())
+}
+
+func TestBucketAdoptionAndDeletion(t *testing.T) {
+	t.Parallel()
+	f, ctx := startHandle(t, 0), t.Context()
+	existing, err := realgarage.NewBucket(ctx, f.server, "photos")
+	f.must(err)
+	id, manual := f.observed("photos").ID, s3Client{existing, f}
+	f.must(manual.write())
+	_, err = f.admin.UpdateBucket(ctx, id, adminapi.BucketUpdate{Quotas: &adminapi.Quotas{MaxObjects: new(int64(5))}})
+	f.must(err)
+
+	f.apply(bucketKind, "photos", "")
+	f.Expect(f.await(bucketKind, "photos", v1beta1.ReasonBucketConflict)).To(gomega.ContainSubstring(id))
+	f.apply(bucketKind, "10.0.0.1", "")
+	f.await(bucketKind, "10.0.0.1", v1beta1.ReasonInvalidSpec)
+	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.ConsistOf(id))
+
+	// Adoption keeps the settings and permissions that the spec does not mention.
+	f.ready(bucketKind, "photos", "bucketId: %q", id)
+	f.Expect(f.observed("photos").Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(5)))
+	f.apply(bucketKind, "twin", "bucketId: %q, globalAlias: photos, deletionPolicy: Delete", id)
+	f.await(bucketKind, "twin", v1beta1.ReasonBucketConflict)
+	f.deleteAndWait(bucketKind, "photos")
+	f.await(bucketKind, "twin", v1beta1.ReasonBucketReady)
+
+	f.delete(bucketKind, "twin")
+	f.Eventually(f.await).WithArguments(bucketKind, "twin", v1beta1.ReasonBucketNotEmpty).
+		Should(gomega.ContainSubstring("objects: 1,"))
+	f.Expect(manual.Get(ctx, f.server, "object")).To(gomega.BeEquivalentTo("content"))
+	f.must(manual.Delete(ctx, f.server, "object"))
+	f.awaitGone(bucketKind, "twin")
+	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.BeEmpty())
+
+	f.apply(bucketKind, "photos", "bucketId: %q", id)
+	f.await(bucketKind, "photos", v1beta1.ReasonBucketMissing)
+
+	// Neither policy deletes a bucket together with its cluster, and an empty bucket is retained by default.
+	f.ready(bucketKind, "kept", "")
+	f.ready(bucketKind, "orphan", "deletionPolicy: Delete")
+	f.deleteAndWait(bucketKind, "kept")
+	f.deleteAndWait(clusterKind, "garage")
+	f.await(bucketKind, "orphan", v1beta1.ReasonClusterNotReady)
+	f.deleteAndWait(bucketKind, "orphan")
+	f.Expect(f.admin.ListBucketIDs(ctx)).To(gomega.HaveLen(2))
+}
+
+func TestAliasesPermissionsAndDrift(t *testing.T) {
+	t.Parallel()
+	f, ctx := startHandle(t, 0), t.Context()
+	f.ready(bucketKind, "photos", `keyPermissions: [{keyRef: {name: app}, read: true, write: true}],
+		localAliases: [{keyRef: app, alias: mine}]`)
+	f.awaitCondition(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyNotReady)
+	f.ready(keyKind, "app", readOnly)
+	f.awaitCondition(bucketKind, "photos", v1beta1.ConditionPermissionsConfigured, v1beta1.ReasonKeyReady)
+	f.must(f.s3("app", "mine").write())
+	id := f.bucket("photos").BucketID
+	manual := adminapi.PermissionChange{BucketID: id, KeyID: f.key("app").AccessKeyID}
+	manual.Permissions.Owner = true
+	f.Expect(f.admin.AllowBucketKey(ctx, manual)).Error().To(gomega.Succeed())
+
+	// The key's own read permission and the manual owner permission stay.
+	f.ready(bucketKind, "photos", "globalAlias: pictures, quotas: {maxObjects: 9}")
+	app := f.s3("app", "pictures")
+	f.Eventually(f.s3("app", "mine").list).Should(failWith("NoSuchBucket"))
+	f.Expect(f.observed("pictures").GlobalAliases).To(gomega.ConsistOf("pictures"))
+	f.Expect(f.observed("pictures").Keys[0].Permissions).To(gomega.Equal(adminapi.Permissions{Read: true, Owner: true}))
+
+	manual.Permissions.Read = true
+	f.Expect(f.admin.DenyBucketKey(ctx, manual)).Error().To(gomega.Succeed())
+	f.Expect(f.admin.UpdateBucket(ctx, id, adminapi.BucketUpdate{Quotas: &adminapi.Quotas{}})).Error().To(gomega.Succeed())
+	f.requestDriftCheck(keyKind, "app")
+	f.requestDriftCheck(bucketKind, "photos")
+	f.Eventually(app.list).Should(gomega.Succeed())
+	f.Eventually(func() *int64 { return f.observed("pictures").Quotas.MaxObjects }).ShouldNot(gomega.BeNil())
+
+	f.must(f.admin.DeleteKey(ctx, app.AccessKey))
+	f.requestDriftCheck(keyKind, "app")
+	f.Eventually(func() error { return f.s3("app", "pictures").list() }).Should(gomega.Succeed())
+
+	f.Expect(f.admin.CreateBucket(ctx, "unmanaged")).Error().To(gomega.Succeed())
+	f.ready(keyKind, "backup", "allBuckets: {read: true}")
+	f.must(f.s3("backup", "unmanaged").list())
+	f.ready(bucketKind, "later", "")
+	f.Eventually(f.s3("backup", "later").list).Should(gomega.Succeed())
+	f.must(f.admin.DeleteBucket(ctx, f.bucket("later").BucketID))
+	f.requestDriftCheck(bucketKind, "later")
+	f.Eventually(f.s3("backup", "later").list).Should(gomega.Succeed(), "an empty bucket is created again")
+
+	f.ready(keyKind, "backup", "bucketPermissions: [{globalAlias: unmanaged, read: true}, {bucketId: %q, read: true}]", id)
+	f.must(errors.Join(f.s3("backup", "unmanaged").list(), f.s3("backup", "pictures").list()))
+	f.Expect(f.s3("backup", "later").list()).To(beForbidden())
+}
+
+func TestKeySecretAndSettings(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite+"name: Photo app, permissions: {createBucket: true}")
+	app, original := f.s3("app", "photos"), f.secret("app")
+	f.Expect(f.observed("photos").Keys[0].Name).To(gomega.Equal("Photo app"))
+	f.must(f.s3("app", "created").put("", ""))
+	f.delete("Secret", "app")
+	f.Eventually(f.secret).WithArguments("app").Should(gomega.Equal(original))
+
+	f.apply(keyKind, "app", readWrite+`expiresAt: "2020-01-01T00:00:00Z"`)
+	f.await(keyKind, "app", v1beta1.ReasonKeyExpired)
+	f.Expect(app.list()).To(beForbidden())
+	f.ready(keyKind, "app", readWrite+
+		"neverExpires: true, secretTemplate: {type: example.com/s3, includeRegion: false, includeEndpoint: false}")
+	f.must(app.list())
+	f.Expect(f.s3("app", "refused").put("", "")).To(beForbidden())
+	f.Expect(f.secret("app")).To(gomega.HaveLen(2))
+	f.Expect(read(f, "app", &corev1.Secret{}).Type).To(gomega.BeEquivalentTo("example.com/s3"))
+
+	f.ready(keyKind, "app", readWrite+`secretTemplate: {name: s3, labels: {a: b}, annotations: {c: d}, accessKeyIdKey: ID,
+		secretAccessKeyKey: KEY, endpointKey: URL, hostKey: HOST, schemeKey: SCHEME, regionKey: REGION,
+		includeBucketName: true, bucketNameKey: BUCKET, additionalData: {STYLE: path},
+		includeCredentialsFile: true, credentialsFileKey: FILE, credentialsFileProfile: velero}`)
+	f.Expect(f.secret("s3")).To(gomega.Equal(map[string]string{
+		"ID": app.AccessKey, "KEY": app.SecretKey, "URL": f.server.S3, "HOST": strings.TrimPrefix(f.server.S3, "http://"),
+		"SCHEME": "http", "REGION": "garage", "BUCKET": "photos", "STYLE": "path",
+		"FILE": "[velero]\naws_access_key_id = " + app.AccessKey + "\naws_secret_access_key = " + app.SecretKey + "\n",
+	}))
+	secret := read(f, "s3", &corev1.Secret{})
+	f.Expect(secret.Labels["a"] + secret.Annotations["c"]).To(gomega.Equal("bd"))
+	f.Expect(f.exists("Secret", "app")).To(gomega.BeFalse())
+
+	f.apply(keyKind, "app", "secretTemplate: {regionKey: host}")
+	f.await(keyKind, "app", v1beta1.ReasonInvalidSpec)
+	f.Expect(app.list()).To(beForbidden(), "an invalid template does not delay a revocation")
+	f.apply(keyKind, "token", "")
+	f.Expect(f.await(keyKind, "token", v1beta1.ReasonReconcileFailed)).To(gomega.ContainSubstring("Secret token"))
+	f.Expect(f.secret("token")).To(gomega.HaveLen(1))
+}
+
+func TestKeyImport(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	old := s3Client{
+		realgarage.Bucket{Name: "photos", AccessKey: "GK" + managed.RandomHex(12), SecretKey: managed.RandomHex(32)}, f,
+	}
+	f.ready(bucketKind, "photos", "")
+	f.apply(keyKind, "app", readWrite+`deletionPolicy: Retain,
+		importKey: {secretRef: {name: old}, accessKeyIdKey: id, secretAccessKeyKey: key}`)
+	f.await(keyKind, "app", v1beta1.ReasonSecretNotReady)
+	f.createSecret("old", map[string]string{"id": old.AccessKey, "key": old.SecretKey})
+	f.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	f.deleteAndWait(keyKind, "app")
+
+	f.apply(keyKind, "wrong", inlineKey, old.AccessKey, managed.RandomHex(32))
+	f.await(keyKind, "wrong", v1beta1.ReasonKeyConflict)
+	f.deleteAndWait(keyKind, "wrong")
+	f.must(old.write())
+
+	f.ready(keyKind, "adopted", inlineKey, old.AccessKey, old.SecretKey)
+	f.must(f.s3("adopted", "photos").write())
+	f.deleteAndWait(keyKind, "adopted")
+	f.Expect(old.write()).To(beForbidden())
+	f.apply(keyKind, "again", inlineKey, old.AccessKey, old.SecretKey)
+	f.Expect(f.await(keyKind, "again", v1beta1.ReasonKeyConflict)).To(gomega.ContainSubstring("was deleted"))
+}

@@ -1,0 +1,330 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/operator"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/ports"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+func TestMain(m *testing.M) { env.Parallel(m, 6) }
+
+const (
+	bucketKind  = v1beta1.KindGarageBucket
+	keyKind     = v1beta1.KindGarageKey
+	grantKind   = v1beta1.KindGarageReferenceGrant
+	clusterKind = v1beta2.KindGarageCluster
+)
+
+// A fixture is a test's view of one namespace.
+type fixture struct {
+	*testing.T
+	*gomega.WithT
+	env       *env.Env
+	namespace string
+	// watched has the operator's namespaces. The first contains the GarageCluster.
+	watched []string
+	user    *rest.Config
+	server  *realgarage.Server
+	admin   *adminapi.Client
+	web     string
+}
+
+// newFixture creates the namespaces and a user with the chart's RBAC permissions.
+func newFixture(t *testing.T, tenants int) *fixture {
+	t.Helper()
+	f := &fixture{T: t, WithT: gomega.NewWithT(t), env: env.Start(t)}
+	f.SetDefaultEventuallyTimeout(2 * time.Minute)
+	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
+	namespaced, clusterWide := env.ShippedRules(t, "holdfast-garage")
+	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}}
+	for i := range 1 + tenants {
+		f.watched = append(f.watched, f.env.Namespace(t))
+		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: f.watched[i]}, Rules: namespaced})
+	}
+	f.namespace, f.user = f.watched[0], f.env.UserWithRole(t, roles...)
+	f.createSecret("token", map[string]string{"admin-token": realgarage.Token + "\n"})
+	return f
+}
+
+// startHandle returns a fixture with a running operator and a management handle for a Garage server.
+func startHandle(t *testing.T, tenants int) *fixture {
+	t.Helper()
+	f := newFixture(t, tenants)
+	f.startOperator(nil, nil)
+	f.startServer()
+	return f
+}
+
+func (f *fixture) tenant(i int) *fixture {
+	other := *f
+	other.namespace = f.watched[i]
+	return &other
+}
+
+func (f *fixture) must(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+// startOperator runs all controllers. The optional arguments intercept requests to Kubernetes and to Garage.
+func (f *fixture) startOperator(api func(http.RoundTripper) http.RoundTripper, garage http.RoundTripper) (stop func()) {
+	config := rest.CopyConfig(f.user)
+	config.Wrap(api)
+	options := manager.Options{FieldOwner: garagecontroller.Owner, Cached: operator.Cached(), WatchNamespaces: f.watched}
+	return env.Run(f.T, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
+		clusters := &garagecontroller.Reconciler{
+			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, Transport: garage,
+			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner)},
+			Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+			DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "garage-operator", ResyncPeriod: time.Second,
+		}
+		return errors.Join(clusters.Setup(mgr, options),
+			operator.SetupResources(f.Context(), mgr, options, clusters, time.Hour))
+	})
+}
+
+// startServer starts a Garage that the operator does not run, and waits for its management handle.
+func (f *fixture) startServer() {
+	f.Helper()
+	program, err := realgarage.ShortDelay()
+	f.must(err)
+	f.web = ports.Address(f.T)
+	f.useServer(realgarage.StartSingle(f.T, program, map[string]any{
+		"s3_web": map[string]any{"bind_addr": f.web, "root_domain": ".web.example"},
+	}))
+	f.apply(clusterKind, "garage", `connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}},
+		webApi: {rootDomain: .web.example}`, f.server.Admin)
+	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
+}
+
+const clusterSpec = `storage: {replicas: %d, metadata: {size: 1Gi}, data: {size: 1Gi}}, replication: {factor: %d},
+		admin: {adminTokenSecretRef: {name: token}}`
+
+// startCluster creates a GarageCluster with Pods, and uses its last node as the test's server.
+func (f *fixture) startCluster(nodes int) *kubelet.Kubelet {
+	f.Helper()
+	k := kubelet.Start(f.T, f.env.Config, kubelet.Options{
+		Namespace: f.namespace, Servers: kubelet.ShortDelayGarageFromEnv(f.T),
+	})
+	f.apply(clusterKind, "garage", clusterSpec, nodes, min(nodes, 3))
+	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)
+	host := k.Addr(fmt.Sprintf("garage-storage-%d-0", nodes-1))
+	f.web = host + ":3902"
+	f.useServer(&realgarage.Server{Admin: "http://" + host + ":3903", S3: "http://" + host + ":3900"})
+	return k
+}
+
+func (f *fixture) useServer(server *realgarage.Server) {
+	admin, err := adminapi.New(server.Admin, realgarage.Token, nil)
+	f.must(err)
+	f.server, f.admin = server, admin
+}
+
+func (f *fixture) object(kind, name string) *unstructured.Unstructured {
+	version := map[string]string{
+		clusterKind: v1beta2.GroupVersion.String(), "Secret": "v1", "ServiceMonitor": "monitoring.coreos.com/v1",
+	}[kind]
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": cmp.Or(version, v1beta1.GroupVersion.String()), "kind": kind,
+		"metadata": map[string]any{"namespace": f.namespace, "name": name},
+	}}
+}
+
+// apply creates an object or replaces its spec, which is YAML in flow style. It adds the clusterRef.
+func (f *fixture) apply(kind, name, format string, args ...any) {
+	f.Helper()
+	spec := fmt.Sprintf(format, args...)
+	if kind != clusterKind && kind != grantKind && !strings.Contains(spec, "clusterRef") {
+		spec = fmt.Sprintf("clusterRef: {name: garage, namespace: %s}, %s", f.watched[0], spec)
+	}
+	object := f.object(kind, name)
+	maps.Copy(object.Object, env.Decode(f.T, []byte("spec: {"+strings.Join(strings.Fields(spec), " ")+"}"))[0].Object)
+	f.must(f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(object), client.FieldOwner("user")))
+}
+
+// ready applies a bucket or key and waits until it is Ready.
+func (f *fixture) ready(kind, name, format string, args ...any) {
+	f.Helper()
+	f.apply(kind, name, format, args...)
+	f.await(kind, name, strings.TrimPrefix(kind, "Garage")+"Ready")
+}
+
+// await waits for a reason of the Ready condition and returns its message.
+func (f *fixture) await(kind, name, reason string) string {
+	f.Helper()
+	return f.awaitCondition(kind, name, v1beta1.ConditionReady, reason)
+}
+
+func (f *fixture) awaitCondition(kind, name, conditionType, reason string) string {
+	f.Helper()
+	var found metav1.Condition
+	f.Eventually(func() string {
+		found = f.condition(kind, name, conditionType)
+		return found.Reason + ": " + found.Message
+	}).Should(gomega.HavePrefix(reason+": "), "%s %s", kind, name)
+	return found.Message
+}
+
+// condition returns a condition of the current generation, or the zero value.
+func (f *fixture) condition(kind, name, conditionType string) metav1.Condition {
+	var parsed struct {
+		Status v1beta1.ResourceStatus `json:"status"`
+	}
+	object := read(f, name, f.object(kind, name))
+	f.must(runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &parsed))
+	found := meta.FindStatusCondition(parsed.Status.Conditions, conditionType)
+	if found == nil || found.ObservedGeneration != object.GetGeneration() {
+		return metav1.Condition{}
+	}
+	return *found
+}
+
+func read[T client.Object](f *fixture, name string, into T) T {
+	f.Helper()
+	f.must(f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, into))
+	return into
+}
+
+func (f *fixture) bucket(name string) v1beta1.GarageBucketStatus {
+	return read(f, name, &v1beta1.GarageBucket{}).Status
+}
+
+func (f *fixture) key(name string) v1beta1.GarageKeyStatus {
+	return read(f, name, &v1beta1.GarageKey{}).Status
+}
+
+func (f *fixture) exists(kind, name string) bool {
+	object := f.object(kind, name)
+	err := f.env.Client.Get(f.Context(), client.ObjectKeyFromObject(object), object)
+	f.must(client.IgnoreNotFound(err))
+	return err == nil
+}
+
+func (f *fixture) delete(kind, name string) {
+	f.Helper()
+	f.must(f.env.Client.Delete(f.Context(), f.object(kind, name)))
+}
+
+func (f *fixture) awaitGone(kind, name string) {
+	f.Helper()
+	f.Eventually(f.exists).WithArguments(kind, name).Should(gomega.BeFalse(), "%s %s still exists", kind, name)
+}
+
+func (f *fixture) deleteAndWait(kind, name string) {
+	f.Helper()
+	f.delete(kind, name)
+	f.awaitGone(kind, name)
+}
+
+func (f *fixture) annotate(kind, name, key, value string) {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, key, value)
+	f.must(f.env.Client.Patch(f.Context(), f.object(kind, name), client.RawPatch(types.MergePatchType, patch)))
+}
+
+func (f *fixture) requestDriftCheck(kind, name string) { f.annotate(kind, name, "check", rand.Text()) }
+
+func (f *fixture) createSecret(name string, data map[string]string) {
+	f.must(f.env.Client.Create(f.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: name}, StringData: data,
+	}))
+}
+
+// secret returns a Secret's data, which is empty if it does not exist.
+func (f *fixture) secret(name string) map[string]string {
+	var secret corev1.Secret
+	err := f.env.Client.Get(f.Context(), client.ObjectKey{Namespace: f.namespace, Name: name}, &secret)
+	f.must(client.IgnoreNotFound(err))
+	data := map[string]string{}
+	for key, value := range secret.Data {
+		data[key] = string(value)
+	}
+	return data
+}
+
+// observed returns Garage's view of a bucket.
+func (f *fixture) observed(alias string) adminapi.Bucket {
+	f.Helper()
+	bucket, err := f.admin.GetBucketByAlias(f.Context(), alias)
+	f.must(err)
+	return bucket
+}
+
+// An s3Client uses one bucket with the credentials that a Secret had when the client was created.
+type s3Client struct {
+	realgarage.Bucket
+	f *fixture
+}
+
+func (f *fixture) s3(secret, bucket string) s3Client {
+	f.Helper()
+	data := f.secret(secret)
+	f.Expect(data).To(gomega.HaveKey("access-key-id"))
+	return s3Client{
+		realgarage.Bucket{Name: bucket, AccessKey: data["access-key-id"], SecretKey: data["secret-access-key"]}, f,
+	}
+}
+
+func (c s3Client) put(key, body string) error {
+	return c.Put(c.f.Context(), c.f.server, key, []byte(body))
+}
+
+func (c s3Client) write() error { return c.put("object", "content") }
+
+func (c s3Client) list() error {
+	_, err := c.List(c.f.Context(), c.f.server)
+	return err
+}
+
+func failWith(text string) gomega.OmegaMatcher {
+	return gomega.MatchError(gomega.ContainSubstring(text))
+}
+
+func beForbidden() gomega.OmegaMatcher { return failWith("403 Forbidden") }
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (r roundTripper) RoundTrip(request *http.Request) (*http.Response, error) { return r(request) }
+
+const (
+	readWrite = `bucketPermissions: [{bucketRef: {name: photos}, read: true, write: true}], `
+	readOnly  = `bucketPermissions: [{bucketRef: {name: photos}, read: true}], `
+	inlineKey = `importKey: {accessKeyId: %q, secretAccessKey: %q}, `
+)

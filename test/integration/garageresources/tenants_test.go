@@ -1,0 +1,90 @@
+//go:build integration
+
+package garageresources
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+func TestTenantIsolation(t *testing.T) {
+	t.Parallel()
+	const denied = v1beta1.ReasonReferenceNotPermitted
+	f := startHandle(t, 2)
+	alice, eve := f.tenant(1), f.tenant(2)
+	alice.apply(bucketKind, "photos", "")
+	alice.apply(keyKind, "app", readWrite)
+	alice.await(bucketKind, "photos", denied)
+	alice.await(keyKind, "app", denied)
+	f.Expect(f.admin.ListBucketIDs(t.Context())).To(gomega.BeEmpty())
+	f.apply(grantKind, "tenants",
+		"from: [{kind: GarageBucket, namespaceSelector: {}}, {kind: GarageKey, namespaceSelector: {}}]")
+	alice.await(keyKind, "app", v1beta1.ReasonKeyReady)
+	f.awaitCondition(grantKind, "tenants", v1beta1.ConditionInUse, v1beta1.ReasonReferenced)
+	victim, id := alice.s3("app", "photos"), alice.bucket("photos").BucketID
+	legacy, err := realgarage.NewBucket(t.Context(), f.server, "legacy")
+	f.must(err)
+	legacyID := f.observed("legacy").ID
+
+	// Eve's own handle gives her a GarageBucket with Alice's bucket ID in its status, as a fake server could.
+	eve.createSecret("token", f.secret("token"))
+	eve.apply(clusterKind, "own", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}", f.server.Admin)
+	eve.ready(bucketKind, "forged", `clusterRef: {name: own}, bucketId: %q, globalAlias: photos,
+		keyPermissions: [{keyRef: {name: all}, read: true}]`, id)
+
+	reading := func(target string) string { return "bucketPermissions: [{read: true, " + target + "}]" }
+	for name, attack := range map[string]struct{ kind, spec, reason string }{
+		"by-ref":     {keyKind, reading("bucketRef: {name: photos, namespace: " + alice.namespace + "}"), denied},
+		"by-alias":   {keyKind, reading("globalAlias: photos"), denied},
+		"by-id":      {keyKind, reading("bucketId: '" + id + "'"), denied},
+		"by-forgery": {keyKind, reading("bucketRef: {name: forged}"), v1beta1.ReasonBucketNotReady},
+		"unmanaged":  {keyKind, reading("globalAlias: legacy"), denied},
+		"unwatched":  {keyKind, reading("bucketRef: {name: photos, namespace: default}"), denied},
+		"leaked-key": {keyKind, fmt.Sprintf(inlineKey, victim.AccessKey, victim.SecretKey), v1beta1.ReasonKeyConflict},
+		"legacy-key": {keyKind, fmt.Sprintf(inlineKey, legacy.AccessKey, legacy.SecretKey), denied},
+		"secret": {
+			keyKind, "importKey: {secretRef: {name: app, namespace: " + alice.namespace + "}}", v1beta1.ReasonInvalidSpec,
+		},
+		"same-name":    {bucketKind, "deletionPolicy: Delete, globalAlias: photos", v1beta1.ReasonBucketConflict},
+		"adopt":        {bucketKind, "deletionPolicy: Delete, bucketId: '" + id + "'", denied},
+		"adopt-legacy": {bucketKind, "deletionPolicy: Delete, bucketId: '" + legacyID + "'", denied},
+	} {
+		eve.apply(attack.kind, name, "%s", attack.spec)
+		eve.await(attack.kind, name, attack.reason)
+		f.Expect(eve.exists("Secret", name)).To(gomega.BeFalse(), name)
+		eve.deleteAndWait(attack.kind, name)
+	}
+	eve.ready(bucketKind, "bait", "keyPermissions: [{keyRef: {name: app, namespace: %s}, read: true}]", alice.namespace)
+	eve.awaitCondition(bucketKind, "bait", v1beta1.ConditionPermissionsConfigured, denied)
+	eve.ready(keyKind, "all", "allBuckets: {read: true}")
+	f.Eventually(eve.s3("all", "bait").list).Should(gomega.Succeed())
+	alice.ready(keyKind, "app", readWrite+"name: reconciled")
+	f.Expect([]error{
+		eve.s3("all", "photos").list(), eve.s3("all", "legacy").list(), alice.s3("app", "bait").list(),
+	}).To(gomega.HaveEach(beForbidden()))
+	f.must(errors.Join(victim.write(), s3Client{legacy, f}.write()))
+	alice.await(bucketKind, "photos", v1beta1.ReasonBucketReady)
+
+	// Grants open these paths.
+	f.apply(grantKind, "legacy", "from: [{kind: GarageBucket, namespace: %s}], to: [{kind: GarageBucket, name: %q}]",
+		eve.namespace, legacyID)
+	eve.ready(bucketKind, "legacy", "bucketId: %q", legacyID)
+	alice.apply(grantKind, "share", `from: [{kind: GarageKey, namespace: %[1]s}, {kind: GarageBucket, namespace: %[1]s}],
+		to: [{kind: GarageBucket, name: photos}, {kind: GarageKey}]`, eve.namespace)
+	eve.ready(keyKind, "guest", "%s", reading("globalAlias: photos"))
+	f.must(eve.s3("guest", "photos").list())
+	f.Eventually(alice.s3("app", "bait").list).Should(gomega.Succeed())
+
+	// Deleting a grant revokes access, even from a key that may no longer use the cluster.
+	f.delete(grantKind, "tenants")
+	eve.await(keyKind, "guest", denied)
+	alice.delete(grantKind, "share")
+	f.Eventually(eve.s3("guest", "photos").list).Should(beForbidden())
+	f.must(victim.write())
+}
