@@ -1,4 +1,4 @@
-// Package monitorapi reads /varz and /jsz from the unauthenticated HTTP monitoring port of a nats-server.
+// Package monitorapi reads /varz, /jsz and /healthz from the unauthenticated HTTP monitoring port of a nats-server.
 //
 // The types contain only the nats-server 2.15 fields that Holdfast uses, and unknown fields are ignored. Each call
 // sends one request, without retries or caching. A late, oversized, malformed or non-200 reply is an error.
@@ -74,6 +74,15 @@ func (c Client) Jsz(ctx context.Context, base string, offset, limit int) (Jsz, e
 	return reply, nil
 }
 
+const pathHealthz = "/healthz"
+
+// Healthz runs all health checks of the server at base. A failed check is part of the reply, not an error.
+func (c Client) Healthz(ctx context.Context, base string) (Healthz, error) {
+	var reply Healthz
+	err := c.get(ctx, GroupsTimeout, base, pathHealthz, url.Values{"details": {"true"}}, &reply)
+	return reply, err
+}
+
 // get sends one request and decodes the JSON reply into reply.
 func (c Client) get(ctx context.Context, timeout time.Duration, base, path string, query url.Values, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, timeout))
@@ -95,7 +104,8 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 		return fmt.Errorf("query nats-server at %s: %w", base, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	if response.StatusCode != http.StatusOK {
+	unhealthy := path == pathHealthz && response.StatusCode >= http.StatusInternalServerError
+	if response.StatusCode != http.StatusOK && !unhealthy {
 		// The start of the body has the server's error message.
 		message, _ := io.ReadAll(io.LimitReader(response.Body, 200))
 		return fmt.Errorf("query nats-server at %s: %s returned %s: %q", base, path, response.Status, message)

@@ -96,7 +96,9 @@ func (d *decoder) value(target any) error {
 	case *Jsz:
 		err = d.object(Fields{
 			"server_id": &t.ServerID, "disabled": &t.Disabled, "meta_cluster": &t.Meta,
-			"account_details": &t.Accounts, "total": &t.Total,
+			"account_details": &t.Accounts, "total": &t.Total, "config": &t.Config,
+			"memory": &t.Memory, "storage": &t.Storage,
+			"reserved_memory": &t.ReservedMemory, "reserved_storage": &t.ReservedStorage,
 		})
 	case *Account:
 		err = d.object(Fields{"id": &t.ID, "name": &t.Name, "stream_detail": &t.Streams})

@@ -45,6 +45,31 @@ type Jsz struct {
 	Accounts []Account `json:"account_details,omitempty"`
 	// Total counts the accounts of all pages.
 	Total int `json:"total"`
+	// Memory and Storage are the bytes that memory and file streams use.
+	Memory  uint64 `json:"memory"`
+	Storage uint64 `json:"storage"`
+	// ReservedMemory and ReservedStorage are the sums of the streams' max_bytes settings.
+	ReservedMemory  uint64 `json:"reserved_memory"`
+	ReservedStorage uint64 `json:"reserved_storage"`
+	// Config holds the limits in effect.
+	Config Limits `json:"config"`
+}
+
+// Limits are a server's JetStream limits, in bytes.
+type Limits struct {
+	MaxMemory  int64 `json:"max_memory"`
+	MaxStorage int64 `json:"max_storage"`
+}
+
+// Healthz is the detailed /healthz reply.
+type Healthz struct {
+	// Errors lists the failed checks in no particular order. It is empty for a healthy server.
+	Errors []HealthError `json:"errors,omitempty"`
+}
+
+// HealthError is one failed health check.
+type HealthError struct {
+	Error string `json:"error"`
 }
 
 // Meta is the meta group, which decides where streams and consumers are placed, as one server sees it.

@@ -27,6 +27,8 @@ type Verdict struct {
 	Cause string
 	// Down names the servers that answer and on which JetStream is not up, in the order of the targets.
 	Down []string
+	// WriteFailed names the servers that report a write error, in the order of the targets.
+	WriteFailed []string
 	// Groups lists the unhealthy Raft groups, sorted by severity, kind and name.
 	Groups []Unsettled
 	// MetaLeader names the server that leads the meta group, empty when no target does.
@@ -88,6 +90,9 @@ func (v *Verdict) collectAnswers(servers []Server) []answering {
 		answer, ok := server.Answer.Get()
 		if ok {
 			v.Servers[server.Name] = answer.ServerFacts
+			if answer.Health.WriteFailed {
+				v.WriteFailed = append(v.WriteFailed, server.Name)
+			}
 			answers = append(answers, answering{name: server.Name, Answer: answer})
 			continue
 		}
@@ -108,7 +113,7 @@ func NotObserved(why string) Verdict {
 // or a failed observation always yields false.
 func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
 	other := func(server string) bool { return !exempt(server) }
-	if !v.Known || slices.ContainsFunc(v.Silent, other) || slices.ContainsFunc(v.Down, other) {
+	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed), other) {
 		return false
 	}
 	return !slices.ContainsFunc(v.Groups, func(group Unsettled) bool {
@@ -155,6 +160,10 @@ func (v *Verdict) conclude(order roster, settled string) {
 
 // worst returns the most severe problem, or empty strings if there is none.
 func (v *Verdict) worst(order roster) (reason, message string) {
+	if len(v.WriteFailed) > 0 {
+		return v1beta1.ReasonWriteFailed,
+			msgfmt.Names(v.WriteFailed) + " cannot write: " + v.Servers[v.WriteFailed[0]].Health.Problem
+	}
 	if len(v.Silent) == 1 {
 		return v1beta1.ReasonServersSilent, v.Silent[0] + " does not answer" + v.Cause
 	}

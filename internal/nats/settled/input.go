@@ -67,6 +67,18 @@ type ServerFacts struct {
 	Start time.Time
 	// Uptime is measured by the server's own clock.
 	Uptime time.Duration
+	// Memory and File describe the two JetStream stores.
+	Memory, File Store
+	// Health is the result of the server's own health checks.
+	Health Health
+}
+
+// Store is the state of a server's JetStream memory or file store, in bytes.
+type Store struct {
+	// Used counts stored messages, and Reserved the max_bytes settings of streams.
+	Used, Reserved int64
+	// Limit is the limit in effect, or 0 while JetStream is not up.
+	Limit int64
 }
 
 // Group identifies a Raft group. The zero value is the meta group, and an empty Consumer means the stream's group.

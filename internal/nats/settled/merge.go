@@ -11,7 +11,7 @@ import (
 // is catching up never is. Nothing carries over across a member restart or a leader change.
 func (o Observation) Merge(earlier Observation) Observation {
 	before, now := processes(earlier), processes(o)
-	same := func(server string) bool { return now[server] != "" && now[server] == before[server] }
+	same := func(server string) bool { return now[server].ID != "" && now[server].ID == before[server].ID }
 	led := leaderReports(earlier)
 	both := Observation{JetStream: o.JetStream, Servers: slices.Clone(o.Servers)}
 	for i, server := range both.Servers {
@@ -19,6 +19,7 @@ func (o Observation) Merge(earlier Observation) Observation {
 		if !ok || !same(server.Name) {
 			continue
 		}
+		answer.Health = before[server.Name].Health // only the first observation runs the health checks
 		answer.Reports = slices.Clone(answer.Reports)
 		for r, report := range answer.Reports {
 			if was, is := led[membership{report.Group, server.Name}]; is && report.claimedBy(server.Name) {
@@ -36,12 +37,12 @@ type membership struct {
 	server string
 }
 
-// processes maps each responding server to its process ID.
-func processes(o Observation) map[string]string {
-	found := make(map[string]string, len(o.Servers))
+// processes maps each responding server to its process.
+func processes(o Observation) map[string]ServerFacts {
+	found := make(map[string]ServerFacts, len(o.Servers))
 	for _, server := range o.Servers {
 		if answer, ok := server.Answer.Get(); ok {
-			found[server.Name] = answer.ID
+			found[server.Name] = answer.ServerFacts
 		}
 	}
 	return found

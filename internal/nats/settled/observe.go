@@ -34,22 +34,27 @@ type MonitorAPI interface {
 // Observe queries the targets concurrently, including their Raft groups if jetstream is true. A target that cannot be
 // read has an unknown Answer.
 func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Observation {
-	observed, release := observeLeased(ctx, api, targets, jetstream)
+	observed, release := newReader(api, jetstream).observeLeased(ctx, targets)
 	release()
 	return observed
 }
 
 // observeLeased is like Observe, but the result counts against the memory budget until the returned function is called.
-func observeLeased(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) (Observation, func()) {
+func (r reader) observeLeased(ctx context.Context, targets []Target) (Observation, func()) {
 	ctx, release := monitorapi.WithLease(ctx)
-	return reader{api: api, jetstream: jetstream, page: accountsPerPage}.observe(ctx, targets), release
+	return r.observe(ctx, targets), release
 }
 
 // reader holds the parameters of one observation.
 type reader struct {
 	api       MonitorAPI
 	jetstream bool
-	page      int // accounts per request
+	page      int       // accounts per request
+	health    HealthAPI // nil skips the health checks
+}
+
+func newReader(api MonitorAPI, jetstream bool) reader {
+	return reader{api: api, jetstream: jetstream, page: accountsPerPage}
 }
 
 func (r reader) observe(ctx context.Context, targets []Target) Observation {
@@ -115,6 +120,9 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 		ClientCertNotAfter: varz.CertificateNotAfter, RouteCertNotAfter: varz.Cluster.CertificateNotAfter,
 	}}
 	if r.jetstream {
+		if r.health != nil {
+			answer.Health = readHealth(ctx, r.health, target.At)
+		}
 		if err := r.readGroups(ctx, target.At, &answer); err != nil {
 			return Answer{}, err
 		}
@@ -143,6 +151,8 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 		if offset == 0 {
 			total = page.Total
 			into.JetStreamUp = !page.Disabled
+			into.Memory = Store{int64(page.Memory), int64(page.ReservedMemory), page.Config.MaxMemory}
+			into.File = Store{int64(page.Storage), int64(page.ReservedStorage), page.Config.MaxStorage}
 			into.addMeta(page.Meta)
 		}
 		if page.Total != total || len(page.Accounts) != min(r.page, total-offset) {
@@ -200,7 +210,9 @@ const (
 // polls for about a second and merges the observations; see Observation.Merge.
 func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
 	start := time.Now()
-	observed, release := observeLeased(ctx, api, targets, jetstream)
+	first := newReader(api, jetstream)
+	first.health, _ = api.(HealthAPI)
+	observed, release := first.observeLeased(ctx, targets)
 	defer func() { release() }()
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
@@ -216,7 +228,7 @@ func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool
 			return verdict
 		case <-time.After(pollInterval):
 		}
-		next, releaseNext := observeLeased(ctx, api, targets, jetstream)
+		next, releaseNext := newReader(api, jetstream).observeLeased(ctx, targets)
 		observed = next.Merge(observed)
 		release()
 		release = releaseNext

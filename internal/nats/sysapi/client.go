@@ -1,9 +1,9 @@
-// Package sysapi sends VARZ, JSZ and RELOAD requests to nats-servers through their system account.
+// Package sysapi sends VARZ, JSZ, HEALTHZ and RELOAD requests to nats-servers through their system account.
 //
 // Queries address a server by name and reloads address a process by ID; the connected server routes them. Replies use
 // the monitorapi types. There are no retries and no caching, and errors never include credentials.
 //
-// The user must be allowed to publish to $SYS.REQ.SERVER.PING.VARZ, $SYS.REQ.SERVER.PING.JSZ and
+// The user must be allowed to publish to $SYS.REQ.SERVER.PING.{VARZ,JSZ,HEALTHZ} and
 // $SYS.REQ.SERVER.*.RELOAD, and to subscribe below _INBOX.cluster-controller. Pool reuses connections across
 // reconciles.
 package sysapi
@@ -64,6 +64,16 @@ func (c *Client) Jsz(ctx context.Context, server string, offset, limit int) (mon
 	if err == nil && reply.ServerID == "" {
 		err = fmt.Errorf("query %s over $SYS: the reply to JSZ names no server", server)
 	}
+	return reply, err
+}
+
+// Healthz runs all health checks of the named server. Once the server has denied the request, it fails immediately.
+func (c *Client) Healthz(ctx context.Context, server string) (monitorapi.Healthz, error) {
+	var reply monitorapi.Healthz
+	if denied := c.Denied(); strings.Contains(denied, "HEALTHZ") {
+		return reply, errors.New(denied)
+	}
+	err := c.query(ctx, monitorapi.GroupsTimeout, server, "HEALTHZ", map[string]any{"details": true}, &reply)
 	return reply, err
 }
 

@@ -227,7 +227,8 @@ func (l *lab) replaceSecret(name string, data map[string][]byte) {
 	}
 }
 
-// With system credentials, both certificates are renewed without a restart.
+// With system credentials, both certificates are renewed without a restart. The client certificate is valid only for
+// a public name.
 func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
@@ -235,7 +236,7 @@ func TestRenewedCertificatesAreLoaded(t *testing.T) {
 	now := time.Now()
 	clock := clocktesting.NewFakePassiveClock(now.AddDate(0, 0, -244))
 	l.startController(controllerOptions{monitor: closed{}, clock: clock})
-	operator, ca, host := testjwt.NewOperator("main"), newAuthority(t), "demo."+l.namespace+".svc"
+	operator, ca, host := testjwt.NewOperator("main"), newAuthority(t), "nats.example.com"
 	cluster := trusting(withJetStream("demo", 3))
 	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "demo-client"}}
 	l.create(trust(operator), credentials(operator), tlsSecret("demo-client", pair(t, ca, host, time.Hour)), cluster)

@@ -87,6 +87,8 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonNoGrant:                  metav1.ConditionFalse, v1beta1.ReasonTrustNotFound: metav1.ConditionFalse,
 		v1beta1.ReasonTrustNotReady: metav1.ConditionFalse, v1beta1.ReasonTrustInvalid: metav1.ConditionFalse,
 		v1beta1.ReasonReloadPending: metav1.ConditionTrue, v1beta1.ReasonRolloutPaused: metav1.ConditionTrue,
+		v1beta1.ReasonLimitBelowUsage: metav1.ConditionFalse, v1beta1.ReasonExpansionBlocked: metav1.ConditionFalse,
+		v1beta1.ReasonExpandingVolumes: metav1.ConditionTrue,
 	},
 }
 
@@ -104,7 +106,15 @@ func (l *lab) conforms(cluster *v1beta1.NatsCluster) {
 			l.Errorf("%s at generation %d: %+v", cluster.Name, status.ObservedGeneration, c)
 		}
 	}
-	wanted := len(statuses)
+	l.conformsOptional(cluster)
+}
+
+// conformsOptional checks the conditions that are present only while they apply.
+func (l *lab) conformsOptional(cluster *v1beta1.NatsCluster) {
+	status, wanted := cluster.Status, len(statuses)
+	if condition(cluster, v1beta1.ConditionStoragePressure).Message != "" {
+		wanted++
+	}
 	if deleting := condition(cluster, v1beta1.ConditionDeleting); deleting.Reason != "" {
 		wanted++
 		l.conformsDeleting(cluster, deleting)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 
@@ -128,7 +129,10 @@ func TestKilledAtEveryCall(t *testing.T) {
 	t.Parallel()
 	l, _ := startTrusting(t)
 	l.stopControllers()
-	r := newInjector("", func(crashinject.Call, string) []crashinject.Ending {
+	r := newInjector("", func(c crashinject.Call, _ string) []crashinject.Ending {
+		if dependsOnTiming(c) {
+			return nil
+		}
 		return []crashinject.Ending{crashinject.Before, crashinject.After}
 	})
 	from, violations := l.mark(), []string(nil)
@@ -152,6 +156,12 @@ func TestKilledAtEveryCall(t *testing.T) {
 	checkCoverage(t, r, servers(l.cluster("demo")))
 	calls, _, fired := r.Count()
 	fmt.Printf("%d calls, %d crashes, %d violations\n", calls, fired, len(violations))
+}
+
+// dependsOnTiming reports whether the controller makes the call only if it happens to observe a brief state.
+func dependsOnTiming(c crashinject.Call) bool {
+	return strings.HasPrefix(c.Object, "poddisruptionbudgets/") || c.Verb == http.MethodGet &&
+		(c.Object == crashinject.Events || strings.HasPrefix(c.Object, "persistentvolumeclaims/"))
 }
 
 // The kinds of change under test.
@@ -178,6 +188,7 @@ func checkCoverage(t *testing.T, r *crashinject.Injector, servers []string) {
 			{Step: reloading, Verb: "RELOAD", Object: server},
 			{Step: restarting + " of " + server, Verb: http.MethodPatch, Object: "configmaps/" + server + "-config"},
 			{Step: restarting + " of " + server, Verb: http.MethodPatch, Object: "statefulsets/" + server},
+			{Step: restarting + " of " + server, Verb: http.MethodDelete, Object: "pods/" + server + "-0"},
 		} {
 			if !r.Saw(wanted) {
 				t.Errorf("no call was %s", wanted)

@@ -58,6 +58,7 @@ func TestCreate(t *testing.T) {
 	for i := range 3 {
 		entries = append(entries, v1beta1.ServerStatus{
 			Name: fmt.Sprintf("demo-%d", i), Version: version, Ready: new(true), ConfigRevision: cluster.Status.Config.Revision,
+			VolumeUID: string(get(l, fmt.Sprintf("data-demo-%d-0", i), &corev1.PersistentVolumeClaim{}).UID),
 		})
 	}
 	want := v1beta1.NatsClusterStatus{

@@ -40,14 +40,15 @@ func (e *eventLog) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// summary returns one string per line. It omits the Ready condition and gate details, which depend on timing.
+// summary returns one string per line. It omits health changes and gate details, which depend on timing.
 func (e *eventLog) summary() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var out []string
 	for _, line := range e.lines {
 		switch {
-		case line.Condition == v1beta1.ConditionReady:
+		case line.Condition == v1beta1.ConditionReady, line.Condition == v1beta1.ConditionStoragePressure,
+			strings.HasPrefix(line.Reason, "Evictions"):
 		case line.Reason == events.ReasonWaiting:
 			out = append(out, fmt.Sprint("Waiting ", line.Gates))
 		case line.Condition != "" || line.Reason == "Unblocked":

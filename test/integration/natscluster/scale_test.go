@@ -13,7 +13,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -63,7 +62,7 @@ func TestScaleUp(t *testing.T) {
 		})
 	l.checkBlocked("demo", v1beta1.ReasonReplacementBlocked,
 		[]string{"spec.jetstream.volumeClaimTemplate", "Revert the template"}, func(spec *v1beta1.NatsClusterSpec) {
-			spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("40Gi")
+			spec.JetStream.VolumeClaimTemplate.Spec.StorageClassName = new("other")
 		})
 	checkMessages(t, l.clientURL("demo-4"))
 }
@@ -105,7 +104,10 @@ func (l *lab) checkBlocked(name, why string, want []string, how func(*v1beta1.Na
 	l.change(name, func(spec *v1beta1.NatsClusterSpec) { *spec = good })
 	l.untilSteady(name)
 	// A reverted step leaves a fence annotation, which does not affect the server.
-	marks := func(write string) bool { return strings.Contains(write, clustercontroller.Owner+"-fence") }
+	// The PodDisruptionBudget keeps following the servers' health.
+	marks := func(write string) bool {
+		return strings.Contains(write, clustercontroller.Owner+"-fence") || strings.Contains(write, "PodDisruptionBudget")
+	}
 	if found := slices.DeleteFunc(writes(), marks); len(found) > 0 {
 		l.Errorf("written while blocked: %v", found)
 	}

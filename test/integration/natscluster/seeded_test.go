@@ -73,13 +73,13 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 	}
 }
 
-// lateWrite crashes a controller with a template write in flight. The write arrives while the next controller is
+// lateWrite crashes a controller with a Pod deletion in flight. The request arrives while the next controller is
 // restarting another server.
 func lateWrite(l *lab, with fault) []string {
 	l.Helper()
 	from := l.mark()
 	r := newInjector(restarting, func(c crashinject.Call, server string) []crashinject.Ending {
-		if server != "" && c.Verb == http.MethodPatch && c.Object == "statefulsets/"+server {
+		if server != "" && c.Verb == http.MethodDelete && c.Object == "pods/"+server+"-0" {
 			return []crashinject.Ending{crashinject.Sending}
 		}
 		return nil

@@ -54,7 +54,7 @@ func TestSingleServer(t *testing.T) {
 	blocked := l.until("solo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
 	if message := condition(blocked, v1beta1.ConditionProgressing).Message; !strings.Contains(message,
 		"spec.replicas is 3") ||
-		!strings.Contains(message, "solo-0") || !strings.Contains(message, "Recreate this NatsCluster with spec.replicas 1") {
+		!strings.Contains(message, "solo-0") || !strings.Contains(message, "Set spec.replicas to 1") {
 		t.Error(message)
 	}
 	for _, list := range []client.ObjectList{
@@ -65,8 +65,7 @@ func TestSingleServer(t *testing.T) {
 		}
 	}
 
-	l.delete(blocked)
-	l.create(withJetStream("solo", 1))
+	l.change("solo", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 1 })
 	l.untilSteady("solo")
 	checkMessages(t, l.clientURL("solo-0"))
 }

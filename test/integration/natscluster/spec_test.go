@@ -62,7 +62,7 @@ func TestMissingImageIsCorrected(t *testing.T) {
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 3)
-	cluster.Spec.Version = absent
+	cluster.Spec.Version = "2.51.3" // too far from the corrected version for an upgrade
 	l.create(cluster)
 	l.until("demo", "stuck", func(cluster *v1beta1.NatsCluster) bool {
 		c := condition(cluster, v1beta1.ConditionProgressing)

@@ -214,7 +214,7 @@ func (w *Model) back(server string) bool {
 		return p == nil
 	}
 	object, has := peek(w, server+"-0", &corev1.Pod{})
-	return has && p != nil && p.ready() && object.Labels[appsv1.ControllerRevisionHashLabelKey] == w.hashOf(set) &&
+	return has && p != nil && p.ready() && markOf(set) != string(object.UID) &&
 		(p.process.revision == revisionOf(set) || w.runsItsConfig(server))
 }
 
@@ -237,6 +237,10 @@ func (c *Checker) wrote(write apimodel.Write) {
 	known, _ := call.Context.(issued)
 	if write.Key.Kind.Kind == v1beta1.KindNatsCluster {
 		c.wroteCluster(write, call, known)
+		return
+	}
+	if pod, is := write.Before.(*corev1.Pod); is {
+		c.deletedPod(pod, call, known)
 		return
 	}
 	if write.Before != nil && !controlled(write.Before) {
@@ -290,27 +294,57 @@ func (c *Checker) wroteSet(write apimodel.Write, call *fault.Call, known issued)
 	if write.Before == nil {
 		c.made(call)
 	}
-	if !c.changes(write) {
+	marks := write.After != nil && markOf(write.After) != markOf(write.Before)
+	if !marks && !c.changes(write) {
 		return
 	}
 	// Use the Pod status that the controller observed. It cannot know of a process that the kubelet has not reported
 	// yet.
 	switch {
 	case known.forceStep != nil && known.forceStep.server == server:
-		if known.forceStep.done {
-			c.report("%s executes one force-step twice", call)
-		}
-		known.forceStep.done = true
-		c.Forced++
+		c.forced(call, known.forceStep, marks)
 	case c.model.running(server) == nil || known.observation.stopped[server]:
 		c.wroteStopped(server, call, known, write)
 	default:
-		c.Touched++
 		c.wroteRunning(server, call, known)
 	}
-	c.wroteTemplate(server, write, call, known)
-	if write.After != nil || slices.Contains(c.model.Planned(), server) {
-		c.down[server] = true
+	if !marks {
+		c.wroteTemplate(server, write, call, known)
+	}
+	c.down[server] = true
+}
+
+// forced checks that one force-step request marks at most one Pod.
+func (c *Checker) forced(call *fault.Call, request *forceStep, marks bool) {
+	if !marks {
+		return
+	}
+	if request.done {
+		c.report("%s executes one force-step twice", call)
+	}
+	request.done = true
+	c.Forced++
+}
+
+// markOf returns the UID of the Pod that the StatefulSet marks for a restart, or "".
+func markOf(set metav1.Object) string {
+	if set == nil {
+		return ""
+	}
+	return set.GetAnnotations()[v1beta1.AnnotationRestartPod]
+}
+
+// deletedPod checks that the Pod was marked first, and that the gates also applied to a resumed restart.
+func (c *Checker) deletedPod(pod *corev1.Pod, call *fault.Call, known issued) {
+	server := pod.Labels[v1beta1.LabelServer]
+	set, exists := peek(c.model, server, &appsv1.StatefulSet{})
+	if exists && metav1.IsControlledBy(pod, set) && markOf(set) != string(pod.UID) {
+		c.report("%s takes %s down without marking its Pod", call, server)
+	}
+	forced := known.forceStep != nil && known.forceStep.server == server
+	if !forced && c.model.running(server) != nil && !known.observation.stopped[server] {
+		c.Touched++
+		c.checkOthersHealthy(server, call, known)
 	}
 }
 
@@ -321,6 +355,10 @@ func (c *Checker) wroteRunning(server string, call *fault.Call, known issued) {
 			c.report("%s takes %s down before %s has recovered from its restart", call, server, other)
 		}
 	}
+	c.checkOthersHealthy(server, call, known)
+}
+
+func (c *Checker) checkOthersHealthy(server string, call *fault.Call, known issued) {
 	for _, other := range c.model.Planned() {
 		if _, exists := peek(c.model, other, &appsv1.StatefulSet{}); other == server ||
 			!exists && c.model.running(other) == nil {
@@ -336,11 +374,7 @@ func (c *Checker) wroteRunning(server string, call *fault.Call, known issued) {
 	}
 }
 
-// changes reports whether the write replaces or deletes the server's Pod. A recreated StatefulSet replaces an existing
-// Pod of another revision.
-//
-// Known exception: it also restarts a Pod of the same revision if a user had edited the old template. The controller
-// compares only revisions, so this is not reported.
+// changes reports whether the write deletes the StatefulSet or changes the template of the server's next Pod.
 func (c *Checker) changes(write apimodel.Write) bool {
 	before, _ := write.Before.(*appsv1.StatefulSet)
 	after, _ := write.After.(*appsv1.StatefulSet)

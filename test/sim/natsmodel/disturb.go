@@ -229,6 +229,9 @@ var Tampering = []Disturbance{
 	tamper("the StatefulSet's template", statefulSet, func(set *appsv1.StatefulSet, number int) {
 		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(number % 5))
 	}),
+	tamper("the StatefulSet's restartedAt annotation", statefulSet, func(set *appsv1.StatefulSet, number int) {
+		set.Spec.Template.Annotations["kubectl.kubernetes.io/restartedAt"] = fmt.Sprint(number)
+	}),
 	tamper("the StatefulSet's replicas, to zero", statefulSet, func(set *appsv1.StatefulSet, _ int) {
 		set.Spec.Replicas = new(int32(0))
 	}),

@@ -103,7 +103,7 @@ func (w *Model) setStep(set *appsv1.StatefulSet) func() {
 			}
 			must(w.API.Update(setController, adopted))
 		}
-	case metav1.IsControlledBy(p, set) && (!wanted || p.Labels[appsv1.ControllerRevisionHashLabelKey] != w.hashOf(set)):
+	case metav1.IsControlledBy(p, set) && !wanted: // with OnDelete, an outdated Pod keeps running
 		return func() { w.deletePod(setController, p) }
 	}
 	return nil

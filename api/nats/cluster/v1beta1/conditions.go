@@ -8,6 +8,8 @@ const (
 	ConditionSettled = "Settled"
 	// ConditionProgressing reports the change in progress, or why a change is blocked.
 	ConditionProgressing = "Progressing"
+	// ConditionStoragePressure warns that JetStream storage is full or at risk. It is absent otherwise.
+	ConditionStoragePressure = "StoragePressure"
 	// ConditionDeleting explains why deletion of the NatsCluster is blocked. It is absent otherwise.
 	ConditionDeleting = "Deleting"
 )
@@ -29,6 +31,8 @@ const (
 const (
 	// ReasonObservationFailed (Unknown) means that no server responded.
 	ReasonObservationFailed = "ObservationFailed"
+	// ReasonWriteFailed (False) means that a server cannot write to its storage.
+	ReasonWriteFailed = "WriteFailed"
 	// ReasonServersSilent (False) means that at least one server did not respond.
 	ReasonServersSilent = "ServersSilent"
 	// ReasonGroupsLeaderless (False) means that a Raft group has no leader.
@@ -60,6 +64,8 @@ const (
 	// ReasonReplacementBlocked (False) means that a changed volume claim template would replace disks, which cannot be
 	// done safely.
 	ReasonReplacementBlocked = "ReplacementBlocked"
+	// ReasonLimitBelowUsage (False) means that a lowered JetStream limit is less than a server uses or has reserved.
+	ReasonLimitBelowUsage = "LimitBelowUsage"
 	// ReasonClientCertificateNotReady (True) means that the Secret named by spec.tls has no usable certificate yet.
 	ReasonClientCertificateNotReady = "ClientCertificateNotReady"
 	// ReasonRouteCertificateNotReady (True) means that the Secret named by spec.routes.tls has no usable certificate yet.
@@ -78,8 +84,21 @@ const (
 	ReasonRollingRestart = "RollingRestart"
 	// ReasonReloadPending (True) means that some servers have not reloaded the new configuration yet.
 	ReasonReloadPending = "ReloadPending"
+	// ReasonExpansionBlocked (False) means that Kubernetes or the storage driver refuses to expand a PVC.
+	ReasonExpansionBlocked = "ExpansionBlocked"
+	// ReasonExpandingVolumes (True) means that some PVCs do not have the requested capacity yet.
+	ReasonExpandingVolumes = "ExpandingVolumes"
 	// ReasonUpToDate (False) means that the servers match the spec.
 	ReasonUpToDate = "UpToDate"
+)
+
+// Reasons for the StoragePressure condition. WriteFailed (True) precedes them. ObservationFailed (Unknown) means that a
+// responding server did not report whether it can write.
+const (
+	// ReasonAlmostFull (True) means that a server is close to a JetStream limit or to the size of its volume.
+	ReasonAlmostFull = "AlmostFull"
+	// ReasonLimitExceedsCapacity (True) means that a JetStream limit is more than the Pod's volume or memory can hold.
+	ReasonLimitExceedsCapacity = "LimitExceedsCapacity"
 )
 
 // Reasons for the Deleting condition. ObservationFailed (True) is also used, when the controller cannot check for

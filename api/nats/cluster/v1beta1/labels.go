@@ -29,13 +29,15 @@ const (
 	AnnotationClientCertificateEnds = "cluster.nats.mikluko.io/client-certificate-ends"
 	// AnnotationRouteAuthorities records on a ConfigMap the hash of the CA keys that the server uses to verify routes.
 	AnnotationRouteAuthorities = "cluster.nats.mikluko.io/route-authorities"
-	// AnnotationForceStep, on a NatsCluster names a server with a pending restart. The controller restarts it
+	// AnnotationForceStep on a NatsCluster names a server with a pending restart. The controller restarts it
 	// immediately, ignoring the safety gates and spec.rollout.paused, and removes the annotation.
 	AnnotationForceStep = "cluster.nats.mikluko.io/force-step"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
-	// with a conflict. In a Pod template, it forces a restart when the template is otherwise unchanged.
+	// with a conflict.
 	AnnotationFence = "cluster.nats.mikluko.io/fence"
-	// AnnotationForceDelete, allows a NatsCluster to be deleted although it still has streams. Its value is ignored.
+	// AnnotationRestartPod records on a StatefulSet the UID of the Pod that the controller has decided to delete.
+	AnnotationRestartPod = "cluster.nats.mikluko.io/restart-pod"
+	// AnnotationForceDelete allows a NatsCluster to be deleted although it still has streams. Its value is ignored.
 	AnnotationForceDelete = "cluster.nats.mikluko.io/force-delete"
 	// AnnotationStandalone marks the PVC of a standalone server. A clustered server would delete the streams on that
 	// PVC, so the controller refuses to start one on it.

@@ -8,7 +8,7 @@ import (
 // NatsClusterStatus is the observed state of a NatsCluster.
 // +kubebuilder:validation:MinProperties=1
 type NatsClusterStatus struct {
-	// conditions include Ready, Settled and Progressing. Deleting is present while deletion is blocked.
+	// conditions include Ready, Settled and Progressing. StoragePressure and Deleting are present while they apply.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
@@ -27,10 +27,13 @@ type NatsClusterStatus struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Replicas *int32 `json:"replicas,omitempty"`
-	// readyReplicas is the number of servers whose Pod is Ready.
+	// readyReplicas is the number of servers that are ready.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	ReadyReplicas *int32 `json:"readyReplicas,omitempty"`
+	// neverReady is true until the first server becomes ready. Until then, every field of the spec can be corrected.
+	// +optional
+	NeverReady *bool `json:"neverReady,omitempty"`
 	// endpoints are the addresses of the NATS cluster.
 	// +optional
 	Endpoints Endpoints `json:"endpoints,omitzero"`
@@ -202,7 +205,7 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	Version string `json:"version,omitempty"`
-	// ready reports whether the server's Pod is Ready.
+	// ready reports whether the server's Pod is Ready and the server reports no write error.
 	// +required
 	Ready *bool `json:"ready,omitempty"`
 	// configRevision is the configuration revision that the server reports.
@@ -210,4 +213,15 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	ConfigRevision string `json:"configRevision,omitempty"`
+	// message explains why the server is not ready.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
+	Message string `json:"message,omitempty"`
+	// volumeUID identifies the JetStream storage that the server last ran on. It is the UID of the PVC, or of the Pod
+	// if storage is ephemeral.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	VolumeUID string `json:"volumeUID,omitempty"`
 }

@@ -23,6 +23,11 @@ import (
 // +kubebuilder:printcolumn:name="Doing",type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Progressing")].message`
 // +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 40",message="name must be at most 40 characters, so that the names derived from it fit in 63"
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z][-a-z0-9]*$')",message="name must start with a letter and contain no dots, because it is used as a Service name"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || has(self.spec.jetstream) == has(oldSelf.spec.jetstream)",fieldPath=".spec.jetstream",reason=FieldValueForbidden,message="jetstream cannot be enabled or disabled after creation, because servers would lose their streams or have no quorum during the rollout; create a new NatsCluster and migrate the clients"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || !has(self.spec.jetstream) || !has(oldSelf.spec.jetstream) || (self.spec.replicas == 1) == (oldSelf.spec.replicas == 1)",fieldPath=".spec.replicas",reason=FieldValueForbidden,message="with jetstream, replicas cannot change between 1 and more than 1, because the servers would delete their streams; create a new NatsCluster and migrate with a stream mirror or backup and restore"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || ((!has(self.spec.routes) || !has(self.spec.routes.tls) || !has(self.spec.routes.tls.enabled) || self.spec.routes.tls.enabled) == (!has(oldSelf.spec.routes) || !has(oldSelf.spec.routes.tls) || !has(oldSelf.spec.routes.tls.enabled) || oldSelf.spec.routes.tls.enabled) && ((!has(self.spec.routes) || !has(self.spec.routes.tls) || !has(self.spec.routes.tls.enabled) || self.spec.routes.tls.enabled) && has(self.spec.routes) && has(self.spec.routes.tls) && has(self.spec.routes.tls.secretRef) ? self.spec.routes.tls.secretRef.name : '-') == ((!has(oldSelf.spec.routes) || !has(oldSelf.spec.routes.tls) || !has(oldSelf.spec.routes.tls.enabled) || oldSelf.spec.routes.tls.enabled) && has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.secretRef) ? oldSelf.spec.routes.tls.secretRef.name : '-'))",fieldPath=".spec.routes",reason=FieldValueForbidden,message="routes.tls cannot change with more than one server, because restarted servers could not connect to the others; delete and recreate the NatsCluster, which keeps its PVCs"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || has(self.spec.auth) == has(oldSelf.spec.auth)",fieldPath=".spec.auth",reason=FieldValueForbidden,message="auth cannot be enabled or disabled after creation, because streams belong to accounts and restarted servers would share no account with the others; create a new NatsCluster and migrate the clients"
+// +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || !self.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || !oldSelf.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || (int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0]) && (int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1])) in [-1, 0, 1])",fieldPath=".spec.version",reason=FieldValueForbidden,message="version can change by at most one minor version at a time and must keep its major version; apply each intermediate minor version in turn"
 type NatsCluster struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata; its name is also the NATS cluster's name.
@@ -46,11 +51,8 @@ type NatsClusterList struct {
 	Items           []NatsCluster `json:"items"`
 }
 
-// NatsClusterSpec is the desired state of a NatsCluster.
-// +kubebuilder:validation:XValidation:rule="has(self.jetstream) == has(oldSelf.jetstream)",fieldPath=".jetstream",reason=FieldValueForbidden,message="jetstream cannot be enabled or disabled after creation, because servers would lose their streams or have no quorum during the rollout; create a new NatsCluster and migrate the clients"
-// +kubebuilder:validation:XValidation:rule="!has(self.jetstream) || !has(oldSelf.jetstream) || (self.replicas == 1) == (oldSelf.replicas == 1)",fieldPath=".replicas",reason=FieldValueForbidden,message="with jetstream, replicas cannot change between 1 and more than 1, because the servers would delete their streams; create a new NatsCluster and migrate with a stream mirror or backup and restore"
-// +kubebuilder:validation:XValidation:rule="self.replicas == 1 || oldSelf.replicas == 1 || ((!has(self.routes) || !has(self.routes.tls) || !has(self.routes.tls.enabled) || self.routes.tls.enabled) == (!has(oldSelf.routes) || !has(oldSelf.routes.tls) || !has(oldSelf.routes.tls.enabled) || oldSelf.routes.tls.enabled) && ((!has(self.routes) || !has(self.routes.tls) || !has(self.routes.tls.enabled) || self.routes.tls.enabled) && has(self.routes) && has(self.routes.tls) && has(self.routes.tls.secretRef) ? self.routes.tls.secretRef.name : '-') == ((!has(oldSelf.routes) || !has(oldSelf.routes.tls) || !has(oldSelf.routes.tls.enabled) || oldSelf.routes.tls.enabled) && has(oldSelf.routes) && has(oldSelf.routes.tls) && has(oldSelf.routes.tls.secretRef) ? oldSelf.routes.tls.secretRef.name : '-'))",fieldPath=".routes",reason=FieldValueForbidden,message="routes.tls cannot change with more than one server, because restarted servers could not connect to the others; delete and recreate the NatsCluster, which keeps its PVCs"
-// +kubebuilder:validation:XValidation:rule="has(self.auth) == has(oldSelf.auth)",fieldPath=".auth",reason=FieldValueForbidden,message="auth cannot be enabled or disabled after creation, because streams belong to accounts and restarted servers would share no account with the others; create a new NatsCluster and migrate the clients"
+// NatsClusterSpec is the desired state of a NatsCluster. Restrictions on updates do not apply while status.neverReady
+// is true.
 type NatsClusterSpec struct {
 	// version is the nats-server version and image tag, a semantic version of at least 2.15.0. An update can move up or
 	// down by one minor version and cannot change the major version. Changing it restarts the servers one at a time.
@@ -58,7 +60,6 @@ type NatsClusterSpec struct {
 	// +kubebuilder:validation:MinLength=5
 	// +kubebuilder:validation:MaxLength=64
 	// +kubebuilder:validation:XValidation:rule="self.matches('^(0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})(-(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)([.](0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*))*)?$') && !self.matches('^([01][.]|2[.]([0-9]|1[0-4])[.]|2[.]15[.]0-)')",message="version must be a semantic version of at least 2.15.0 without build metadata, for example 2.15.3"
-	// +kubebuilder:validation:XValidation:rule="!self.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || !oldSelf.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || (int(self.split('.')[0]) == int(oldSelf.split('.')[0]) && (int(self.split('.')[1]) - int(oldSelf.split('.')[1])) in [-1, 0, 1])",message="version can change by at most one minor version at a time and must keep its major version; apply each intermediate minor version in turn"
 	Version string `json:"version,omitempty"`
 
 	// image selects the nats-server image. The tag is always spec.version. Changing it restarts the servers one at a
@@ -196,8 +197,8 @@ type JetStream struct {
 	// +kubebuilder:validation:Pattern=`^(always|[1-9][0-9]{0,4}(ms|s|m))$`
 	SyncInterval string `json:"syncInterval,omitempty"`
 	// volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-	// their data with the Pod. The controller blocks changes once servers exist, because they would replace the
-	// volumes.
+	// their data with the Pod. A larger storage request expands the PVCs in place. Other changes are blocked once the
+	// PVCs are bound.
 	// +optional
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
 }
@@ -321,6 +322,12 @@ type ListenerTLS struct {
 	// server is created or restarted while the Secret is missing. Changing it restarts the servers one at a time.
 	// +required
 	SecretRef SecretReference `json:"secretRef,omitzero"`
+	// serverName is the host name that the controller verifies when it connects with auth.systemCredentials. Defaults
+	// to NAME.NAMESPACE.svc if the certificate covers that, and otherwise to its first DNS name. Mutable.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	ServerName string `json:"serverName,omitempty"`
 }
 
 // SecretReference names a Secret in the same namespace.

@@ -402,6 +402,11 @@ func (in *NatsClusterStatus) DeepCopyInto(out *NatsClusterStatus) {
 		*out = new(int32)
 		**out = **in
 	}
+	if in.NeverReady != nil {
+		in, out := &in.NeverReady, &out.NeverReady
+		*out = new(bool)
+		**out = **in
+	}
 	out.Endpoints = in.Endpoints
 	out.Config = in.Config
 	if in.Rollout != nil {

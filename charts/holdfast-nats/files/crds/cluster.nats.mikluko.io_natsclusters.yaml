@@ -442,8 +442,8 @@ spec:
                   volumeClaimTemplate:
                     description: |-
                       volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-                      their data with the Pod. The controller blocks changes once servers exist, because they would replace the
-                      volumes.
+                      their data with the Pod. A larger storage request expands the PVCs in place. Other changes are blocked once the
+                      PVCs are bound.
                     properties:
                       metadata:
                         description: metadata adds labels and annotations to the PVCs.
@@ -857,6 +857,13 @@ spec:
                     required:
                     - name
                     type: object
+                  serverName:
+                    description: |-
+                      serverName is the host name that the controller verifies when it connects with auth.systemCredentials. Defaults
+                      to NAME.NAMESPACE.svc if the certificate covers that, and otherwise to its first DNS name. Mutable.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
                 required:
                 - secretRef
                 type: object
@@ -872,59 +879,17 @@ spec:
                     build metadata, for example 2.15.3
                   rule: self.matches('^(0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})[.](0|[1-9][0-9]{0,8})(-(0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)([.](0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*))*)?$')
                     && !self.matches('^([01][.]|2[.]([0-9]|1[0-4])[.]|2[.]15[.]0-)')
-                - message: version can change by at most one minor version at a time
-                    and must keep its major version; apply each intermediate minor
-                    version in turn
-                  rule: '!self.matches(''^[0-9]{1,9}[.][0-9]{1,9}[.]'') || !oldSelf.matches(''^[0-9]{1,9}[.][0-9]{1,9}[.]'')
-                    || (int(self.split(''.'')[0]) == int(oldSelf.split(''.'')[0])
-                    && (int(self.split(''.'')[1]) - int(oldSelf.split(''.'')[1]))
-                    in [-1, 0, 1])'
             required:
             - replicas
             - version
             type: object
-            x-kubernetes-validations:
-            - fieldPath: .jetstream
-              message: jetstream cannot be enabled or disabled after creation, because
-                servers would lose their streams or have no quorum during the rollout;
-                create a new NatsCluster and migrate the clients
-              reason: FieldValueForbidden
-              rule: has(self.jetstream) == has(oldSelf.jetstream)
-            - fieldPath: .replicas
-              message: with jetstream, replicas cannot change between 1 and more than
-                1, because the servers would delete their streams; create a new NatsCluster
-                and migrate with a stream mirror or backup and restore
-              reason: FieldValueForbidden
-              rule: '!has(self.jetstream) || !has(oldSelf.jetstream) || (self.replicas
-                == 1) == (oldSelf.replicas == 1)'
-            - fieldPath: .routes
-              message: routes.tls cannot change with more than one server, because
-                restarted servers could not connect to the others; delete and recreate
-                the NatsCluster, which keeps its PVCs
-              reason: FieldValueForbidden
-              rule: 'self.replicas == 1 || oldSelf.replicas == 1 || ((!has(self.routes)
-                || !has(self.routes.tls) || !has(self.routes.tls.enabled) || self.routes.tls.enabled)
-                == (!has(oldSelf.routes) || !has(oldSelf.routes.tls) || !has(oldSelf.routes.tls.enabled)
-                || oldSelf.routes.tls.enabled) && ((!has(self.routes) || !has(self.routes.tls)
-                || !has(self.routes.tls.enabled) || self.routes.tls.enabled) && has(self.routes)
-                && has(self.routes.tls) && has(self.routes.tls.secretRef) ? self.routes.tls.secretRef.name
-                : ''-'') == ((!has(oldSelf.routes) || !has(oldSelf.routes.tls) ||
-                !has(oldSelf.routes.tls.enabled) || oldSelf.routes.tls.enabled) &&
-                has(oldSelf.routes) && has(oldSelf.routes.tls) && has(oldSelf.routes.tls.secretRef)
-                ? oldSelf.routes.tls.secretRef.name : ''-''))'
-            - fieldPath: .auth
-              message: auth cannot be enabled or disabled after creation, because
-                streams belong to accounts and restarted servers would share no account
-                with the others; create a new NatsCluster and migrate the clients
-              reason: FieldValueForbidden
-              rule: has(self.auth) == has(oldSelf.auth)
           status:
             description: status is the most recently observed state.
             minProperties: 1
             properties:
               conditions:
-                description: conditions include Ready, Settled and Progressing. Deleting
-                  is present while deletion is blocked.
+                description: conditions include Ready, Settled and Progressing. StoragePressure
+                  and Deleting are present while they apply.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -1061,6 +1026,10 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              neverReady:
+                description: neverReady is true until the first server becomes ready.
+                  Until then, every field of the spec can be corrected.
+                type: boolean
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
                   status describes.
@@ -1068,7 +1037,7 @@ spec:
                 minimum: 1
                 type: integer
               readyReplicas:
-                description: readyReplicas is the number of servers whose Pod is Ready.
+                description: readyReplicas is the number of servers that are ready.
                 format: int32
                 minimum: 0
                 type: integer
@@ -1159,17 +1128,30 @@ spec:
                       maxLength: 63
                       minLength: 1
                       type: string
+                    message:
+                      description: message explains why the server is not ready.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
                     name:
                       description: name is the name of the server and of its StatefulSet.
                       maxLength: 63
                       minLength: 1
                       type: string
                     ready:
-                      description: ready reports whether the server's Pod is Ready.
+                      description: ready reports whether the server's Pod is Ready
+                        and the server reports no write error.
                       type: boolean
                     version:
                       description: version is the nats-server version that the server
                         reports.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    volumeUID:
+                      description: |-
+                        volumeUID identifies the JetStream storage that the server last ran on. It is the UID of the PVC, or of the Pod
+                        if storage is ephemeral.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -1199,6 +1181,54 @@ spec:
         - message: name must start with a letter and contain no dots, because it is
             used as a Service name
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$')
+        - fieldPath: .spec.jetstream
+          message: jetstream cannot be enabled or disabled after creation, because
+            servers would lose their streams or have no quorum during the rollout;
+            create a new NatsCluster and migrate the clients
+          reason: FieldValueForbidden
+          rule: (has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
+            || has(self.spec.jetstream) == has(oldSelf.spec.jetstream)
+        - fieldPath: .spec.replicas
+          message: with jetstream, replicas cannot change between 1 and more than
+            1, because the servers would delete their streams; create a new NatsCluster
+            and migrate with a stream mirror or backup and restore
+          reason: FieldValueForbidden
+          rule: (has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
+            || !has(self.spec.jetstream) || !has(oldSelf.spec.jetstream) || (self.spec.replicas
+            == 1) == (oldSelf.spec.replicas == 1)
+        - fieldPath: .spec.routes
+          message: routes.tls cannot change with more than one server, because restarted
+            servers could not connect to the others; delete and recreate the NatsCluster,
+            which keeps its PVCs
+          reason: FieldValueForbidden
+          rule: '(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
+            || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || ((!has(self.spec.routes)
+            || !has(self.spec.routes.tls) || !has(self.spec.routes.tls.enabled) ||
+            self.spec.routes.tls.enabled) == (!has(oldSelf.spec.routes) || !has(oldSelf.spec.routes.tls)
+            || !has(oldSelf.spec.routes.tls.enabled) || oldSelf.spec.routes.tls.enabled)
+            && ((!has(self.spec.routes) || !has(self.spec.routes.tls) || !has(self.spec.routes.tls.enabled)
+            || self.spec.routes.tls.enabled) && has(self.spec.routes) && has(self.spec.routes.tls)
+            && has(self.spec.routes.tls.secretRef) ? self.spec.routes.tls.secretRef.name
+            : ''-'') == ((!has(oldSelf.spec.routes) || !has(oldSelf.spec.routes.tls)
+            || !has(oldSelf.spec.routes.tls.enabled) || oldSelf.spec.routes.tls.enabled)
+            && has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.secretRef)
+            ? oldSelf.spec.routes.tls.secretRef.name : ''-''))'
+        - fieldPath: .spec.auth
+          message: auth cannot be enabled or disabled after creation, because streams
+            belong to accounts and restarted servers would share no account with the
+            others; create a new NatsCluster and migrate the clients
+          reason: FieldValueForbidden
+          rule: (has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
+            || has(self.spec.auth) == has(oldSelf.spec.auth)
+        - fieldPath: .spec.version
+          message: version can change by at most one minor version at a time and must
+            keep its major version; apply each intermediate minor version in turn
+          reason: FieldValueForbidden
+          rule: (has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
+            || !self.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || !oldSelf.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]')
+            || (int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0])
+            && (int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1]))
+            in [-1, 0, 1])
     served: true
     storage: true
     subresources:

@@ -28,9 +28,18 @@
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
+# The StatefulSets use OnDelete, so the controller restarts a server by deleting its Pod.
 - apiGroups: [""]
-  resources: [pods, persistentvolumeclaims]
-  verbs: [get, list, watch]
+  resources: [pods]
+  verbs: [get, list, watch, delete]
+# Expands PVCs, and deletes those that were never bound when their template is corrected.
+- apiGroups: [""]
+  resources: [persistentvolumeclaims]
+  verbs: [get, list, watch, patch, delete]
+# Kubernetes reports only in events why it cannot create a Pod or provision a volume.
+- apiGroups: [""]
+  resources: [events]
+  verbs: [list]
 # No list or watch. The controller reads certificates and credentials by name and writes its own route certificate.
 - apiGroups: [""]
   resources: [secrets]

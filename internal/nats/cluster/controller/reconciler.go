@@ -4,6 +4,7 @@ package controller
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -78,6 +79,9 @@ type Reconciler struct {
 	Namespace string
 	// Exporter is the default Prometheus exporter image.
 	Exporter render.ExporterDefaults
+
+	// debouncers maps each cluster's key to its *disruption.Debouncer.
+	debouncers sync.Map
 }
 
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.
@@ -90,11 +94,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 		rc.readDeleting,
 		rc.syncFinalizer, // before any server is created
 		rc.readServers,
+		rc.syncBudget,
 		rc.readTrust,
 		rc.validate,
 		rc.ensureCertificates,
 		rc.render,
 		rc.ensureWorkloads,
+		rc.expandVolumes,
 		rc.reload,
 		rc.advanceRollout,
 	}

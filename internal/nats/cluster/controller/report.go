@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
@@ -21,12 +22,15 @@ import (
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.
 var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 	Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, EventRules: events.Rules{
-		Types: []string{v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionDeleting},
+		Types: []string{
+			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
+		},
 		Warnings: []string{
 			v1beta1.ReasonReconcileFailed, v1beta1.ReasonUnsupportedSpec, v1beta1.ReasonScaleDownBlocked,
 			v1beta1.ReasonReplacementBlocked, v1beta1.ReasonQuorumUnavailable,
 			v1beta1.ReasonGateBlocked, v1beta1.ReasonNoGrant, v1beta1.ReasonTrustNotFound, v1beta1.ReasonTrustInvalid,
-			v1beta1.ReasonJetStreamDataRemains,
+			v1beta1.ReasonJetStreamDataRemains, v1beta1.ReasonLimitBelowUsage, v1beta1.ReasonExpansionBlocked,
+			v1beta1.ReasonWriteFailed, v1beta1.ReasonAlmostFull, v1beta1.ReasonLimitExceedsCapacity,
 		},
 	},
 }
@@ -47,12 +51,12 @@ func (rc *reconciliation) failed(err error) outcome.Outcome {
 // requeueAfter returns the delay until the next poll.
 func (rc *reconciliation) requeueAfter() time.Duration {
 	switch {
-	case len(rc.report.Workload.Create) > 0 || len(rc.report.Reload.Pending()) > 0:
+	case len(rc.report.Workload.Create) > 0 || len(rc.report.Reload.Pending()) > 0 || rc.budgetStale:
 		return busyInterval
 	case rc.report.Rollout != nil && rc.report.Rollout.Journal != nil:
 		return rc.rolloutInterval()
 	case rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil &&
-		rc.report.Deletion.Reason == "":
+		rc.report.Deletion.Reason == "" && len(rc.report.Expansion.Refused) == 0:
 		return cmp.Or(rc.ResyncPeriod, defaultResyncPeriod)
 	}
 	return unsettledInterval
@@ -87,5 +91,11 @@ func (rc *reconciliation) writeStatus(ctx context.Context) error {
 			}
 		}
 	}()
-	return kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)
+	emptied := status.EmptiedServers(rc.cluster.Status, next)
+	err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)
+	if err == nil && len(emptied) > 0 {
+		rc.Events.Warning(rc.cluster, nil, "VolumeReplaced", "Observe", msgfmt.Names(emptied)+" started on a new volume. "+
+			"Replicated streams are copied from other servers. Messages stored only on the old volume are lost.")
+	}
+	return err
 }

@@ -47,7 +47,7 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		For(&v1beta1.NatsCluster{}, builder.WithPredicates(manager.IgnoreStatusUpdates))
 	for _, object := range labelled() {
 		var options []builder.WatchesOption
-		if _, is := object.(*policyv1.PodDisruptionBudget); is { // its status follows that of the Pods
+		if isBudget(object) { // its status follows that of the Pods
 			options = append(options, builder.WithPredicates(manager.IgnoreStatusUpdates))
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta1.LabelCluster), options...)
@@ -64,6 +64,7 @@ func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Cli
 // forget drops the in-memory state of a deleted NatsCluster.
 func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
 	r.Metrics.Forget(v1beta1.KindNatsCluster, request.NamespacedName)
+	r.debouncers.Delete(request.NamespacedName)
 	if r.Disconnect != nil {
 		r.Disconnect(connectionPrefix(request.NamespacedName))
 	}

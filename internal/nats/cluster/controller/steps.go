@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/trust"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -39,6 +41,8 @@ type reconciliation struct {
 	compared reload.Input
 	report   status.Report
 	timeouts timeouts
+	// budgetManaged is true if syncBudget maintains the PodDisruptionBudget, and budgetStale if it must try again.
+	budgetManaged, budgetStale bool
 }
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
@@ -79,7 +83,7 @@ func (rc *reconciliation) readDeleting(ctx context.Context) outcome.Outcome {
 	}
 	rc.report.Servers = observe.ReadNamed(ctx, rc.Live, rc.cluster, names)
 	servers, _ := rc.report.Servers.Get()
-	servers.FindMissingSecrets(ctx, rc.Live)
+	servers.FindCauses(ctx, rc.Live)
 	rc.report.Settled = rc.observe(ctx, servers)
 	return outcome.Continue()
 }
@@ -89,7 +93,7 @@ func (rc *reconciliation) readDeleting(ctx context.Context) outcome.Outcome {
 func (rc *reconciliation) syncFinalizer(ctx context.Context) outcome.Outcome {
 	in := deletion.Input{
 		Cluster: rc.cluster.Name, Namespace: rc.cluster.Namespace, JetStream: rc.cluster.Spec.JetStream != nil,
-		Servers: rc.report.Servers, EverUp: rc.everUp(),
+		Servers: rc.report.Servers, EverUp: rc.everUp(), NeverReady: ptr.Deref(rc.cluster.Status.NeverReady, false),
 		HasFinalizer: controllerutil.ContainsFinalizer(rc.cluster, v1beta1.FinalizerJetStreamData),
 		Deleting:     !rc.cluster.DeletionTimestamp.IsZero(),
 	}
@@ -178,7 +182,7 @@ func (rc *reconciliation) readAndObserve(
 func (rc *reconciliation) read(ctx context.Context, reader client.Reader) fact.Fact[observe.Servers] {
 	servers := observe.Read(ctx, reader, rc.cluster)
 	known, _ := servers.Get()
-	known.FindMissingSecrets(ctx, rc.Live)
+	known.FindCauses(ctx, rc.Live)
 	return servers
 }
 
@@ -187,7 +191,11 @@ func (rc *reconciliation) readTrust(ctx context.Context) outcome.Outcome {
 	if rc.cluster.Spec.Auth == nil {
 		return outcome.Continue()
 	}
-	plan := trust.Decide(trust.Read(ctx, rc.Client, rc.cluster, rc.withoutEditedConfigs()), rc.Clock.Now())
+	servers := rc.withoutEditedConfigs()
+	if rc.report.NeverReady() { // servers with another system account are recreated, and their PVCs are checked then
+		servers = fact.Known(observe.Servers{})
+	}
+	plan := trust.Decide(trust.Read(ctx, rc.Client, rc.cluster, servers), rc.Clock.Now())
 	if plan.Trust == nil {
 		return rc.block(workload.Blocker{Reason: plan.Reason, Message: plan.Message})
 	}
@@ -228,7 +236,7 @@ func (rc *reconciliation) planOn(servers fact.Fact[observe.Servers]) workload.Pl
 	in := workload.Input{
 		Rendered: *rc.report.Rendered, JetStream: rc.cluster.Spec.JetStream != nil,
 		CertificateMissing: len(rc.certs.Waiting) > 0, Servers: servers, Unfinished: rc.unfinished(),
-		Edited:      rc.edited(servers),
+		Edited: rc.edited(servers), NeverReady: rc.report.NeverReady(),
 		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{}, Routes: render.RoutesSecret(rc.cluster),
 	}
 	for _, server := range rc.cluster.Status.Servers {
@@ -242,6 +250,9 @@ func (rc *reconciliation) planOn(servers fact.Fact[observe.Servers]) workload.Pl
 	}
 	if rollout := rc.cluster.Status.Rollout; rollout != nil {
 		in.RolloutMinors = rollout.Minors
+	}
+	if blocker := storage.CheckLimits(rc.cluster.Spec, in.Rendered.Limits, known, rc.report.Settled); blocker != nil {
+		return workload.Plan{Blocker: blocker}
 	}
 	return workload.Decide(in)
 }
@@ -274,9 +285,11 @@ func (rc *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcom
 }
 
 func (rc *reconciliation) render(context.Context) outcome.Outcome {
+	servers, _ := rc.report.Servers.Get()
 	out, err := render.Render(render.Input{
 		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter,
 		ClientTLS: rc.certs.Client, RoutesTLS: rc.certs.Routes, Trust: rc.trust,
+		Expanding: storage.SmallestUndersized(rc.cluster, servers),
 	})
 	var unsupported *render.UnsupportedError
 	switch {
@@ -285,7 +298,9 @@ func (rc *reconciliation) render(context.Context) outcome.Outcome {
 	case err != nil:
 		return rc.failed(err)
 	}
-	servers, _ := rc.report.Servers.Get()
+	if rc.budgetManaged {
+		out.Shared = slices.DeleteFunc(out.Shared, isBudget)
+	}
 	workload.PreservePVCTemplates(out, servers)
 	rc.report.Rendered = &out
 	return outcome.Continue()
@@ -306,8 +321,21 @@ func (rc *reconciliation) ensureWorkloads(ctx context.Context) outcome.Outcome {
 	if err != nil {
 		return rc.failed(err)
 	}
+	if len(plan.Discard) > 0 {
+		return outcome.Retry(busyInterval, "recreating servers")
+	}
 	if len(rc.certs.Waiting) > 0 { // do not restart servers while a certificate is missing
 		return outcome.Retry(unsettledInterval, rc.certs.Waiting[0].Message)
+	}
+	return outcome.Continue()
+}
+
+// expandVolumes grows the PVCs. It needs no gate, because it does not interrupt a server.
+func (rc *reconciliation) expandVolumes(ctx context.Context) outcome.Outcome {
+	servers, _ := rc.report.Servers.Get()
+	var err error
+	if rc.report.Expansion, err = storage.Expand(ctx, rc.Client, rc.Events, rc.cluster, servers); err != nil {
+		return rc.failed(err)
 	}
 	return outcome.Continue()
 }

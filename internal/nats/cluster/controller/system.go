@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -21,6 +23,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
+
+var _, _ settled.HealthAPI = monitorapi.Client{}, (*sysapi.Client)(nil)
 
 // observe queries the servers through the system account if the spec has credentials, and through their monitoring
 // ports otherwise. It never falls back: the ports may be closed, and a credentials problem would then be reported as
@@ -218,14 +222,17 @@ func (rc *reconciliation) loadDialConfig(ctx context.Context, certificate string
 	return dialConfig{options: sysapi.Options{Credentials: credentials, TLS: config}, trust: ca}, err
 }
 
-// clientTLS verifies servers with the Secret's CA, or the system roots if it has none. It expects the client Service's
-// host name because Pod IPs change.
+// clientTLS verifies servers with the Secret's CA, or the system roots if it has none. It expects a host name because
+// Pod IPs change.
 func (rc *reconciliation) clientTLS(ctx context.Context, name string) (*tls.Config, []byte, error) {
 	secret, err := rc.secret(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: render.ClientHost(rc.cluster)}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: serverName(secret, render.ClientHost(rc.cluster))}
+	if name == rc.certificate() && rc.cluster.Spec.TLS.ServerName != "" {
+		config.ServerName = rc.cluster.Spec.TLS.ServerName
+	}
 	ca := secret.Data[render.KeyCA]
 	if len(ca) == 0 {
 		return config, nil, nil
@@ -235,6 +242,19 @@ func (rc *reconciliation) clientTLS(ctx context.Context, name string) (*tls.Conf
 		return nil, nil, fmt.Errorf("connect to the system account: Secret %s has no certificate in %s", name, render.KeyCA)
 	}
 	return config, ca, nil
+}
+
+// serverName returns preferred if the Secret's certificate is valid for it, and otherwise a name that it is valid for.
+func serverName(secret *corev1.Secret, preferred string) string {
+	block, _ := pem.Decode(secret.Data[corev1.TLSCertKey])
+	if block == nil {
+		return preferred
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	if err != nil || len(leaf.DNSNames) == 0 || leaf.VerifyHostname(preferred) == nil {
+		return preferred
+	}
+	return strings.Replace(leaf.DNSNames[0], "*", "nats", 1)
 }
 
 func (rc *reconciliation) secretKey(ctx context.Context, name, key string) ([]byte, error) {

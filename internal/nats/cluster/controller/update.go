@@ -41,7 +41,7 @@ func (rc *reconciliation) advanceRollout(ctx context.Context) outcome.Outcome {
 	}
 	rc.report.Rollout = &plan
 	if plan.Next != nil {
-		rc.report.RestartReason = in.Restarts[plan.Next.Server]
+		rc.report.RestartReason = in.RestartReason(plan.Next.Server)
 	}
 	if plan.Step == nil {
 		return rc.consumeForceStep(ctx) // force-step named no server that needs a restart

@@ -38,6 +38,8 @@ type Input struct {
 	JetStream bool
 	// HasFinalizer and Deleting are true if the NatsCluster has the finalizer and a deletion timestamp, respectively.
 	HasFinalizer, Deleting bool
+	// NeverReady is true if no server has ever been ready. JetStream can then still be disabled.
+	NeverReady bool
 	// Forced is true if the force-delete annotation is set.
 	Forced bool
 	// Servers holds the Kubernetes objects of each server.
@@ -71,11 +73,18 @@ func Decide(in Input) Plan {
 	switch {
 	case !in.Deleting && in.JetStream && !in.HasFinalizer:
 		return Plan{Action: AddFinalizer}
+	case in.HasFinalizer && !in.JetStream && in.NeverReady:
+		return Plan{Action: RemoveFinalizer}
 	case !in.Deleting || !in.HasFinalizer:
 		return Plan{}
 	case in.Forced:
 		return Plan{Action: RemoveFinalizer}
 	}
+	return in.checkServers()
+}
+
+// checkServers decides whether a cluster that is being deleted may still have streams.
+func (in Input) checkServers() Plan {
 	servers, known := in.Servers.Get()
 	switch {
 	case !known:

@@ -38,6 +38,8 @@ type Server struct {
 	PVC         *corev1.PersistentVolumeClaim
 	// MissingSecret names a mounted Secret that does not exist. It is set only while the server is stopped.
 	MissingSecret string
+	// Cause is what Kubernetes reports about a missing or stopped Pod, or "". FindCauses sets it.
+	Cause string
 	// ignoreSidecars makes readiness depend only on the nats container.
 	ignoreSidecars bool
 }
@@ -146,6 +148,19 @@ func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
 			if apierrors.IsNotFound(err) {
 				s[i].MissingSecret = volume.Secret.SecretName
 			}
+		}
+	}
+}
+
+// FindCauses sets MissingSecret and Cause on stopped servers. live must bypass the cache.
+func (s Servers) FindCauses(ctx context.Context, live client.Reader) {
+	s.FindMissingSecrets(ctx, live)
+	for i, server := range s {
+		switch {
+		case server.Pod == nil && server.StatefulSet != nil:
+			s[i].Cause = pods.CreateFailure(ctx, live, server.StatefulSet)
+		case server.Pod != nil && server.Pod.DeletionTimestamp == nil && server.Stopped():
+			s[i].Cause = pods.Explain(ctx, live, server.Pod)
 		}
 	}
 }
@@ -277,30 +292,63 @@ func (s Server) NotReady() string {
 		return s.Name + " does not exist yet"
 	case set == nil:
 		return s.NotServing()
-	case set.Status.ObservedGeneration < set.Generation:
+	case set.Status.ObservedGeneration < set.Generation && !s.PodRefused():
 		return "the StatefulSet controller has not observed the template of " + s.Name
-	case pod != nil && pod.DeletionTimestamp == nil && !metav1.IsControlledBy(pod, set):
+	case pod == nil || pod.DeletionTimestamp != nil:
+	case !metav1.IsControlledBy(pod, set):
 		return fmt.Sprintf("Pod %s is not controlled by the current StatefulSet", pod.Name)
-	case pod != nil && pod.DeletionTimestamp == nil &&
-		pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
-		return fmt.Sprintf("Pod %s has an outdated template", pod.Name) + partitionHint(set)
+	case pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
+		return fmt.Sprintf("Pod %s has an outdated template", pod.Name)
 	}
 	return s.NotServing()
 }
 
-// partitionHint returns the command that clears a rolling-update partition, or "" if none is set.
-func partitionHint(set *appsv1.StatefulSet) string {
-	rolling := set.Spec.UpdateStrategy.RollingUpdate
-	if rolling == nil || ptr.Deref(rolling.Partition, 0) == 0 {
-		return ""
+// Unavailable is like NotReady, but accepts an outdated Pod that keeps running until the rollout reaches it.
+func (s Server) Unavailable() string {
+	switch {
+	case !s.restartsOnDelete():
+		return s.NotReady()
+	case s.MarkedForRestart():
+		return fmt.Sprintf("Pod %s is about to restart", s.Pod.Name)
 	}
-	return fmt.Sprintf(`, and a partition blocks its update: kubectl patch statefulset %s -n %s --type merge -p `+
-		`'{"spec":{"updateStrategy":{"rollingUpdate":{"partition":0}}}}'`, set.Name, set.Namespace)
+	return s.NotServing()
+}
+
+// restartsOnDelete reports whether the server has a Pod that its StatefulSet does not replace by itself.
+func (s Server) restartsOnDelete() bool {
+	return s.StatefulSet != nil && s.StatefulSet.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType &&
+		s.Pod != nil && s.Pod.DeletionTimestamp == nil && metav1.IsControlledBy(s.Pod, s.StatefulSet)
+}
+
+// MarkedForRestart reports whether a rollout step has decided to delete the Pod, but has not done so yet.
+func (s Server) MarkedForRestart() bool {
+	if !s.restartsOnDelete() {
+		return false
+	}
+	uid, marked := s.StatefulSet.Annotations[v1beta1.AnnotationRestartPod]
+	return marked && uid == string(s.Pod.UID)
+}
+
+// AwaitsRestart reports whether the Pod is marked for a restart or is older than its StatefulSet's template.
+func (s Server) AwaitsRestart() bool {
+	set := s.StatefulSet
+	return s.MarkedForRestart() || s.restartsOnDelete() && set.Status.ObservedGeneration == set.Generation &&
+		s.Pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision
+}
+
+// PodRefused reports whether the API server refuses to create the Pod or its PVC.
+func (s Server) PodRefused() bool { return s.Pod == nil && s.Cause != "" }
+
+// PVCUnbound reports whether the PVC has never had a volume, and therefore has no data.
+func (s Server) PVCUnbound() bool {
+	return s.PVC != nil && s.PVC.Status.Phase == corev1.ClaimPending && s.PVC.Spec.VolumeName == "" && !s.HasRun()
 }
 
 // NotServing returns why the Pod is not ready, or "". Unlike NotReady, it accepts an outdated template.
 func (s Server) NotServing() string {
 	switch pod := s.Pod; {
+	case s.PodRefused():
+		return fmt.Sprintf("Pod %s-0 cannot be created: %s", s.Name, s.Cause)
 	case pod == nil:
 		return fmt.Sprintf("Pod %s-0 does not exist yet", s.Name)
 	case pod.DeletionTimestamp != nil:
@@ -308,26 +356,19 @@ func (s Server) NotServing() string {
 	case s.MissingSecret != "":
 		return fmt.Sprintf("Pod %s is not Ready: Secret %s does not exist", pod.Name, s.MissingSecret)
 	case !s.ready():
-		return msgfmt.Because(fmt.Sprintf("Pod %s is not Ready", pod.Name), pods.NotReadyReason(pod))
+		return msgfmt.Because(fmt.Sprintf("Pod %s is not Ready", pod.Name), cmp.Or(s.Cause, pods.NotReadyReason(pod)))
 	}
 	return ""
 }
 
-// Orphaned reports whether the Pod runs without a StatefulSet and would be restarted by a new one at revision.
+// Orphaned reports whether the Pod runs without a StatefulSet and would be outdated under a new one at revision.
 func (s Server) Orphaned(revision string) bool {
 	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil ||
 		s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded {
 		return false
 	}
-	marked := slices.ContainsFunc(restartAnnotations, func(mark string) bool {
-		_, has := s.Pod.Annotations[mark]
-		return has
-	})
-	return marked || s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
+	return s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
 }
-
-// restartAnnotations are added to a Pod template to force a restart. They are never rendered.
-var restartAnnotations = []string{v1beta1.AnnotationFence, "kubectl.kubernetes.io/restartedAt"}
 
 // PVCTerminating reports whether the PVC is being deleted. It disappears as soon as no Pod uses it.
 func (s Server) PVCTerminating() bool { return s.PVC != nil && s.PVC.DeletionTimestamp != nil }
@@ -353,10 +394,11 @@ func (s Server) Stuck() bool {
 	return s.cannotStart()
 }
 
-// cannotStart reports whether the nats container is waiting because of a persistent failure.
+// cannotStart reports whether the nats container is waiting because of a persistent failure, or its Pod is
+// refused.
 func (s Server) cannotStart() bool {
 	status := s.container()
-	return status != nil && pods.CannotStart(*status)
+	return s.PodRefused() || status != nil && pods.CannotStart(*status)
 }
 
 // ContainerStart returns the start time of the nats container if it is ready, and zero otherwise. A ready container has

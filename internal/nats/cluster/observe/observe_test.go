@@ -386,11 +386,7 @@ func TestOrphaned(t *testing.T) {
 			s.Pod.Annotations = map[string]string{
 				v1beta1.AnnotationConfigRevision: "new", "kubectl.kubernetes.io/restartedAt": "x",
 			}
-		}, true},
-		"restarted by the controller": {func(s *Server) {
-			s.StatefulSet = nil
-			s.Pod.Annotations = map[string]string{v1beta1.AnnotationConfigRevision: "new", v1beta1.AnnotationFence: "1"}
-		}, true},
+		}, false},
 		"a Pod that was evicted": {
 			func(s *Server) { s.StatefulSet, s.Pod.Status.Phase = nil, corev1.PodFailed }, false,
 		},

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -42,6 +43,7 @@ func check(cluster *v1beta1.NatsCluster) error {
 		checkMetadata("spec.podTemplate.metadata", spec.PodTemplate.Metadata),
 		checkExporter(spec.Exporter),
 		checkPVCTemplate(spec.JetStream),
+		checkUnits(spec),
 	} {
 		if err != nil {
 			return err
@@ -112,6 +114,27 @@ func checkTags(tags map[string]string) error {
 func checkResources(path string, resources corev1.ResourceRequirements) error {
 	if at, why := podspec.CheckResources(path, resources); why != "" {
 		return &UnsupportedError{Path: at, Message: why}
+	}
+	return nil
+}
+
+// checkUnits rejects sizes that are too small for a server to start. They result from a missing or wrong suffix.
+func checkUnits(spec v1beta1.NatsClusterSpec) error {
+	sizes := map[string]*resource.Quantity{
+		"spec.resources.limits.memory":            spec.Resources.Limits.Memory(),
+		"spec.resources.limits.ephemeral-storage": spec.Resources.Limits.StorageEphemeral(),
+	}
+	if resources := spec.Exporter.Resources; resources != nil {
+		sizes["spec.exporter.resources.limits.memory"] = resources.Limits.Memory()
+	}
+	if spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
+		sizes[pathStorage] = spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
+	}
+	for _, path := range slices.Sorted(maps.Keys(sizes)) {
+		if size := sizes[path]; size.Sign() > 0 && size.CmpInt64(1<<20) < 0 {
+			return &UnsupportedError{Path: path, Message: fmt.Sprintf("%s is less than 1Mi; use a suffix such as Mi or Gi, "+
+				"because a plain number means bytes and m means thousandths of a byte", size)}
+		}
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 // Input is everything that the objects depend on.
 type Input struct {
-	// Cluster is the NatsCluster. Only its name, namespace and spec are used.
+	// Cluster is the NatsCluster. Of its status, only the JetStream limits are used.
 	Cluster *v1beta1.NatsCluster
 	// ControllerNamespace may reach the monitoring port. If it is empty, the NetworkPolicy closes that port.
 	ControllerNamespace string
@@ -26,6 +26,8 @@ type Input struct {
 	RoutesTLS *Certificate
 	// Trust is the trusted NATS operator, or nil without spec.auth.
 	Trust *Trust
+	// Expanding is the capacity in bytes of the smallest PVC that is still below the requested size, or 0.
+	Expanding int64
 }
 
 // Trust is a NATS operator and its system account.

@@ -68,6 +68,20 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	return out, err
 }
 
+// whileExpanding keeps the derived file limit from rising before the PVCs have grown. It does not lower the current
+// limit, which would restart the servers.
+func (l limits) whileExpanding(in Input) limits {
+	if in.Expanding == 0 || in.Cluster.Spec.JetStream.Limits.MaxFileStore != nil {
+		return l
+	}
+	ceiling := percent(in.Expanding, percentFileStore)
+	if status := in.Cluster.Status.JetStream; status != nil && status.Limits.MaxFileStore != nil {
+		ceiling = status.Limits.MaxFileStore.Value()
+	}
+	l.file = min(l.file, ceiling)
+	return l
+}
+
 // ephemeralLimit returns the bytes that a server without a PVC can store before eviction. It returns zero with a PVC or
 // without a limit.
 func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
@@ -87,7 +101,7 @@ func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 	return min(least, most), err
 }
 
-// sizeLimit returns the data volume's sizeLimit in a partial Pod spec, or nil. mergePod reports invalid specs.
+// sizeLimit returns the data volume's size in a partial Pod spec, or nil. mergePod reports invalid specs.
 func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
 	var pod corev1.PodSpec
 	if patch == nil || json.Unmarshal(patch.Raw, &pod) != nil {
@@ -96,6 +110,9 @@ func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
 	for _, volume := range pod.Volumes {
 		if volume.Name == volumeData && volume.EmptyDir != nil {
 			return volume.EmptyDir.SizeLimit
+		}
+		if volume.Name == volumeData && volume.Ephemeral != nil && volume.Ephemeral.VolumeClaimTemplate != nil {
+			return volume.Ephemeral.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
 		}
 	}
 	return nil

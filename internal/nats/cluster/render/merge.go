@@ -31,6 +31,11 @@ func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec,
 	}
 	// The merge puts new containers first, but kubectl logs and exec take the first one.
 	slices.SortStableFunc(merged.Containers, func(a, b corev1.Container) int { return rank(a) - rank(b) })
+	for i, volume := range merged.Volumes {
+		if volume.Ephemeral != nil { // the merge keeps the default source too
+			merged.Volumes[i].EmptyDir = nil
+		}
+	}
 	if err := checkMerged(base, merged); err != nil {
 		return corev1.PodSpec{}, err
 	}

@@ -202,3 +202,16 @@ func TestPodTemplateRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestGenericEphemeralVolumeReplacesEmptyDir(t *testing.T) {
+	pod, err := patched(func(s *v1beta1.NatsClusterSpec) { s.JetStream.VolumeClaimTemplate = nil },
+		`{"volumes":[{"name":"data","ephemeral":{"volumeClaimTemplate":{"spec":{}}}}]}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, volume := range pod.Volumes {
+		if volume.Name == "data" && (volume.EmptyDir != nil || volume.Ephemeral == nil) {
+			t.Errorf("%+v", volume)
+		}
+	}
+}

@@ -159,10 +159,11 @@ func volumeRules(base, merged corev1.PodSpec) []rule {
 	})
 }
 
-// sameVolume leaves the size and the medium of an emptyDir to the user.
+// sameVolume leaves the size and the medium of an emptyDir to the user, who can also replace it with a generic
+// ephemeral volume.
 func sameVolume(a, b corev1.Volume) bool {
-	if a.EmptyDir != nil && b.EmptyDir != nil {
-		a.EmptyDir, b.EmptyDir = nil, nil
+	if (a.EmptyDir != nil || a.Ephemeral != nil) && b.EmptyDir != nil {
+		a.EmptyDir, a.Ephemeral, b.EmptyDir = nil, nil, nil
 	}
 	return apiequality.Semantic.DeepEqual(a, b)
 }

@@ -72,7 +72,7 @@ func RoutesSecret(cluster *v1beta1.NatsCluster) string {
 	return cmp.Or(routes.SecretRef.Name, RoutesSecretName(cluster.Name))
 }
 
-// ClientHost returns the client Service's host name, which the client certificate must cover.
+// ClientHost returns the client Service's host name.
 func ClientHost(cluster *v1beta1.NatsCluster) string {
 	return fmt.Sprintf("%s.%s.svc", cluster.Name, cluster.Namespace)
 }

@@ -63,6 +63,8 @@ func natsContainer(p plan) corev1.Container {
 		StartupProbe:    startup,
 		ReadinessProbe:  readiness,
 		LivenessProbe:   liveness,
+		// Lets the status quote the error of a server that exits.
+		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		// The hook starts lame duck mode and returns. The server then ignores the kubelet's SIGTERM and exits once its
 		// clients have disconnected.
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{
@@ -165,6 +167,18 @@ func secretVolume(certificate *Certificate, keys ...string) corev1.VolumeSource 
 		Items:       items,
 		DefaultMode: ptr.To[int32](0o440),
 	}}
+}
+
+// allowAnyUser makes the certificates readable if podTemplate removed fsGroup, in which case root owns the files.
+func allowAnyUser(spec *corev1.PodSpec) {
+	if spec.SecurityContext != nil && spec.SecurityContext.FSGroup != nil {
+		return
+	}
+	for _, volume := range spec.Volumes {
+		if volume.Secret != nil && (volume.Name == volumeClientTLS || volume.Name == volumeRoutesTLS) {
+			volume.Secret.DefaultMode = ptr.To[int32](0o444)
+		}
+	}
 }
 
 // imageRef joins an image's parts; tag and digest may be empty.

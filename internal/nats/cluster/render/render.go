@@ -65,7 +65,7 @@ func Render(in Input) (Output, error) {
 		servers[ordinal].ConfigMap = configMap(p, servers[ordinal].Name, servers[ordinal].Config)
 		stamp(&servers[ordinal], revision)
 	}
-	shared := []client.Object{clientService(p), headlessService(p), disruptionBudget(p)}
+	shared := []client.Object{clientService(p), headlessService(p), DisruptionBudget(p.cluster)}
 	if defaultTrue(p.cluster.Spec.Monitor.NetworkPolicy) {
 		shared = append(shared, networkPolicy(p))
 	}
@@ -97,7 +97,7 @@ func planOf(in Input) (plan, error) {
 		cluster:             in.Cluster,
 		controllerNamespace: in.ControllerNamespace,
 		exporter:            exporter,
-		limits:              limits,
+		limits:              limits.whileExpanding(in),
 		trust:               in.Trust,
 	}
 	if spec.TLS != nil {

@@ -186,9 +186,9 @@ func TestLimits(t *testing.T) {
 			func(s *v1beta1.NatsClusterSpec) {
 				s.Resources.Limits = quantities("memory", "8Ei")
 				s.Resources.Limits["memory"] = *resource.NewQuantity(9223372036854775806, resource.DecimalSI)
-				s.JetStream.VolumeClaimTemplate.Spec.Resources.Requests = quantities("storage", "199")
+				s.JetStream.VolumeClaimTemplate.Spec.Resources.Requests = quantities("storage", "10000199")
 			},
-			result{"6917529027641081854", "189", "8301034833169298225"},
+			result{"6917529027641081854", "9500189", "8301034833169298225"},
 		},
 	}
 	for name, test := range cases {

@@ -34,7 +34,7 @@ func revisionOf(p plan, servers []Server) string {
 	return digest.Of([]any{parts, certificates})[:digestLength]
 }
 
-// stamp annotates the server's objects with the revision. Applying a template with a new revision restarts the Pod.
+// stamp annotates the server's objects with the revision.
 func stamp(server *Server, revision string) {
 	set := server.StatefulSet
 	for _, object := range []*metav1.ObjectMeta{

@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
 // clientService exposes only the client port, because the monitoring port is unauthenticated.
@@ -52,14 +54,14 @@ func servicePort(name string, port int32) corev1.ServicePort {
 	return corev1.ServicePort{Name: name, Protocol: corev1.ProtocolTCP, Port: port, TargetPort: intstr.FromInt32(port)}
 }
 
-// disruptionBudget allows one unavailable server. A Pod that is still catching up counts as unavailable.
-func disruptionBudget(p plan) *policyv1.PodDisruptionBudget {
+// DisruptionBudget returns the budget of a healthy cluster, which allows one unavailable server.
+func DisruptionBudget(cluster *v1beta1.NatsCluster) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: meta(p.cluster, p.cluster.Name),
+		ObjectMeta: meta(cluster, cluster.Name),
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: new(intstr.FromInt32(1)),
-			Selector:       &metav1.LabelSelector{MatchLabels: selectServers(p.cluster.Name)},
+			Selector:       &metav1.LabelSelector{MatchLabels: selectServers(cluster.Name)},
 		},
 	}
 }

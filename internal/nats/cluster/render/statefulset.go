@@ -35,12 +35,13 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 }
 
 // statefulSet returns the StatefulSet of one server. One StatefulSet per server lets the controller restart or remove
-// each server independently (ADR 0002).
+// each server independently (ADR 0002). With OnDelete, a template edit by another client cannot bypass the gates.
 func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	spec, err := mergePod(podSpec(p, server), p.cluster.Spec.PodTemplate.Spec)
 	if err != nil {
 		return nil, err
 	}
+	allowAnyUser(&spec)
 	labels := serverLabels(p.cluster.Name, server)
 	extra := p.cluster.Spec.PodTemplate.Metadata
 	set := &appsv1.StatefulSet{
@@ -54,7 +55,7 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 			Replicas:            ptr.To[int32](1),
 			ServiceName:         headlessName(p.cluster),
 			PodManagementPolicy: appsv1.ParallelPodManagement,
-			UpdateStrategy:      appsv1.StatefulSetUpdateStrategy{Type: appsv1.RollingUpdateStatefulSetStrategyType},
+			UpdateStrategy:      appsv1.StatefulSetUpdateStrategy{Type: appsv1.OnDeleteStatefulSetStrategyType},
 			Selector:            &metav1.LabelSelector{MatchLabels: selectServer(p.cluster.Name, server)},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{

@@ -2,10 +2,10 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -53,8 +53,8 @@ func (a *Actor) Act(
 	return outcome.Continue(), nil
 }
 
-// restart writes the ConfigMap before the Pod template, so that the new Pod starts with the new configuration. If the
-// template is already correct but the process has drifted, an annotation forces the restart.
+// restart marks the Pod, writes the ConfigMap and the Pod template, and deletes the Pod. It leaves the Pod running if
+// it only reverts a manual edit that the server never used.
 func (a *Actor) restart(
 	ctx context.Context, cluster *v1beta1.NatsCluster, out render.Output, in Input, server observe.Server,
 ) error {
@@ -70,20 +70,38 @@ func (a *Actor) restart(
 	if server.ConfigMap != nil {
 		config = apply.At(server.ConfigMap)
 	}
+	pod, err := a.podToDelete(cluster, in, server, wanted)
+	if err != nil {
+		return err
+	}
 	if server.StatefulSet != nil {
-		set = apply.At(server.StatefulSet)
+		if set, err = a.annotateFence(ctx, cluster, server, pod); err != nil {
+			return err
+		}
 	}
 	if err := a.Applier.ApplyAt(ctx, cluster, wanted.ConfigMap, config); err != nil {
 		return err
 	}
-	if server.StatefulSet != nil {
-		if same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet); same || err != nil {
-			drifted := in.drifted(server, wanted) && server.NotReady() == ""
-			// a no-op apply would not fence earlier writes
-			return errors.Join(err, a.annotateFence(ctx, cluster, server, drifted))
-		}
+	if err := a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set); err != nil || pod == nil {
+		return err
 	}
-	return a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set)
+	return client.IgnoreNotFound(a.Applier.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}))
+}
+
+// podToDelete returns the server's Pod if it is certain to need a restart, and nil otherwise. If the Pod turns out to
+// be outdated once its StatefulSet is restored, a second step deletes it.
+func (a *Actor) podToDelete(
+	cluster *v1beta1.NatsCluster, in Input, server observe.Server, wanted render.Server,
+) (*corev1.Pod, error) {
+	if server.StatefulSet == nil || server.Pod == nil || server.Pod.DeletionTimestamp != nil {
+		return nil, nil
+	}
+	same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet)
+	if server.TemplateRevision() != in.Target || same && server.AwaitsRestart() ||
+		in.drifted(server, wanted) && server.NotReady() == "" {
+		return server.Pod, err
+	}
+	return nil, err
 }
 
 // drifted reports whether the process runs another revision, or a manually edited ConfigMap that kept its revision.
@@ -112,23 +130,25 @@ func (a *Actor) Fence(ctx context.Context, cluster *v1beta1.NatsCluster, server 
 		return fmt.Errorf("fencing StatefulSet %s: the servers' objects could not be read", server)
 	}
 	if live := servers.Get(server); live.StatefulSet != nil {
-		return a.annotateFence(ctx, cluster, live, false)
+		_, err := a.annotateFence(ctx, cluster, live, nil)
+		return err
 	}
 	return nil // a write for a StatefulSet that is gone fails anyway
 }
 
-// annotateFence sets the fence annotation on the StatefulSet, and on its Pod template if restart is true. It uses a
-// separate field owner because the annotation is not rendered.
+// annotateFence sets the fence annotation on the StatefulSet, marks restart for deletion unless it is nil, and returns
+// the new precondition. It uses a separate field owner because the annotations are not rendered.
 func (a *Actor) annotateFence(
-	ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart bool,
-) error {
-	if _, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {
+	ctx context.Context, cluster *v1beta1.NatsCluster, server observe.Server, restart *corev1.Pod,
+) (apply.Precondition, error) {
+	fenced, err := apply.Patch(ctx, a.Applier.Client, server.StatefulSet, func(set *appsv1.StatefulSet) {
 		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
-		if restart {
-			metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationFence, cluster.ResourceVersion)
+		if restart != nil {
+			metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationRestartPod, string(restart.UID))
 		}
-	}, client.FieldOwner(a.Applier.Owner+"-fence")); err != nil {
-		return fmt.Errorf("fencing StatefulSet %s: %w", server.Name, err)
+	}, client.FieldOwner(a.Applier.Owner+"-fence"))
+	if err != nil {
+		return apply.Precondition{}, fmt.Errorf("fencing StatefulSet %s: %w", server.Name, err)
 	}
-	return nil
+	return apply.At(fenced), nil
 }

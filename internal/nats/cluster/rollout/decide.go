@@ -94,6 +94,11 @@ func (in Input) current() string {
 	return in.Journal.Current
 }
 
+// stepPerformed reports whether the server has the journalled template and its previous Pod was deleted.
+func (in Input) stepPerformed(server observe.Server) bool {
+	return server.TemplateRevision() == in.Journal.TargetRevision && !server.AwaitsRestart()
+}
+
 // canSkipGates reports whether the server is stopped and can safely get a new template now. That is the case if it has
 // never run, its own step is in progress, or it is stuck while no other updated server is failing.
 //
@@ -106,13 +111,13 @@ func (v view) canSkipGates(name string) bool {
 	}
 	current := v.current()
 	switch {
-	case !v.EverUp[name] && v.historyReliable(), current == name && server.TemplateRevision() == v.Journal.TargetRevision:
+	case !v.EverUp[name] && v.historyReliable(), current == name && v.stepPerformed(server):
 		return true
 	case !server.Stuck(), v.mayHoldEphemeralData(server):
 		return false
 	case current == "":
 		return true
-	case current == name: // journalled, but the template was not written
+	case current == name: // journalled, but not performed
 		return !v.otherUpdateUnconfirmed(name)
 	}
 	return !v.servers.Get(current).Stopped() && !v.otherUpdateUnconfirmed(name)
@@ -156,7 +161,7 @@ func fence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) strin
 		return ""
 	}
 	server := servers.Get(in.current())
-	if server.StatefulSet == nil || server.TemplateRevision() == in.Journal.TargetRevision {
+	if server.StatefulSet == nil || in.stepPerformed(server) {
 		return ""
 	}
 	return server.Name
@@ -184,17 +189,18 @@ func pendingSteps(in Input, servers observe.Servers) []Step {
 
 func (in Input) needsRestart(server observe.Server) bool {
 	_, needs := in.Restarts[server.Name]
-	return needs || server.Orphaned(in.Target)
+	return needs || server.AwaitsRestart() || server.Orphaned(in.Target)
 }
 
 // choose picks the next step. It prefers a forced restart, then a stopped server that can skip the gates (the others
-// may be waiting for it), then the journalled step, and finally the first pending one.
+// may be waiting for it), then an interrupted or journalled step, and finally the first pending one.
 func choose(v view, waiting []Step) (next *Step, forced bool) {
 	if i := slices.IndexFunc(waiting, func(s Step) bool { return s.Kind == Restart && s.Server == v.Force }); i >= 0 {
 		return &waiting[i], true
 	}
 	for _, is := range []func(Step) bool{
 		func(s Step) bool { return s.Kind == Restart && v.canSkipGates(s.Server) },
+		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
 		func(s Step) bool { return s.Server == v.current() },
 	} {
 		if i := slices.IndexFunc(waiting, is); i >= 0 {
@@ -303,8 +309,8 @@ func (v view) exempt(name string) bool {
 	return v.inProgress && name == v.next || v.removes && !slices.Contains(v.Planned, name)
 }
 
-// notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. The
-// next server's template may be outdated. Sidecars are ignored on responding servers that await a restart, because the
+// notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. A
+// pending server's Pod may be outdated. Sidecars are ignored on responding servers that await a restart, because the
 // new template may be what fixes them.
 func notReady(v view) (string, bool) {
 	var why []string
@@ -332,6 +338,9 @@ func (v view) unready(name string) string {
 	}
 	if name == v.next {
 		return server.NotServing()
+	}
+	if v.needsRestart(server) {
+		return cmp.Or(server.Unavailable(), v.syncingAccounts(name))
 	}
 	return cmp.Or(server.NotReady(), v.syncingAccounts(name))
 }

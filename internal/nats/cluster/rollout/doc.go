@@ -1,6 +1,9 @@
 // Package rollout updates servers to the rendered revision one at a time. A step writes a server's ConfigMap and Pod
-// template, and the StatefulSet then restarts the Pod through lame duck mode. Without JetStream, a step can also remove
+// template, and deletes the Pod, which shuts down through lame duck mode. Without JetStream, a step can also remove
 // a surplus server. The highest ordinal goes first and the meta leader last.
+//
+// The StatefulSets use OnDelete. A template change by another client, such as kubectl rollout restart, therefore only
+// makes a Pod outdated, and an outdated Pod gets a step like any other.
 //
 // # Gates
 //
@@ -28,5 +31,6 @@
 // Two leaders: the journal write has a resourceVersion precondition, so one leader fails. A leader that stalls before
 // re-reading finds the NatsCluster changed and stops. One that stalls afterwards writes with the StatefulSet's old UID
 // and resourceVersion. The rollout moves to another server only after invalidating that resourceVersion, by performing
-// the step or by fencing the StatefulSet.
+// the step or by fencing the StatefulSet. A Pod is deleted by UID, and only after that UID is recorded on its
+// StatefulSet. The marked Pod counts as down and its restart is never cancelled, so a late deletion is expected.
 package rollout

@@ -39,11 +39,22 @@ type Input struct {
 	Journal *v1beta1.RolloutStatus
 }
 
+// RestartReason returns why the named server needs a restart, or "" if it only has to complete an earlier one.
+func (in Input) RestartReason(name string) string {
+	servers, _ := in.Servers.Get()
+	server := servers.Get(name)
+	if in.Restarts[name] == "" && server.AwaitsRestart() && !server.MarkedForRestart() &&
+		server.Pod.Annotations[v1beta1.AnnotationConfigRevision] == server.TemplateRevision() {
+		return "another client changed the Pod template, for example with kubectl rollout restart"
+	}
+	return in.Restarts[name]
+}
+
 // StepKind is the operation that a step performs.
 type StepKind string
 
 const (
-	// Restart writes the server's ConfigMap and Pod template.
+	// Restart writes the server's ConfigMap and Pod template, and deletes its Pod.
 	Restart StepKind = "Restart"
 	// Remove deletes the server's StatefulSet and ConfigMap.
 	Remove StepKind = "Remove"

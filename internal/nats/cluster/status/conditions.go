@@ -16,10 +16,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 )
 
-// ready returns the Ready condition, given the number of ready, up-to-date servers.
-func ready(r Report, known bool, count int) metav1.Condition {
-	wanted := int(r.Cluster.Spec.Replicas)
-	message := fmt.Sprintf("%d of %d servers ready", count, wanted)
+// ready returns the Ready condition. Surplus servers count until they are removed. Servers that are being added to a
+// running cluster do not count towards its quorum until they have started.
+func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
+	servers, known := r.Servers.Get()
+	count, wanted, members := countReady(next.Servers), len(next.Servers), 0
+	var causes []string
+	for _, entry := range next.Servers {
+		if entry.Version != "" || next.Version == "" {
+			members++
+		}
+		if servers.Get(entry.Name).Cause != "" || slices.Contains(r.Settled.WriteFailed, entry.Name) {
+			causes = append(causes, entry.Message)
+		}
+	}
+	message := msgfmt.Because(fmt.Sprintf("%d of %d servers ready", count, wanted), msgfmt.Reasons(causes))
 	switch {
 	case r.Failure.Text != "":
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonReconcileFailed, r.Failure.Text)
@@ -27,7 +38,7 @@ func ready(r Report, known bool, count int) metav1.Condition {
 		return condition(v1beta1.ConditionReady, metav1.ConditionUnknown, v1beta1.ReasonObservationFailed, r.Servers.Why())
 	case count >= wanted:
 		return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonAllServersReady, message)
-	case 2*count > wanted:
+	case 2*count > members:
 		return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonQuorumAvailable, message)
 	}
 	return condition(v1beta1.ConditionReady, metav1.ConditionFalse, v1beta1.ReasonQuorumUnavailable, message)
@@ -69,6 +80,8 @@ func progressing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1
 			messages = append(messages, wait.Message)
 		}
 		return is(metav1.ConditionTrue, r.Waiting[0].Reason, msgfmt.Reasons(messages))
+	case len(r.Workload.Discard) > 0:
+		return is(metav1.ConditionTrue, v1beta1.ReasonCreating, "Recreating servers that have no data with the new spec.")
 	case len(r.Workload.Terminating) > 0:
 		return is(metav1.ConditionTrue, v1beta1.ReasonClaimTerminating, fmt.Sprintf(
 			"Waiting for the PVC of %s to be deleted. To see what still uses it, run: kubectl describe pvc data-%s-0 -n %s",
@@ -95,6 +108,14 @@ func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Co
 				"The kubelet can take two minutes to update the file; after three minutes the server is restarted instead.",
 			msgfmt.Names(pending)))
 	}
+	if refused := r.Expansion.Refused; len(refused) > 0 {
+		return is(metav1.ConditionFalse, v1beta1.ReasonExpansionBlocked, fmt.Sprintf(
+			"Cannot expand the volumes: %s. Fix the cause, or restore the size in spec.jetstream.volumeClaimTemplate.",
+			refused[0]))
+	}
+	if growing := r.Expansion.InProgress; len(growing) > 0 {
+		return is(metav1.ConditionTrue, v1beta1.ReasonExpandingVolumes, msgfmt.Reasons(growing)+".")
+	}
 	return is(metav1.ConditionFalse, v1beta1.ReasonUpToDate, "All servers match the spec.")
 }
 
@@ -115,6 +136,9 @@ func creating(r Report, next v1beta1.NatsClusterStatus) string {
 	}
 	if len(missing) == 0 {
 		return ""
+	}
+	if !r.Settled.Known && countReady(next.Servers) > 0 {
+		why = []string{"the controller cannot reach the ready servers: " + r.Settled.Message}
 	}
 	total := int(r.Cluster.Spec.Replicas)
 	return fmt.Sprintf("creating servers (%d of %d are up); %s", total-len(missing), total, msgfmt.Reasons(why))
@@ -288,11 +312,16 @@ func hasRecovered(r Report, server string) bool {
 
 // stuckAdvice returns advice for a Pod that cannot start, or "". It includes the cause unless a gate already does.
 func stuckAdvice(r Report) string {
+	if len(r.Settled.WriteFailed) > 0 {
+		return "Follow the advice in the StoragePressure condition. The rollout then resumes."
+	}
 	servers, _ := r.Servers.Get()
 	for _, server := range servers {
 		why := server.NotServing()
-		if why == "" || server.Pod == nil || server.Pod.DeletionTimestamp != nil || server.MissingSecret == "" &&
-			!pods.Stuck(server.Pod) {
+		if server.PodRefused() {
+			return "Correct the spec, or the quota or policy that refuses the Pod. The rollout then resumes."
+		}
+		if why == "" || !podStuck(server) {
 			continue
 		}
 		next := fmt.Sprintf("Run kubectl describe pod -n %s and fix the spec, the Secret or the node. "+
@@ -316,6 +345,11 @@ func stuckAdvice(r Report) string {
 	return ""
 }
 
+func podStuck(server observe.Server) bool {
+	return server.Pod != nil && server.Pod.DeletionTimestamp == nil &&
+		(server.MissingSecret != "" || pods.Stuck(server.Pod))
+}
+
 // blocksFirstElection reports whether the server has never started and the meta group has no known leader so far.
 func blocksFirstElection(r Report, server observe.Server) bool {
 	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
@@ -333,7 +367,7 @@ func blocksFirstElection(r Report, server observe.Server) bool {
 func waitsForRestart(r Report, server observe.Server) bool {
 	journal := r.Rollout.Journal
 	return slices.Contains(journal.Pending, server.Name) || server.Name == journal.Current &&
-		server.TemplateRevision() != journal.TargetRevision
+		(server.TemplateRevision() != journal.TargetRevision || server.AwaitsRestart())
 }
 
 // advice returns the user's next action during a normal rollout.
@@ -343,6 +377,9 @@ func advice(r Report) string {
 	}
 	if next := stuckAdvice(r); next != "" {
 		return next
+	}
+	if !r.Settled.Known && r.Rollout.Step == nil && !stepInProgress(r) {
+		return "The rollout resumes when the controller can reach the servers."
 	}
 	server := r.Rollout.Journal.Current
 	if server == "" {

@@ -3,11 +3,12 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -41,6 +43,8 @@ type Report struct {
 	Servers fact.Fact[observe.Servers]
 	// Workload lists the servers to create.
 	Workload workload.Plan
+	// Expansion lists the PVCs that have yet to grow.
+	Expansion storage.Expansion
 	// Settled is the cluster's Raft health.
 	Settled settled.Verdict
 	// Reload lists the update that each server needs.
@@ -59,8 +63,12 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	if known {
 		next.Servers = serverEntries(r, servers)
 		next.Replicas = new(int32(len(servers.Existing())))
-		next.ReadyReplicas = new(int32(countReady(r, servers)))
+		next.ReadyReplicas = new(int32(countReady(next.Servers)))
 		next.Version = commonVersion(r, next)
+	}
+	next.NeverReady = nil
+	if r.NeverReady() {
+		next.NeverReady = new(true)
 	}
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
@@ -72,8 +80,10 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		}
 	}
 	next.JetStream = jetstreamStatus(r)
-	wanted := []metav1.Condition{
-		ready(r, known, int(ptr.Deref(next.ReadyReplicas, 0))), settledCondition(r), progressing(r, next, now),
+	wanted := []metav1.Condition{ready(r, next), settledCondition(r), progressing(r, next, now)}
+	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
+	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
+		wanted = append(wanted, *pressure)
 	}
 	if r.Deletion.Reason != "" {
 		wanted = append(wanted, condition(v1beta1.ConditionDeleting, metav1.ConditionTrue, r.Deletion.Reason,
@@ -81,6 +91,58 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	}
 	next.Conditions = kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, wanted...)
 	return next
+}
+
+// NeverReady reports whether no server is or has been ready. A leader or stored messages also prove that one has.
+func (r Report) NeverReady() bool {
+	if status := r.Cluster.Status; status.ObservedGeneration != 0 && status.NeverReady == nil {
+		return false
+	}
+	servers, known := r.Servers.Get()
+	return known && !slices.ContainsFunc(servers.Existing(), func(server observe.Server) bool {
+		process := r.Settled.Servers[server.Name]
+		return server.WithoutSidecars().NotServing() == "" || server.Name == r.Settled.MetaLeader ||
+			process.File.Used+process.Memory.Used > 0
+	})
+}
+
+// whyUnready returns what Kubernetes and the server report about a server that is not ready, or "".
+func whyUnready(r Report, server observe.Server) string {
+	why, health := server.Unavailable(), r.Settled.Servers[server.Name].Health
+	switch {
+	case health.WriteFailed:
+		return server.Name + " cannot write: " + health.Problem
+	case why != "" && health.Problem != "":
+		return why + "; the server reports: " + health.Problem
+	}
+	return why
+}
+
+// volumeUID identifies the server's JetStream storage, or returns "" if it has none.
+func volumeUID(r Report, server observe.Server) string {
+	switch {
+	case r.Cluster.Spec.JetStream == nil || server.StatefulSet == nil || server.Pod == nil:
+		return ""
+	case len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0:
+		return string(server.Pod.UID)
+	case server.PVC != nil:
+		return string(server.PVC.UID)
+	}
+	return ""
+}
+
+// EmptiedServers returns the servers that have started on new storage between two statuses, other than by a planned
+// step.
+func EmptiedServers(before, after v1beta1.NatsClusterStatus) []string {
+	var names []string
+	for _, old := range before.Servers {
+		planned := before.Rollout != nil && before.Rollout.Current == old.Name
+		changed := func(s v1beta1.ServerStatus) bool { return s.Name == old.Name && s.VolumeUID != old.VolumeUID }
+		if old.VolumeUID != "" && !planned && slices.ContainsFunc(after.Servers, changed) {
+			names = append(names, old.Name)
+		}
+	}
+	return names
 }
 
 // serverEntries returns an entry for each existing or planned server. An unresponsive server keeps its last reported
@@ -102,10 +164,12 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 			func(s v1beta1.ServerStatus) bool { return s.Name == name }); i >= 0 {
 			entry = r.Cluster.Status.Servers[i]
 		}
-		entry.Ready = new(servers.Get(name).NotReady() == "")
+		entry.Message = msgfmt.Truncate(whyUnready(r, servers.Get(name)), 1024)
+		entry.Ready = new(entry.Message == "")
 		if reported, ok := r.Settled.Servers[name]; ok {
 			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64),
 				msgfmt.Truncate(reported.ConfigRevision, 63)
+			entry.VolumeUID = cmp.Or(volumeUID(r, servers.Get(name)), entry.VolumeUID)
 		}
 		entries = append(entries, entry)
 	}
@@ -117,10 +181,10 @@ func planned(r Report) []string {
 	return render.ServerNames(r.Cluster)
 }
 
-func countReady(r Report, servers observe.Servers) int {
+func countReady(entries []v1beta1.ServerStatus) int {
 	ready := 0
-	for _, name := range planned(r) {
-		if servers.Get(name).NotReady() == "" {
+	for _, entry := range entries {
+		if *entry.Ready {
 			ready++
 		}
 	}
@@ -171,7 +235,7 @@ func jetstreamStatus(r Report) *v1beta1.JetStreamStatus {
 		return nil
 	}
 	next := &v1beta1.JetStreamStatus{MetaLeader: r.Settled.MetaLeader}
-	if r.Rendered != nil {
+	if r.Rendered != nil && r.Blocker == nil {
 		next.Limits = r.Rendered.Limits
 	} else if old := r.Cluster.Status.JetStream; old != nil {
 		next.Limits = old.Limits

@@ -228,10 +228,18 @@ func TestConditions(t *testing.T) {
 			healthy(servers(server("demo-0", true)), func(r *Report) { r.Cluster.Spec.Replicas = 2 }), "Ready",
 			brief{"False", "QuorumUnavailable", "1 of 2 servers ready"},
 		},
-		"a server beyond spec.replicas does not count": {
+		"a server beyond spec.replicas counts until it is removed": {
 			healthy(servers(server("demo-0", true), server("demo-1", true), server("demo-2", false), server("demo-3", true))),
 			"Ready",
-			brief{"True", "QuorumAvailable", "2 of 3 servers ready"},
+			brief{"True", "QuorumAvailable", "3 of 4 servers ready"},
+		},
+		"a large scale-up keeps quorum": {
+			healthy(func(r *Report) { r.Cluster.Spec.Replicas, r.Cluster.Status.Version = 7, "2.15.3" }), "Ready",
+			brief{"True", "QuorumAvailable", "3 of 7 servers ready"},
+		},
+		"a Pod is refused": {
+			healthy(servers(observe.Server{Name: "demo-0", StatefulSet: &appsv1.StatefulSet{}, Cause: "failed quota"})), "Ready",
+			brief{"False", "QuorumUnavailable", "0 of 3 servers ready: Pod demo-0-0 cannot be created: failed quota"},
 		},
 		"the objects are unknown": {
 			healthy(func(r *Report) { r.Servers = fact.Unknown[observe.Servers]("no list") }), "Ready",

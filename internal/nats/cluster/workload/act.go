@@ -31,6 +31,13 @@ func Act(
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+	for _, object := range plan.Discard {
+		if err := applier.Delete(ctx, object, apply.At(object)); err != nil {
+			return err
+		}
+		recorder.Action(cluster, object, "ObjectDeleted", "Delete",
+			"Deleted "+object.GetName()+", which has no data, to apply the corrected spec")
+	}
 	for _, server := range out.Servers {
 		if slices.Contains(plan.Create, server.Name) {
 			errs = append(errs, create(ctx, applier, recorder, cluster, server, servers.Get(server.Name)))

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -33,6 +34,8 @@ type Plan struct {
 	Create []string
 	// Terminating lists the servers whose creation waits for their old PVC to be deleted.
 	Terminating []string
+	// Discard lists objects without data that must be deleted before any server is created.
+	Discard []client.Object
 }
 
 // Decide returns the servers to create, or a Blocker if the spec change is unsafe.
@@ -40,6 +43,9 @@ func Decide(in Input) Plan {
 	servers, known := in.Servers.Get()
 	if !known {
 		return Plan{Unknown: in.Servers.Why()}
+	}
+	if discard := in.discardable(servers); len(discard) > 0 {
+		return Plan{Discard: discard}
 	}
 	if blocker := findBlocker(in, servers); blocker != nil {
 		return Plan{Blocker: blocker}
@@ -49,7 +55,7 @@ func Decide(in Input) Plan {
 		server := servers.Get(wanted.Name)
 		switch {
 		case in.CertificateMissing || server.StatefulSet != nil && !in.Unfinished[wanted.Name]:
-		case server.Orphaned(in.Rendered.Revision): // a new StatefulSet would restart the Pod; leave it to the rollout
+		case server.Orphaned(in.Rendered.Revision): // the rollout decides when it gets the new revision
 		case server.PVCTerminating():
 			plan.Terminating = append(plan.Terminating, wanted.Name)
 		default:
@@ -64,6 +70,9 @@ func findBlocker(in Input, servers observe.Servers) *Blocker {
 		return blocker
 	}
 	if blocker := checkJetStreamToggle(in, servers); blocker != nil {
+		return blocker
+	}
+	if blocker := checkAuthRemoval(in, servers); blocker != nil {
 		return blocker
 	}
 	if !in.JetStream {
@@ -91,7 +100,7 @@ func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
 			return versionSkew(wanted, one.Name+" runs "+given+manualEditHint(ran, wanted))
 		case ran != "" && !withinOneMinor(ran, wanted):
 			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", one.Name, ran))
-		case !in.VersionConfirmed[one.Name]:
+		case !in.VersionConfirmed[one.Name] && (given != "" || !in.NeverReady):
 			if i := slices.IndexFunc(in.RolloutMinors, func(minor string) bool {
 				return !withinOneMinor(minor, wanted)
 			}); i >= 0 {
@@ -154,6 +163,21 @@ func checkJetStreamToggle(in Input, servers observe.Servers) *Blocker {
 	return nil
 }
 
+// checkAuthRemoval blocks removing spec.auth from existing servers, which would delete their streams. The CRD allows
+// that while status.neverReady is true, but the status can be out of date. Package trust checks the other changes.
+func checkAuthRemoval(in Input, servers observe.Servers) *Blocker {
+	for _, server := range servers.Existing() {
+		if config, _ := in.running(server); config.SystemAccount != "" && in.wantedMode().SystemAccount == "" {
+			return &Blocker{
+				v1beta1.ReasonUnsupportedSpec,
+				fmt.Sprintf("spec.auth was removed, but %s has already started with it. "+
+					"Delete and recreate the NatsCluster, which keeps its PVCs.", server.Name),
+			}
+		}
+	}
+	return nil
+}
+
 // checkRouteTLS blocks changing the route Secret of clustered servers, which would isolate each restarted one. The CRD
 // allows the change when spec.replicas is 1, but surplus servers may still be running then.
 func checkRouteTLS(in Input, servers observe.Servers) *Blocker {
@@ -188,19 +212,19 @@ func checkClusterMode(in Input, servers observe.Servers) *Blocker {
 		case storeNone:
 		}
 	}
-	// The CRD rejects this change on update, so the NatsCluster must have been recreated over retained PVCs.
-	const wayOut = "To resize, create a second NatsCluster and migrate with a stream mirror or a backup and restore."
+	// The CRD allows this change only while no server has been ready, so the user can still edit spec.replicas.
+	const wayOut = "If the data is not needed, delete the PVCs instead."
 	switch {
 	case !alone && len(standalone) > 0:
 		return &Blocker{
 			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is %d, but %s has data from a standalone server "+
-				"and would delete its streams on joining a cluster. Recreate this NatsCluster with spec.replicas 1. %s",
+				"and would delete its streams on joining a cluster. Set spec.replicas to 1. %s",
 				len(in.Rendered.Servers), msgfmt.Names(standalone), wayOut),
 		}
 	case alone && len(clustered) > 0:
 		return &Blocker{
 			v1beta1.ReasonUnsupportedSpec, fmt.Sprintf("spec.replicas is 1, but %s has data from a clustered server "+
-				"and cannot serve its streams alone. Recreate this NatsCluster with its previous size. %s",
+				"and cannot serve its streams alone. Restore the previous spec.replicas. %s",
 				msgfmt.Names(clustered), wayOut),
 		}
 	}
@@ -245,13 +269,19 @@ func checkSystemAccount(in Input, servers observe.Servers) *Blocker {
 	return nil
 }
 
-// PreservePVCTemplates removes the system account annotation from rendered PVC templates if the existing StatefulSet
-// lacks it, because PVC templates are immutable.
+// PreservePVCTemplates keeps the parts of an existing StatefulSet's immutable PVC template that need no new volume: a
+// missing system account annotation, and a smaller size, since the PVC itself is expanded.
 func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 	for _, wanted := range out.Servers {
-		live := servers.Get(wanted.Name).StatefulSet
+		server := servers.Get(wanted.Name)
+		live := server.StatefulSet
 		if live == nil || len(live.Spec.VolumeClaimTemplates) == 0 || len(wanted.StatefulSet.Spec.VolumeClaimTemplates) == 0 {
 			continue
+		}
+		size := live.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage()
+		requests := wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests
+		if size.Cmp(*requests.Storage()) < 0 && (!lacksVolume(server) || !server.Stuck()) {
+			requests[corev1.ResourceStorage] = *size
 		}
 		if _, has := live.Spec.VolumeClaimTemplates[0].Annotations[v1beta1.AnnotationSystemAccount]; !has {
 			delete(wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations, v1beta1.AnnotationSystemAccount)
@@ -306,35 +336,26 @@ func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
 	}
 }
 
-// neverRan reports whether the server cannot have data: its Pod exists but never started, it never reported a version,
-// and its PVC is not older than its StatefulSet. This lets the user revert a failed scale-up.
+// neverRan reports whether the server cannot have data: its Pod is refused or never started, it never reported a
+// version, and its PVC is not older than its StatefulSet. This lets the user revert a failed scale-up.
 func (in Input) neverRan(server observe.Server) bool {
 	retained := server.PVC != nil && server.StatefulSet != nil &&
 		server.PVC.CreationTimestamp.Before(&server.StatefulSet.CreationTimestamp)
-	return in.LastVersion[server.Name] == "" && server.Pod != nil && !server.HasRun() && !retained
+	return in.LastVersion[server.Name] == "" && (server.Pod != nil || server.PodRefused()) && !server.HasRun() &&
+		!retained
 }
 
 // checkPVCTemplate blocks changes to the PVC template. It is immutable in a StatefulSet, and new volumes would require
 // replicating all data again.
 func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 	var differ []string
-	unused := true
-	for _, wanted := range in.Rendered.Servers {
-		server := servers.Get(wanted.Name)
-		if server.StatefulSet != nil && !samePVCTemplates(server.StatefulSet.Spec.VolumeClaimTemplates,
-			wanted.StatefulSet.Spec.VolumeClaimTemplates) {
-			differ, unused = append(differ, wanted.Name), unused && in.neverRan(server)
+	for _, server := range servers {
+		if PVCTemplateChanged(in.Rendered, server) {
+			differ = append(differ, server.Name)
 		}
 	}
-	switch {
-	case len(differ) == 0:
+	if len(differ) == 0 {
 		return nil
-	case unused:
-		return &Blocker{
-			v1beta1.ReasonReplacementBlocked,
-			fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s, where no server has run yet. "+
-				"Delete the NatsCluster and those PVCs, then recreate it.", msgfmt.Names(differ)),
-		}
 	}
 	return &Blocker{
 		v1beta1.ReasonReplacementBlocked,
@@ -344,8 +365,7 @@ func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 	}
 }
 
-// checkRetainedPVCs blocks reusing a PVC that is too small or has another StorageClass. The file store limit is derived
-// from the template, so undersized disks would fill up on all servers at about the same time.
+// checkRetainedPVCs blocks creating a cluster on PVCs of another StorageClass. PVCs that are too small are expanded.
 func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
 	for _, wanted := range in.Rendered.Servers {
 		server := servers.Get(wanted.Name)
@@ -361,21 +381,15 @@ func checkRetainedPVCs(in Input, servers observe.Servers) *Blocker {
 					"Revert the template, or delete the PVC if its data is not needed.", server.PVC.Name, *is, *class),
 			}
 		}
-		has, requested := server.PVC.Spec.Resources.Requests.Storage(), templates[0].Spec.Resources.Requests.Storage()
-		if has.Cmp(*requested) < 0 {
-			alternative := "request its current size in the template"
-			if len(servers.Existing()) > 0 { // their template cannot change
-				alternative = "delete the PVC if other servers have replicas of all its data"
-			}
-			return &Blocker{
-				v1beta1.ReasonReplacementBlocked,
-				fmt.Sprintf("Retained PVC %s has %s, but spec.jetstream.volumeClaimTemplate requests %s. "+
-					"Expand the PVC (spec.resources.requests.storage) if its StorageClass allows it, or %s.",
-					server.PVC.Name, has, requested, alternative),
-			}
-		}
 	}
 	return nil
+}
+
+// PVCTemplateChanged reports whether a planned server's StatefulSet has a different PVC template than the rendered one.
+func PVCTemplateChanged(out render.Output, server observe.Server) bool {
+	wanted, planned := out.Server(server.Name)
+	return planned && server.StatefulSet != nil &&
+		!samePVCTemplates(server.StatefulSet.Spec.VolumeClaimTemplates, wanted.StatefulSet.Spec.VolumeClaimTemplates)
 }
 
 // samePVCTemplates compares PVC templates, allowing for API server defaults.

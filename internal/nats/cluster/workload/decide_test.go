@@ -135,9 +135,9 @@ func TestDecide(t *testing.T) {
 	}
 	blocker := func(reason, message string) Plan { return Plan{Blocker: &Blocker{Reason: reason, Message: message}} }
 	const (
-		wayOut = "To resize, create a second NatsCluster and migrate with a stream mirror or a backup and restore."
+		wayOut = "If the data is not needed, delete the PVCs instead."
 		joins  = "spec.replicas is 3, but demo-0 has data from a standalone server and would delete its streams on " +
-			"joining a cluster. Recreate this NatsCluster with spec.replicas 1. " + wayOut
+			"joining a cluster. Set spec.replicas to 1. " + wayOut
 	)
 	cases := map[string]struct {
 		world Input
@@ -181,7 +181,7 @@ func TestDecide(t *testing.T) {
 		},
 		"three servers to one": {newInput(1, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonUnsupportedSpec,
 			"spec.replicas is 1, but demo-0 has data from a clustered server and cannot serve its streams alone. "+
-				"Recreate this NatsCluster with its previous size. "+wayOut)},
+				"Restore the previous spec.replicas. "+wayOut)},
 		"standalone stays standalone": {
 			newInput(1, true, server(0, config(configStandalone), withPVC(standalone, false))), Plan{},
 		},
@@ -314,18 +314,9 @@ func TestDecide(t *testing.T) {
 			newInput(2, false, server(0, config(`{}`)), server(1, config(`{}`)), server(2, config(`{}`))), Plan{},
 		},
 
-		"one retained PVC is too small": {
+		"a small retained PVC is reused and expanded later": {
 			requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, false), withSize("10Gi")))),
-			blocker(v1beta1.ReasonReplacementBlocked,
-				"Retained PVC data-demo-1-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
-					"(spec.resources.requests.storage) if its StorageClass allows it, or delete the PVC if other "+
-					"servers have replicas of all its data."),
-		},
-		"all retained PVCs are too small": {
-			requesting100Gi(newInput(1, true, server(0, bare, withPVC(standalone, false), withSize("10Gi")))),
-			blocker(v1beta1.ReasonReplacementBlocked,
-				"Retained PVC data-demo-0-0 has 10Gi, but spec.jetstream.volumeClaimTemplate requests 100Gi. Expand the PVC "+
-					"(spec.resources.requests.storage) if its StorageClass allows it, or request its current size in the template."),
+			Plan{Create: []string{"demo-1"}},
 		},
 		"undersized PVC is terminating": {
 			requesting100Gi(newInput(2, true, server(0), server(1, bare, withPVC(nil, true), withSize("10Gi")))),
@@ -340,13 +331,6 @@ func TestDecide(t *testing.T) {
 			blocker(v1beta1.ReasonReplacementBlocked,
 				"spec.jetstream.volumeClaimTemplate differs from the template of demo-1. Replacing volumes requires "+
 					"moving stream replicas, which this version does not support. Revert the template."),
-		},
-		"another PVC template before anything has run": {
-			newInput(2, true, server(0, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} }),
-				server(1, func(s *observe.Server) { s.StatefulSet, s.Pod = set("d2"), &corev1.Pod{} })), blocker(
-				v1beta1.ReasonReplacementBlocked,
-				"spec.jetstream.volumeClaimTemplate differs from the template of demo-0, demo-1, where no server has "+
-					"run yet. Delete the NatsCluster and those PVCs, then recreate it."),
 		},
 		"five surplus servers are all listed": {
 			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)),

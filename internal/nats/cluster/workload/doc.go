@@ -1,5 +1,6 @@
-// Package workload applies a NatsCluster's shared objects and creates missing servers. It never changes an existing
-// server; packages reload and rollout do that.
+// Package workload applies a NatsCluster's shared objects and creates missing servers. Packages reload and rollout
+// change existing servers. The exception is a server that has never served and that a restart cannot correct: it is
+// deleted and created again. Its PVC is deleted only if it was never bound.
 //
 // Before anything is written, it blocks changes that could lose data: switching between standalone and clustered mode,
 // scaling down with JetStream, changing volumes, and skipping a minor version.

@@ -29,6 +29,8 @@ type Input struct {
 	VersionConfirmed map[string]bool
 	// Routes is the desired route certificate Secret, or "" if route TLS is disabled.
 	Routes string
+	// NeverReady is true if no server has ever been ready.
+	NeverReady bool
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
 }
@@ -60,10 +62,12 @@ func (in Input) storeOf(server observe.Server) storeMode {
 	return storeClustered
 }
 
-// modeConfig holds the configuration blocks that determine the store mode.
+// modeConfig holds the configuration that a rolling restart cannot change.
 type modeConfig struct {
 	JetStream *json.RawMessage `json:"jetstream"`
 	Cluster   *json.RawMessage `json:"cluster"`
+	// SystemAccount is empty without spec.auth.
+	SystemAccount string `json:"system_account"`
 }
 
 // running parses the server's ConfigMap. It returns false if that is missing, invalid or manually edited.

@@ -95,6 +95,8 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	switch request.URL.Path {
 	case "/varz":
 		body = server.varz
+	case "/healthz":
+		body = []byte(`{"status":"ok"}`)
 	case "/jsz":
 		page, err := server.page(request)
 		if err != nil {

@@ -122,7 +122,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "24094a7d96"
+        "config_revision": "ea99e73475"
       },
       "cluster": {
         "name": "demo",
@@ -147,7 +147,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 24094a7d96
+    cluster.nats.mikluko.io/config-revision: ea99e73475
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -164,7 +164,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 24094a7d96
+    cluster.nats.mikluko.io/config-revision: ea99e73475
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -184,7 +184,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: 24094a7d96
+        cluster.nats.mikluko.io/config-revision: ea99e73475
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -263,6 +263,7 @@ spec:
             port: monitor
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/nats-config
           name: config
@@ -329,7 +330,7 @@ spec:
             path: ca.crt
           secretName: demo-routes-tls
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   volumeClaimTemplates:
   - metadata:
       labels:
@@ -355,7 +356,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "24094a7d96"
+        "config_revision": "ea99e73475"
       },
       "cluster": {
         "name": "demo",
@@ -380,7 +381,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 24094a7d96
+    cluster.nats.mikluko.io/config-revision: ea99e73475
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -397,7 +398,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 24094a7d96
+    cluster.nats.mikluko.io/config-revision: ea99e73475
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -417,7 +418,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: 24094a7d96
+        cluster.nats.mikluko.io/config-revision: ea99e73475
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -496,6 +497,7 @@ spec:
             port: monitor
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/nats-config
           name: config
@@ -562,7 +564,7 @@ spec:
             path: ca.crt
           secretName: demo-routes-tls
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   volumeClaimTemplates:
   - metadata:
       labels:
@@ -588,7 +590,7 @@ data:
       "lame_duck_duration": "2m",
       "lame_duck_grace_period": "10s",
       "server_metadata": {
-        "config_revision": "24094a7d96"
+        "config_revision": "ea99e73475"
       },
       "cluster": {
         "name": "demo",
@@ -613,7 +615,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 24094a7d96
+    cluster.nats.mikluko.io/config-revision: ea99e73475
     cluster.nats.mikluko.io/route-authorities: ""
     cluster.nats.mikluko.io/route-certificate: 5e1f
     cluster.nats.mikluko.io/route-certificate-ends: "0001-01-01T00:00:00Z"
@@ -630,7 +632,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: 24094a7d96
+    cluster.nats.mikluko.io/config-revision: ea99e73475
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -650,7 +652,7 @@ spec:
   template:
     metadata:
       annotations:
-        cluster.nats.mikluko.io/config-revision: 24094a7d96
+        cluster.nats.mikluko.io/config-revision: ea99e73475
         cluster.nats.mikluko.io/route-certificate: 5e1f
       labels:
         app.kubernetes.io/instance: demo
@@ -729,6 +731,7 @@ spec:
             port: monitor
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/nats-config
           name: config
@@ -795,7 +798,7 @@ spec:
             path: ca.crt
           secretName: demo-routes-tls
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   volumeClaimTemplates:
   - metadata:
       labels:

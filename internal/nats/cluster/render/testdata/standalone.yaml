@@ -80,7 +80,7 @@ data:
         "zone:b"
       ],
       "server_metadata": {
-        "config_revision": "cebcfa7c8f"
+        "config_revision": "4e9c18e276"
       },
       "tls": {
         "cert_file": "/etc/nats-client-tls/tls.crt",
@@ -97,7 +97,7 @@ metadata:
   annotations:
     cluster.nats.mikluko.io/client-certificate: c11e
     cluster.nats.mikluko.io/client-certificate-ends: "0001-01-01T00:00:00Z"
-    cluster.nats.mikluko.io/config-revision: cebcfa7c8f
+    cluster.nats.mikluko.io/config-revision: 4e9c18e276
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -111,7 +111,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    cluster.nats.mikluko.io/config-revision: cebcfa7c8f
+    cluster.nats.mikluko.io/config-revision: 4e9c18e276
   labels:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: cluster-controller
@@ -132,7 +132,7 @@ spec:
     metadata:
       annotations:
         cluster.nats.mikluko.io/client-certificate: c11e
-        cluster.nats.mikluko.io/config-revision: cebcfa7c8f
+        cluster.nats.mikluko.io/config-revision: 4e9c18e276
       labels:
         app.kubernetes.io/instance: demo
         app.kubernetes.io/managed-by: cluster-controller
@@ -210,6 +210,7 @@ spec:
             port: monitor
           periodSeconds: 1
           timeoutSeconds: 5
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /etc/nats-config
           name: config
@@ -246,7 +247,7 @@ spec:
             path: tls.key
           secretName: demo-cert
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   volumeClaimTemplates:
   - metadata:
       annotations:

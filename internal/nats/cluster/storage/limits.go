@@ -1,0 +1,177 @@
+// Package storage compares JetStream limits with what the servers use and what their Pods provide, and expands PVCs.
+// It keeps no state: every result is derived from the current objects, and an expansion request is idempotent.
+package storage
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// store is the memory or file store of one responding server.
+type store struct {
+	settled.Store
+	// field is the name of its limit in spec.jetstream.limits, and medium describes what backs it.
+	field, medium string
+	// capacity is the size of the medium in bytes, or 0 if it is unknown.
+	capacity int64
+}
+
+func storesOf(server observe.Server, verdict settled.Verdict) (memory, file store) {
+	process := verdict.Servers[server.Name]
+	memory = store{Store: process.Memory, field: "maxMemoryStore", medium: "memory limit"}
+	file = store{Store: process.File, field: "maxFileStore", medium: "volume"}
+	if server.Pod != nil {
+		memory.capacity, file.capacity = limitsOf(server.Pod.Spec).Memory().Value(), volumeSize(server)
+	}
+	return memory, file
+}
+
+// limitsOf returns the resource limits of the nats container.
+func limitsOf(pod corev1.PodSpec) *corev1.ResourceList {
+	for _, container := range pod.Containers {
+		if container.Name == observe.Container {
+			return &container.Resources.Limits
+		}
+	}
+	return &corev1.ResourceList{}
+}
+
+// volumeSize returns the bytes that the Pod can store, or 0 if that is unknown.
+func volumeSize(server observe.Server) int64 {
+	limits := limitsOf(server.Pod.Spec)
+	for _, volume := range server.Pod.Spec.Volumes {
+		if volume.Name != "data" || volume.EmptyDir == nil {
+			continue
+		}
+		size := limits.StorageEphemeral().Value()
+		if volume.EmptyDir.Medium == corev1.StorageMediumMemory {
+			size = limits.Memory().Value()
+		}
+		if volume.EmptyDir.SizeLimit != nil {
+			size = tighter(size, volume.EmptyDir.SizeLimit.Value())
+		}
+		return size
+	}
+	if server.PVC == nil {
+		return 0
+	}
+	return server.PVC.Status.Capacity.Storage().Value()
+}
+
+// tighter returns the smaller of two limits, where 0 means no limit.
+func tighter(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// format rounds bytes up to a whole number of Mi.
+func format(bytes int64) string {
+	const mebi = 1 << 20
+	return resource.NewQuantity((bytes+mebi-1)/mebi*mebi, resource.BinarySI).String()
+}
+
+// CheckLimits blocks a change to limits that a server could not run with. Servers that do not respond are skipped,
+// because they block the rollout anyway.
+func CheckLimits(
+	spec v1beta1.NatsClusterSpec, wanted v1beta1.JetStreamEffectiveLimits, servers observe.Servers,
+	verdict settled.Verdict,
+) *workload.Blocker {
+	for _, server := range servers.Existing() {
+		memory, file := storesOf(server, verdict)
+		if blocker := memory.checkUsage(server.Name, wanted.MaxMemoryStore); blocker != nil {
+			return blocker
+		}
+		if blocker := file.checkUsage(server.Name, wanted.MaxFileStore); blocker != nil {
+			return blocker
+		}
+		injected := spec.Resources.Limits.Memory().IsZero() && memory.capacity > 0 &&
+			limitsOf(server.StatefulSet.Spec.Template.Spec).Memory().IsZero()
+		if limit := wanted.MaxMemoryStore; injected && limit != nil && memory.Limit > 0 &&
+			limit.Value() > max(memory.capacity, memory.Limit) {
+			return &workload.Blocker{Reason: v1beta1.ReasonUnsupportedSpec, Message: fmt.Sprintf(
+				"maxMemoryStore would be %s, but a LimitRange or admission webhook limits the memory of %s to %s. "+
+					"Lower it, or set spec.resources.limits.memory.", limit, server.Name, format(memory.capacity))}
+		}
+	}
+	return nil
+}
+
+// checkUsage blocks lowering the limit so far that the server could not recover its streams after a restart.
+func (s store) checkUsage(server string, limit *resource.Quantity) *workload.Blocker {
+	if limit == nil || limit.Value() >= min(s.Limit, max(s.Used, s.Reserved)) {
+		return nil
+	}
+	usage, remedy := "stores "+format(s.Used), "delete messages"
+	if s.Reserved > s.Used {
+		usage, remedy = "has reserved "+format(s.Reserved)+" for streams", "lower the streams' max_bytes"
+	}
+	return &workload.Blocker{Reason: v1beta1.ReasonLimitBelowUsage, Message: fmt.Sprintf(
+		"%s would be %s, but %s %s. Raise spec.jetstream.limits.%s or the %s that it defaults from, or %s.",
+		s.field, limit, server, usage, s.field, s.medium, remedy)}
+}
+
+// AlmostFull is raised and cleared at different shares of the available space, so that it does not flap.
+const (
+	raiseAt = 0.85
+	clearAt = 0.80
+)
+
+// Pressure returns the StoragePressure condition, or nil if it does not apply. previous may be nil.
+func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1.Condition) *metav1.Condition {
+	is := func(status metav1.ConditionStatus, reason, message string) *metav1.Condition {
+		return &metav1.Condition{Type: v1beta1.ConditionStoragePressure, Status: status, Reason: reason, Message: message}
+	}
+	threshold := raiseAt
+	if previous != nil && previous.Reason == v1beta1.ReasonAlmostFull {
+		threshold = clearAt
+	}
+	full, overcommitted := findPressure(servers, verdict, threshold)
+	switch {
+	case len(verdict.WriteFailed) > 0:
+		return is(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
+			". Free space or expand the volume, then delete the Pod to clear the error. Without a PVC, that loses its data.")
+	case len(full) > 0:
+		return is(metav1.ConditionTrue, v1beta1.ReasonAlmostFull,
+			msgfmt.Reasons(full)+". Delete messages or add capacity before writes fail.")
+	case len(overcommitted) > 0:
+		return is(metav1.ConditionTrue, v1beta1.ReasonLimitExceedsCapacity,
+			msgfmt.Reasons(overcommitted)+". Set a lower limit in spec.jetstream.limits, or add capacity.")
+	case slices.ContainsFunc(servers, func(s observe.Server) bool { return verdict.Servers[s.Name].Health.Unknown }):
+		return is(metav1.ConditionUnknown, v1beta1.ReasonObservationFailed,
+			"A server did not answer its health check, so write errors cannot be detected. "+
+				"With auth.systemCredentials, allow the user to publish to $SYS.REQ.SERVER.PING.HEALTHZ.")
+	}
+	return nil
+}
+
+// findPressure describes the stores that are fuller than threshold, and those whose limit exceeds their capacity.
+func findPressure(servers observe.Servers, verdict settled.Verdict, threshold float64) (full, overcommitted []string) {
+	for _, server := range servers {
+		memory, file := storesOf(server, verdict)
+		for _, s := range []store{file, memory} {
+			available, bound := tighter(s.Limit, s.capacity), s.field
+			if available < s.Limit {
+				bound = s.medium
+				overcommitted = append(overcommitted, fmt.Sprintf("%s has a %s of %s but a %s of %s",
+					server.Name, s.field, format(s.Limit), s.medium, format(s.capacity)))
+			}
+			if available > 0 && float64(s.Used) > threshold*float64(available) {
+				full = append(full, fmt.Sprintf("%s uses over %.0f%% of its %s of %s",
+					server.Name, 100*clearAt, bound, format(available)))
+			}
+		}
+	}
+	return full, overcommitted
+}

@@ -1,0 +1,77 @@
+package workload
+
+import (
+	"encoding/json"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+// discardable returns the next object to delete for each server that has no data and must be created again. The
+// StatefulSet comes first, because it would recreate the Pod and the PVC.
+func (in Input) discardable(servers observe.Servers) []client.Object {
+	var found []client.Object
+	for _, server := range servers {
+		if server.StatefulSet != nil {
+			if server.StatefulSet.DeletionTimestamp == nil && in.needsRecreation(server) {
+				found = append(found, server.StatefulSet)
+			}
+		} else if object := in.leftover(server); object != nil {
+			found = append(found, object)
+		}
+	}
+	return found
+}
+
+// needsRecreation reports whether the server has never served and differs from the spec in a way that a rolling restart
+// cannot change.
+func (in Input) needsRecreation(server observe.Server) bool {
+	if PVCTemplateChanged(in.Rendered, server) {
+		return in.NeverReady || lacksVolume(server)
+	}
+	if !in.NeverReady {
+		return false
+	}
+	wanted := in.Rendered.Servers[0].StatefulSet
+	neverStarted := in.LastVersion[server.Name] == "" && !server.HasRun() && server.Stuck()
+	return in.modeChanged(server) || render.RoutesSecretOf(server.StatefulSet) != render.RoutesSecretOf(wanted) ||
+		neverStarted && !withinOneMinor(server.ImageTag(), observe.ImageTag(wanted))
+}
+
+// leftover returns an object that would pass an old setting on to the server's next StatefulSet, or nil.
+func (in Input) leftover(server observe.Server) client.Object {
+	switch {
+	case server.PVCUnbound() && !server.PVCTerminating() && !restoresData(server.PVC):
+		return server.PVC
+	case in.NeverReady && in.modeChanged(server):
+		return server.ConfigMap
+	}
+	return nil
+}
+
+// lacksVolume reports whether the server's PVC is unbound or cannot be created.
+func lacksVolume(server observe.Server) bool {
+	return server.PVCUnbound() || server.PVC == nil && server.PodRefused()
+}
+
+// restoresData reports whether an unbound PVC is waiting for a snapshot, a clone or an existing volume.
+func restoresData(pvc *corev1.PersistentVolumeClaim) bool {
+	return pvc.Spec.DataSource != nil || pvc.Spec.DataSourceRef != nil || pvc.Spec.Selector != nil
+}
+
+// modeChanged reports whether the spec toggles JetStream or clustering, or changes the system account.
+func (in Input) modeChanged(server observe.Server) bool {
+	has, known := in.running(server)
+	wants := in.wantedMode()
+	return known && ((has.JetStream == nil) != (wants.JetStream == nil) ||
+		(has.Cluster == nil) != (wants.Cluster == nil) || has.SystemAccount != wants.SystemAccount)
+}
+
+func (in Input) wantedMode() modeConfig {
+	var config modeConfig
+	_ = json.Unmarshal(in.Rendered.Servers[0].Config, &config) // the rendered configuration is valid JSON
+	return config
+}

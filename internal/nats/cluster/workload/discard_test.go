@@ -1,0 +1,66 @@
+package workload
+
+import (
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+)
+
+func TestOnlyObjectsWithoutDataAreDiscarded(t *testing.T) {
+	const statefulSet, pvc, configMap = "*v1.StatefulSet", "*v1.PersistentVolumeClaim", "*v1.ConfigMap"
+	otherClass := func(s *observe.Server) { s.StatefulSet = set("d2") }
+	deleted := func(s *observe.Server) { s.StatefulSet = nil }
+	refused := func(s *observe.Server) { s.Cause = "exceeded quota" }
+	inPhase := func(phase corev1.PersistentVolumeClaimPhase) func(*observe.Server) {
+		return func(s *observe.Server) {
+			s.PVC = &corev1.PersistentVolumeClaim{Status: corev1.PersistentVolumeClaimStatus{Phase: phase}}
+		}
+	}
+	bound, unbound := inPhase(corev1.ClaimBound), inPhase(corev1.ClaimPending)
+	for name, tc := range map[string]struct {
+		server     observe.Server
+		neverReady bool
+		want       string
+	}{
+		"waiting for its volume":     {server(0, unbound), true, ""},
+		"other class, unbound":       {server(0, otherClass, unbound), false, statefulSet},
+		"other class, PVC refused":   {server(0, otherClass, refused), false, statefulSet},
+		"other class, bound":         {server(0, otherClass, bound, refused), false, ""},
+		"other class, never ready":   {server(0, otherClass, bound), true, statefulSet},
+		"leftover unbound PVC":       {server(0, deleted, unbound), false, pvc},
+		"leftover bound PVC":         {server(0, deleted, bound), true, ""},
+		"other mode, never ready":    {server(0, config(configStandalone)), true, statefulSet},
+		"other mode, has been ready": {server(0, config(configStandalone)), false, ""},
+		"leftover configuration":     {server(0, config(configNoStream), deleted), true, configMap},
+		"PVC that names a volume": {
+			server(0, deleted, unbound, func(s *observe.Server) { s.PVC.Spec.VolumeName = "pv" }), true, "",
+		},
+		"PVC that restores a snapshot": {
+			server(0, deleted, unbound, func(s *observe.Server) { s.PVC.Spec.DataSource = &corev1.TypedLocalObjectReference{} }),
+			true, "",
+		},
+	} {
+		in := Input{
+			Rendered: rendered(2), JetStream: true, NeverReady: tc.neverReady, Servers: fact.Known(observe.Servers{tc.server}),
+		}
+		in.Rendered.Servers[0].Config = []byte(configClustered)
+		got := ""
+		if discard := Decide(in).Discard; len(discard) > 0 {
+			got = fmt.Sprintf("%T", discard[0])
+		}
+		if got != tc.want {
+			t.Errorf("%s: discards %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestAuthCannotBeRemovedFromAServer(t *testing.T) {
+	in := Input{Rendered: rendered(1), Servers: fact.Known(observe.Servers{server(0, config(`{"system_account":"A"}`))})}
+	if Decide(in).Blocker == nil {
+		t.Error("not blocked")
+	}
+}
