@@ -58,7 +58,8 @@ func TestInvalidExtrasLeaveWorkloadsUnchanged(t *testing.T) {
 
 	// The API server adds defaults to these fields, which must not count as drift.
 	l.Expect(set("extraContainers: [{name: a, image: i, ports: [{containerPort: 80}], livenessProbe: {httpGet: " +
-		"{port: 80}}, env: [{name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]}]")).To(gomega.Succeed())
+		"{port: 80}}, env: [{name: IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}], " +
+		"securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}]")).To(gomega.Succeed())
 	l.waitReady(cluster)
 	l.Expect(workload().Spec.Template.Spec.Containers).To(gomega.HaveLen(2))
 

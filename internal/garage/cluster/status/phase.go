@@ -32,7 +32,8 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 // needsUser reports whether the reconcile failed in a way that a retry is not expected to fix.
 func (r Report) needsUser() bool {
 	stillRetrying := r.Failure.Text == r.Failure.Before && r.Cluster.Status.Phase != v1beta2.PhaseFailed
-	return r.Failure.Text != "" && !r.Retrying && !stillRetrying
+	return r.Failure.Text != "" && !r.Retrying && !stillRetrying &&
+		r.PodExtras.Invalid == nil // invalid extras do not affect the running Pods
 }
 
 // isPlanned reports whether a node is not ready only because it is joining, leaving or being restarted.
