@@ -217,6 +217,10 @@ linters:
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: field (GarageNodeSpec\.(Logging|Maintenance)|GarageNodeStatus\.Phase|NodeStorage\.Metadata|NodeVolumeShape\.Type|LastOperation\.TriggeredAt|GarageClusterSpec\.Storage|DataPath\.Volume) (has a valid zero value|should have the omitempty tag)
+      # The linter misses required fields of embedded and imported types. NATS allows a transform with either field.
+      - path: ^api/nats/jetstream/
+        linters: [kubeapilinter]
+        text: \.(Spec|ConnectionRef|StreamRef) has a valid zero value|StreamSource\.SubjectTransforms is an array
       # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]

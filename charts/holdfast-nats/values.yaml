@@ -1,5 +1,5 @@
-# Namespaces to watch for NatsClusters. Empty means all. If set, the chart grants access to workloads and Secrets
-# only in these namespaces. Include the namespace of every referenced NatsOperatorTrust.
+# Namespaces to watch. Empty means all. If set, the chart grants access to workloads and Secrets
+# only in these namespaces. Include the namespace of every referenced object.
 watchNamespaces: []
 
 # Image pull Secrets in the release namespace, such as [{name: my-registry}].
@@ -49,6 +49,45 @@ cluster:
   logLevel: info
   # Memory use grows with the number of streams. Observing 10,000 streams with three replicas reads about 50 MB, and
   # needs several times that in memory.
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
+  affinity: {}
+  priorityClassName: ""
+  # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
+  extraArgs: []
+
+# The JetStream controller Deployment.
+jetstream:
+  # Reconcile NatsConnections, streams, consumers and buckets.
+  enabled: true
+  # One replica is the leader, and the others are on standby.
+  replicas: 2
+  image:
+    # Required. No image is published; "make deploy" builds and pushes one.
+    repository: ""
+    # Defaults to the chart's appVersion.
+    tag: ""
+    # Optional digest (sha256:...) that pins the image.
+    digest: ""
+    pullPolicy: IfNotPresent
+  leaderElection:
+    # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
+    leaseDuration: 15s
+    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    renewDeadline: 10s
+    # Time between attempts to acquire or renew the Lease.
+    retryPeriod: 2s
+  # Number of resources of each kind that are reconciled in parallel per NatsConnection.
+  maxConcurrentReconciles: 8
+  # Time between drift checks, and between updates of the message counters in status. At least 1s.
+  resyncPeriod: 10m
+  # One of debug, info, warn and error.
+  logLevel: info
+  # Memory use grows with the number of resources.
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 512Mi}

@@ -31,6 +31,13 @@ var goals = map[string]float64{
 	"AtRest/500 peak-MiB":                    256, // half the chart's limit
 	"AtRest/restarted peak-MiB":              256,
 	"UnderLoad/freeze gap-longest-ms-worst":  15_000,
+	"JetStream/1000 ready/bare":              1.5,
+	"JetStream/1000 deleted/bare":            1.5,
+	"JetStream/1000 writes/min":              0,
+	"JetStream/1000 servers/min":             50,
+	"JetStream/1000 rss-MiB":                 57, // 60 MB
+	"JetStream/10000 ready/previous-size":    1.5,
+	"JetStream/10000 deleted/previous-size":  1.5,
 	"FirstPut ours-s-worst":                  3,
 	"ImageChange whole/servers":              1.2,
 	"Drain beyond-s":                         180,
@@ -93,7 +100,7 @@ func (r *repo) benchPackages() ([]string, error) {
 // metrics from left.
 func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, left map[string]float64) error {
 	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags=integration", "-run=^$", "-bench="+pattern,
-		"-benchtime=1x", "-vet=off", "-timeout=30m", ".")
+		"-benchtime=1x", "-vet=off", "-timeout=60m", ".")
 	stream, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

@@ -17,12 +17,16 @@ import (
 type server struct{ version, tool string }
 
 // servers are the server builds that integration tests run, oldest first.
-type servers struct{ nats, garage []server }
+type servers struct {
+	nats, garage []server
+	// natsCLI selects the nats command, which only the full tier needs.
+	natsCLI bool
+}
 
 // selectServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
 // the newest version, so that Garage is compiled once.
 func selectServers(full bool, system string) servers {
-	var s servers
+	s := servers{natsCLI: full && inSystem("nats", system)}
 	for _, version := range toolbox.NATSServers {
 		s.nats = append(s.nats, server{version, toolbox.NATSServer(version)})
 	}
@@ -82,6 +86,9 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 		"HOLDFAST_NATS_SERVER=" + program(s.nats[len(s.nats)-1].tool, "nats-server"),
 		"HOLDFAST_GARAGE_SERVERS=" + list(s.garage, "garage"),
 		"HOLDFAST_GARAGE_SHORT_DELAY=" + program(toolbox.GarageShortDelay, "garage"),
+	}
+	if s.natsCLI {
+		env = append(env, "HOLDFAST_NATS_CLI="+program("natscli", "nats"))
 	}
 	if err != nil {
 		return nil, err

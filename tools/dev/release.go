@@ -42,8 +42,13 @@ var operators = []operator{
 		system: "nats", minKubernetes: "1.29.0",
 		controllers: []controller{
 			{"nats-cluster-controller", "cluster"},
+			{"nats-jetstream-controller", "jetstream"},
 		},
-		managedCRDs: []string{"natsclusters.cluster.nats.mikluko.io"},
+		managedCRDs: []string{
+			"natsclusters.cluster.nats.mikluko.io",
+			"natsstreams.jetstream.nats.mikluko.io", "natsconsumers.jetstream.nats.mikluko.io",
+			"natskeyvalues.jetstream.nats.mikluko.io", "natsobjectstores.jetstream.nats.mikluko.io",
+		},
 	},
 }
 

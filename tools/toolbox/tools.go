@@ -136,6 +136,7 @@ func developerTools() []Tool {
 	return []Tool{
 		released("1.7.12", goTool("actionlint", actionlint, conda("actionlint=1.7.12"))),
 		released("0.3.0", goTool("crd-ref-docs", "github.com/elastic/crd-ref-docs", nil)),
+		released("0.5.0", Tool{Name: "natscli", Programs: map[string]string{"nats": "github.com/nats-io/natscli/nats"}}),
 		released("0.18.1", goTool("ko", "github.com/google/ko", conda("ko=0.18.1"))),
 		goTool("controller-gen", "sigs.k8s.io/controller-tools/cmd/controller-gen", nil),
 		// The conda-forge build lacks the Kubernetes API linter plugin.

@@ -68,6 +68,10 @@ func sources() []source {
 			program: "nats-cluster-controller", user: unprivileged, system: NATS,
 		},
 		{
+			ref: "holdfast.dev/nats-jetstream-controller:dev", module: ".", pkg: "cmd/nats-jetstream-controller",
+			program: "nats-jetstream-controller", user: unprivileged, system: NATS,
+		},
+		{
 			ref: "holdfast.dev/garage-operator:dev", module: ".", pkg: "cmd/garage-operator",
 			program: "garage-operator", user: unprivileged, system: Garage,
 		},

@@ -89,7 +89,9 @@ func TestReleaseImages(t *testing.T) {
 	registry, dist := startRegistry(t), t.TempDir()
 	run(t, "make", "dist", "PUSH=1", "REGISTRY="+registry.address, "VERSION=v"+version, "PLATFORMS="+*platforms,
 		"DIST="+dist)
-	for system, binary := range map[string]string{"garage": "garage-operator", "nats": "nats-cluster-controller"} {
+	for binary, system := range map[string]string{
+		"garage-operator": "garage", "nats-cluster-controller": "nats", "nats-jetstream-controller": "nats",
+	} {
 		ref := registry.ref(t, binary+":"+version)
 		pushed, err := remote.Head(ref)
 		must(t, err)

@@ -15,9 +15,11 @@ import (
 // TestRollingRestartLosesNoMessages raises the memory limit under load. Servers restart one at a time, the JetStream
 // memory limit follows, and no acknowledged message is lost or duplicated. This is the NATS test that runs in CI.
 func TestRollingRestartLosesNoMessages(t *testing.T) {
-	f := changes.Start(t, framework.NATS())
+	f := changes.Start(t, framework.NATS().With("jetstream"))
 	ctx := f.Context()
-	load := f.StartLoad(f.Create("cluster.yaml"))
+	cluster := f.Create("cluster.yaml")
+	f.Must(f.DeclareLedgerStream(ctx, f.Namespace))
+	load := f.StartLoad(cluster)
 	processes := f.Running()
 
 	f.Must(load.Mark(ctx, "memory-change"))
@@ -34,6 +36,20 @@ func TestRollingRestartLosesNoMessages(t *testing.T) {
 	checkRaisedMemory(f, after.Status)
 	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2")
 	f.VerifyLoad(load)
+	checkStreamIsManaged(f)
+}
+
+// checkStreamIsManaged edits the NatsStream, which shows that the JetStream controller has reconnected.
+func checkStreamIsManaged(f *framework.Test) {
+	f.Helper()
+	_, err := f.Kubectl(f.Context(), "patch", "natsstream/orders", "-n", f.Namespace, "--type=merge",
+		`--patch={"spec":{"maxAge":"96h"}}`)
+	f.Must(err)
+	stream, err := f.UntilStreamSynced(f.Context(), f.Namespace, "orders")
+	f.Must(err)
+	if s := stream.Status; s.Ownership.UID != string(stream.UID) || s.Server.Messages == 0 || len(s.Server.Replicas) != 2 {
+		f.Errorf("got status %+v, want an owned stream with messages and two followers", s)
+	}
 }
 
 // checkOrder expects descending ordinals, the meta leader last, and at most one server down.

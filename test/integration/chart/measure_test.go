@@ -39,8 +39,9 @@ func startBenchmark(b *testing.B, c chart, serverRequests func() int) *benchmark
 	b.Helper()
 	e := env.Start(b)
 	r := &benchmark{
-		serverRequests: serverRequests, installation: install(b, c, e.Namespace(b), map[string]any{}),
-		namespace: e.Namespace(b),
+		serverRequests: serverRequests,
+		installation:   install(b, c, e.Namespace(b), within(c.valuesKey, "resyncPeriod", "1m")),
+		namespace:      e.Namespace(b),
 	}
 	target, err := url.Parse(e.Config.Host)
 	r.must(err)

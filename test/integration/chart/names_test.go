@@ -34,7 +34,7 @@ func TestAnyLegalNameRendersValidObjects(t *testing.T) {
 	for _, c := range charts() {
 		owners := map[string]string{}
 		for name, namespace := range namespaces {
-			t.Run(c.name+"/"+name, func(t *testing.T) {
+			t.Run(c.program+"/"+name, func(t *testing.T) {
 				g := gomega.NewWithT(t)
 				manifests, err := c.template(t, namespace, name, c.valuesNamed(namespace))
 				g.Expect(err).NotTo(gomega.HaveOccurred())

@@ -30,6 +30,7 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
@@ -156,7 +157,7 @@ func start() (*Env, error) {
 func NewScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme),
-		natsv1beta1.AddToScheme(scheme),
+		natsv1beta1.AddToScheme(scheme), natsjetstream.AddToScheme(scheme),
 		v1beta2.AddToScheme(scheme), garagev1beta1.AddToScheme(scheme)); err != nil {
 		panic(err) // the same kinds every time
 	}

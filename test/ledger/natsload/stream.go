@@ -53,7 +53,7 @@ func (l *streamLoad) setUp(ctx context.Context) error {
 		AllowDirect: false,
 	})
 	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) {
-		return &run.TakenError{What: "stream " + l.name, Holds: "messages"}
+		stream, err = l.js.Stream(ctx, l.name) // an empty stream is usable, such as one that a NatsStream created
 	}
 	if err != nil {
 		return fmt.Errorf("create: %w", err)

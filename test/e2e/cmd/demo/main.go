@@ -58,10 +58,10 @@ func run(system string, s *summary) error {
 	defer stop()
 	parts, known := map[string][]part{
 		"": {
-			{"NATS", namespace, framework.NATS(), s.restartNATS},
+			{"NATS", namespace, framework.NATS().With("jetstream"), s.restartNATS},
 			{"Garage", garageNamespace, framework.GarageQuick(), s.restartGarage},
 		},
-		"nats":   {{"NATS", namespace, framework.NATS(), tourNATS}},
+		"nats":   {{"NATS", namespace, framework.NATS().With("jetstream"), tourNATS}},
 		"garage": {{"Garage", garageNamespace, framework.Garage(), tourGarage}},
 	}[system]
 	if !known {

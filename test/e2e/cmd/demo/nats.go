@@ -64,6 +64,10 @@ func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.
 	if _, err := watch(ctx, e, 4*time.Minute, nil); err != nil {
 		return nil, err
 	}
+	logf("creating a replicated stream with a NatsStream")
+	if err := e.DeclareLedgerStream(ctx, namespace); err != nil {
+		return nil, err
+	}
 	logf("starting producers and consumers that record every acknowledged message")
 	cluster, err := e.Get(ctx, namespace, name)
 	if err != nil {

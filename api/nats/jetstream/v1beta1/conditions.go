@@ -1,0 +1,59 @@
+package v1beta1
+
+const (
+	// Finalizer delays the deletion of a resource until its deletion policy has run.
+	Finalizer = "jetstream.nats.mikluko.io/finalizer"
+	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value must equal
+	// status.server.created, so that it cannot apply to a later loss. The controller removes it.
+	AnnotationRecreate = "jetstream.nats.mikluko.io/recreate"
+	// MetadataOwner is the metadata key on the server object that contains the UID of the owning resource.
+	MetadataOwner = "jetstream.nats.mikluko.io/owner"
+	// MetadataOrigin is the metadata key on the server object that contains its Origin.
+	MetadataOrigin = "jetstream.nats.mikluko.io/origin"
+)
+
+// Condition types. docs/troubleshooting/jetstream.md explains them and their reasons.
+const (
+	ConditionReady              = "Ready"
+	ConditionSynced             = "Synced"
+	ConditionTerminal           = "Terminal"
+	ConditionStalled            = "Stalled"
+	ConditionAdopted            = "Adopted"
+	ConditionReferencesResolved = "ReferencesResolved"
+)
+
+// Reasons of the Ready condition.
+const (
+	ReasonSynced                = "Synced"
+	ReasonTerminal              = "Terminal"
+	ReasonReferenceNotPermitted = "ReferenceNotPermitted"
+	ReasonStreamNotFound        = "StreamNotFound"
+	ReasonStreamNotReady        = "StreamNotReady"
+	ReasonConnectionNotFound    = "ConnectionNotFound"
+	ReasonConnectionFailed      = "ConnectionFailed"
+	ReasonDataLossSuspected     = "DataLossSuspected"
+	ReasonNotFound              = "NotFound"
+	ReasonReconfiguring         = "Reconfiguring"
+	ReasonSyncFailed            = "SyncFailed"
+)
+
+// Reasons of the Synced condition while the resource is Ready.
+const (
+	ReasonMatchesSpec    = "MatchesSpec"
+	ReasonDriftCorrected = "DriftCorrected"
+)
+
+// Reasons of the Terminal condition.
+const (
+	ReasonOwnedByOther   = "OwnedByOther"
+	ReasonNotABucket     = "NotABucket"
+	ReasonExistsUnowned  = "ExistsUnowned"
+	ReasonImmutableField = "ImmutableField"
+	ReasonRejected       = "Rejected"
+)
+
+// Reasons of the Adopted and ReferencesResolved conditions.
+const (
+	ReasonFoundUnowned = "FoundUnowned"
+	ReasonNoGrant      = "NoGrant"
+)

@@ -1,0 +1,58 @@
+package v1beta1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// NatsObjectStore manages an object store bucket, which is stored in the stream OBJ_<name>.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:path=natsobjectstores,singular=natsobjectstore,scope=Namespaced,categories=holdfast;nats
+// +kubebuilder:printcolumn:name="Bucket",type=string,JSONPath=`.status.name`
+// +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Synced",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].status`
+// +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Synced")].reason`
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+// +kubebuilder:validation:XValidation:rule="(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name) ? oldSelf.spec.name : self.metadata.name)",message="spec.name is immutable"
+type NatsObjectStore struct {
+	metav1.TypeMeta `json:",inline"`
+	// metadata is the standard object metadata.
+	// +optional
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	// spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
+	// server, so the documented defaults apply only at creation.
+	// +required
+	Spec NatsObjectStoreSpec `json:"spec,omitzero"`
+	// status is the observed state.
+	// +optional
+	// +kubebuilder:default={"observedGeneration":-1}
+	Status ResourceStatus `json:"status,omitzero"`
+}
+
+// NatsObjectStoreList is a list of NatsObjectStores.
+//
+// +kubebuilder:object:root=true
+type NatsObjectStoreList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []NatsObjectStore `json:"items"`
+}
+
+// NatsObjectStoreSpec is the desired state of a NatsObjectStore.
+type NatsObjectStoreSpec struct {
+	StreamLifecycle   `json:",inline"`
+	ObjectStoreConfig `json:",inline"`
+}
+
+// ObjectStoreConfig is the configuration of an object store bucket.
+type ObjectStoreConfig struct {
+	StorageConfig `json:",inline"`
+
+	// ttl is how long objects are kept. Defaults to 0s, which is unlimited.
+	// +optional
+	TTL Duration `json:"ttl,omitempty" nats:"max_age"`
+	// compression enables S2 compression. Defaults to false.
+	// +optional
+	Compression *bool `json:"compression,omitempty" nats:"compression"`
+}

@@ -1,0 +1,103 @@
+package v1beta1
+
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// ResourceStatus is the observed state of a stream, consumer or bucket.
+// +kubebuilder:validation:MinProperties=1
+type ResourceStatus struct {
+	// conditions include Ready and Synced. Terminal, Stalled, Adopted and ReferencesResolved appear when they apply.
+	// +optional
+	// +listType=map
+	// +listMapKey=type
+	// +kubebuilder:validation:MaxItems=16
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// observedGeneration is the metadata.generation that this status describes, or -1 before the first reconcile.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
+	// name is the name on the server.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Name string `json:"name,omitempty"`
+	// lastSyncedTime is when a successful sync last changed this status. It does not advance in steady state.
+	// +optional
+	LastSyncedTime *metav1.Time `json:"lastSyncedTime,omitempty"`
+	// nextCheckTime is when a Terminal condition is checked again under terminalPolicy Retry.
+	// +optional
+	NextCheckTime *metav1.Time `json:"nextCheckTime,omitempty"`
+	// ownership is set once this resource has owned the server object.
+	// +optional
+	Ownership Ownership `json:"ownership,omitzero"`
+	// server is the last observed state of the server object. Counters are updated at most once per resync period.
+	// +optional
+	Server ServerStatus `json:"server,omitzero"`
+}
+
+// Origin is how a resource came to own its server object.
+// +kubebuilder:validation:Enum=Created;Adopted
+type Origin string
+
+// Values of Origin.
+const (
+	OriginCreated Origin = "Created"
+	OriginAdopted Origin = "Adopted"
+)
+
+// Ownership mirrors the ownership marker in the metadata of the server object.
+type Ownership struct {
+	// origin is Created or Adopted.
+	// +required
+	Origin Origin `json:"origin,omitempty"`
+	// uid is the UID of the owning resource.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	UID string `json:"uid,omitempty"`
+}
+
+// ServerStatus is the state that the server reports.
+type ServerStatus struct {
+	// created is when the object was created on the server.
+	// +required
+	Created Timestamp `json:"created,omitempty"`
+	// leader is the server that leads the object's Raft group.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Leader string `json:"leader,omitempty"`
+	// replicas lists the followers.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	Replicas []ReplicaStatus `json:"replicas,omitempty"`
+	// messages is the number of stored messages. It is omitted for empty streams and for consumers.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Messages int64 `json:"messages,omitempty"`
+	// bytes is the size of the stored messages.
+	// +optional
+	Bytes *resource.Quantity `json:"bytes,omitempty"`
+	// hadMessages is true if the stream has ever stored a message. Such a stream is not recreated automatically.
+	// +optional
+	HadMessages *bool `json:"hadMessages,omitempty"`
+}
+
+// ReplicaStatus is the state of one follower.
+type ReplicaStatus struct {
+	// name is the server's name.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Name string `json:"name,omitempty"`
+	// current is true if the follower is online and has caught up.
+	// +required
+	Current *bool `json:"current,omitempty"`
+	// lag is the number of operations that the follower is behind.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Lag int64 `json:"lag,omitempty"`
+}

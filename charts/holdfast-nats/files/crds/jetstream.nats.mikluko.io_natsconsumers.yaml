@@ -1,0 +1,606 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: natsconsumers.jetstream.nats.mikluko.io
+spec:
+  group: jetstream.nats.mikluko.io
+  names:
+    categories:
+    - holdfast
+    - nats
+    kind: NatsConsumer
+    listKind: NatsConsumerList
+    plural: natsconsumers
+    singular: natsconsumer
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.name
+      name: Consumer
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Synced")].status
+      name: Synced
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Synced")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1beta1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          NatsConsumer manages a durable consumer. It is a push consumer if deliverSubject is set, and a pull consumer
+          otherwise.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: |-
+              spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
+              server, so the documented defaults apply only at creation.
+            minProperties: 1
+            properties:
+              ackPolicy:
+                description: ackPolicy selects how messages are acknowledged. Defaults
+                  to Explicit. A change requires recreateOnImmutableChange.
+                enum:
+                - None
+                - All
+                - Explicit
+                - FlowControl
+                type: string
+              ackWait:
+                description: ackWait is the time until an unacknowledged message is
+                  redelivered. Defaults to 30s.
+                maxLength: 64
+                minLength: 1
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                type: string
+              adoptionPolicy:
+                default: Never
+                description: |-
+                  adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and replaces
+                  the configuration in this spec with the server's. AdoptOrCreate applies this spec, then fills in omitted fields from
+                  the server. Defaults to Never.
+                enum:
+                - Never
+                - Adopt
+                - AdoptOrCreate
+                type: string
+              backOff:
+                description: backOff lists the delays between redeliveries. The first
+                  one overrides ackWait.
+                items:
+                  description: Duration is a non-negative duration in Go syntax, such
+                    as 90s or 1h30m.
+                  maxLength: 64
+                  minLength: 1
+                  pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                  type: string
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
+              connectionRef:
+                description: connectionRef names the NatsConnection. With streamRef,
+                  it defaults to the NatsStream's connection. Immutable.
+                properties:
+                  name:
+                    description: name is the object's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                      allow the reference with a NatsReferenceGrant.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: connectionRef is immutable
+                  rule: self == oldSelf
+              deletionPolicy:
+                default: Delete
+                description: deletionPolicy selects whether deleting this resource
+                  also deletes the consumer. Defaults to Delete.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              deliverGroup:
+                description: deliverGroup is the queue group of a push consumer's
+                  subscribers.
+                maxLength: 1024
+                minLength: 0
+                type: string
+              deliverPolicy:
+                description: deliverPolicy selects the first message. Defaults to
+                  All. A change requires recreateOnImmutableChange.
+                enum:
+                - All
+                - Last
+                - New
+                - ByStartSequence
+                - ByStartTime
+                - LastPerSubject
+                type: string
+              deliverSubject:
+                description: |-
+                  deliverSubject is the subject that a push consumer delivers to. Adding or removing it requires
+                  recreateOnImmutableChange.
+                maxLength: 1024
+                minLength: 1
+                type: string
+              description:
+                description: description is a free-form description.
+                maxLength: 4096
+                minLength: 0
+                type: string
+              filterSubject:
+                description: filterSubject selects the subject to deliver. Defaults
+                  to all.
+                maxLength: 1024
+                minLength: 0
+                type: string
+              filterSubjects:
+                description: filterSubjects selects several subjects. It cannot be
+                  combined with filterSubject.
+                items:
+                  maxLength: 1024
+                  minLength: 1
+                  type: string
+                maxItems: 4096
+                type: array
+                x-kubernetes-list-type: atomic
+              flowControl:
+                description: |-
+                  flowControl enables flow control for a push consumer with a heartbeat. Defaults to false. A change requires
+                  recreateOnImmutableChange.
+                type: boolean
+              headersOnly:
+                description: headersOnly omits the payload. Defaults to false.
+                type: boolean
+              heartbeat:
+                description: |-
+                  heartbeat is the interval of a push consumer's idle heartbeats. Defaults to none. A change requires
+                  recreateOnImmutableChange.
+                maxLength: 64
+                minLength: 1
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                type: string
+              inactiveThreshold:
+                description: |-
+                  inactiveThreshold is how long the server keeps an unused consumer. The controller recreates an expired consumer at
+                  the next resync. Defaults to the stream's limit.
+                maxLength: 64
+                minLength: 1
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                type: string
+              maxAckPending:
+                description: maxAckPending limits the unacknowledged messages. Defaults
+                  to 1000, and -1 is unlimited.
+                format: int64
+                minimum: -1
+                type: integer
+              maxDeliver:
+                description: maxDeliver limits the delivery attempts per message.
+                  Defaults to -1, which is unlimited.
+                format: int64
+                minimum: -1
+                type: integer
+              maxRequestBatch:
+                description: maxRequestBatch limits the messages per pull request.
+                  Defaults to the server's limit.
+                format: int64
+                minimum: 0
+                type: integer
+              maxRequestExpires:
+                description: maxRequestExpires limits how long a pull request waits.
+                  Defaults to 0s, which is unlimited.
+                maxLength: 64
+                minLength: 1
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                type: string
+              maxRequestMaxBytes:
+                anyOf:
+                - type: integer
+                - type: string
+                description: maxRequestMaxBytes limits the bytes per pull request.
+                  Defaults to 0, which is unlimited.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                x-kubernetes-int-or-string: true
+              maxWaiting:
+                description: maxWaiting limits the outstanding pull requests. Defaults
+                  to 512. A change requires recreateOnImmutableChange.
+                format: int64
+                minimum: 0
+                type: integer
+              memoryStorage:
+                description: memoryStorage keeps the consumer's state in memory. Defaults
+                  to false. A change requires recreateOnImmutableChange.
+                type: boolean
+              metadata:
+                additionalProperties:
+                  type: string
+                description: |-
+                  metadata replaces the user metadata on the server. Keys that start with _nats. or jetstream.nats.mikluko.io/ are
+                  reserved and ignored.
+                maxProperties: 1024
+                type: object
+              name:
+                description: name is the name on the server. Defaults to metadata.name.
+                  Immutable.
+                maxLength: 255
+                minLength: 1
+                type: string
+              optStartSeq:
+                description: optStartSeq is the first sequence number for ByStartSequence.
+                  A change requires recreateOnImmutableChange.
+                format: int64
+                minimum: 0
+                type: integer
+              optStartTime:
+                description: optStartTime is the start time for ByStartTime. A change
+                  requires recreateOnImmutableChange.
+                format: date-time
+                maxLength: 64
+                minLength: 1
+                type: string
+              pauseUntil:
+                description: pauseUntil suspends delivery until the given time. Set
+                  a past time to resume.
+                format: date-time
+                maxLength: 64
+                minLength: 1
+                type: string
+              pinnedTTL:
+                description: pinnedTTL is how long an idle client stays pinned under
+                  PinnedClient. Defaults to 2m.
+                maxLength: 64
+                minLength: 1
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                type: string
+              priorityGroups:
+                description: priorityGroups lists the groups that pull requests can
+                  join.
+                items:
+                  maxLength: 1024
+                  minLength: 1
+                  type: string
+                maxItems: 4096
+                type: array
+                x-kubernetes-list-type: atomic
+              priorityPolicy:
+                description: priorityPolicy selects which pull requests in a group
+                  are served first. Defaults to None.
+                enum:
+                - None
+                - Overflow
+                - PinnedClient
+                - Prioritized
+                type: string
+              rateLimit:
+                description: rateLimit limits a push consumer, in bits per second.
+                  Defaults to 0, which is unlimited.
+                format: int64
+                minimum: 0
+                type: integer
+              recreateOnImmutableChange:
+                description: |-
+                  recreateOnImmutableChange lets the controller delete and recreate the consumer to change an immutable field. This
+                  discards its position and pending acknowledgements. Defaults to false.
+                type: boolean
+              replayPolicy:
+                description: replayPolicy selects the pace of delivery. Defaults to
+                  Instant. A change requires recreateOnImmutableChange.
+                enum:
+                - Instant
+                - Original
+                type: string
+              replicas:
+                description: replicas is the number of replicas. Defaults to 0, which
+                  follows the stream.
+                format: int32
+                maximum: 5
+                minimum: 0
+                type: integer
+              sampleFrequency:
+                description: sampleFrequency is the share of acknowledgements to report
+                  as metrics, such as 10%. Defaults to none.
+                maxLength: 1024
+                minLength: 0
+                type: string
+              stream:
+                description: stream is the name of a stream on the server. Set either
+                  stream or streamRef. Immutable.
+                maxLength: 255
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: stream is immutable
+                  rule: self == oldSelf
+              streamRef:
+                description: streamRef names a NatsStream. The consumer waits until
+                  it is Ready. Immutable.
+                properties:
+                  name:
+                    description: name is the object's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                      allow the reference with a NatsReferenceGrant.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: streamRef is immutable
+                  rule: self == oldSelf
+              terminalPolicy:
+                default: Hold
+                description: |-
+                  terminalPolicy selects whether a Terminal condition waits for a spec change (Hold) or is checked every resync period
+                  (Retry). Defaults to Hold.
+                enum:
+                - Hold
+                - Retry
+                type: string
+            type: object
+            x-kubernetes-validations:
+            - message: set exactly one of stream and streamRef
+              rule: has(self.stream) != has(self.streamRef)
+            - message: connectionRef is required unless streamRef is set
+              rule: has(self.connectionRef) || has(self.streamRef)
+            - message: stream, streamRef and connectionRef cannot be added or removed
+              rule: has(self.stream) == has(oldSelf.stream) && has(self.connectionRef)
+                == has(oldSelf.connectionRef)
+            - message: deliverPolicy is immutable unless recreateOnImmutableChange
+                is true
+              rule: '!has(self.deliverPolicy) || !has(oldSelf.deliverPolicy) || self.deliverPolicy
+                == oldSelf.deliverPolicy || has(self.recreateOnImmutableChange) &&
+                self.recreateOnImmutableChange'
+            - message: ackPolicy is immutable unless recreateOnImmutableChange is
+                true
+              rule: '!has(self.ackPolicy) || !has(oldSelf.ackPolicy) || self.ackPolicy
+                == oldSelf.ackPolicy || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange'
+            - message: replayPolicy is immutable unless recreateOnImmutableChange
+                is true
+              rule: '!has(self.replayPolicy) || !has(oldSelf.replayPolicy) || self.replayPolicy
+                == oldSelf.replayPolicy || has(self.recreateOnImmutableChange) &&
+                self.recreateOnImmutableChange'
+            - message: optStartSeq is immutable unless recreateOnImmutableChange is
+                true
+              rule: '!has(self.optStartSeq) || !has(oldSelf.optStartSeq) || self.optStartSeq
+                == oldSelf.optStartSeq || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange'
+            - message: optStartTime is immutable unless recreateOnImmutableChange
+                is true
+              rule: '!has(self.optStartTime) || !has(oldSelf.optStartTime) || self.optStartTime
+                == oldSelf.optStartTime || has(self.recreateOnImmutableChange) &&
+                self.recreateOnImmutableChange'
+            - message: heartbeat is immutable unless recreateOnImmutableChange is
+                true
+              rule: '!has(self.heartbeat) || !has(oldSelf.heartbeat) || duration(self.heartbeat)
+                == duration(oldSelf.heartbeat) || has(self.recreateOnImmutableChange)
+                && self.recreateOnImmutableChange'
+            - message: flowControl is immutable unless recreateOnImmutableChange is
+                true
+              rule: '!has(self.flowControl) || !has(oldSelf.flowControl) || self.flowControl
+                == oldSelf.flowControl || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange'
+            - message: maxWaiting is immutable unless recreateOnImmutableChange is
+                true
+              rule: '!has(self.maxWaiting) || !has(oldSelf.maxWaiting) || self.maxWaiting
+                == oldSelf.maxWaiting || has(self.recreateOnImmutableChange) && self.recreateOnImmutableChange'
+          status:
+            default:
+              observedGeneration: -1
+            description: status is the observed state.
+            minProperties: 1
+            properties:
+              conditions:
+                description: conditions include Ready and Synced. Terminal, Stalled,
+                  Adopted and ReferencesResolved appear when they apply.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastSyncedTime:
+                description: lastSyncedTime is when a successful sync last changed
+                  this status. It does not advance in steady state.
+                format: date-time
+                type: string
+              name:
+                description: name is the name on the server.
+                maxLength: 255
+                minLength: 1
+                type: string
+              nextCheckTime:
+                description: nextCheckTime is when a Terminal condition is checked
+                  again under terminalPolicy Retry.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: observedGeneration is the metadata.generation that this
+                  status describes, or -1 before the first reconcile.
+                format: int64
+                minimum: -1
+                type: integer
+              ownership:
+                description: ownership is set once this resource has owned the server
+                  object.
+                properties:
+                  origin:
+                    description: origin is Created or Adopted.
+                    enum:
+                    - Created
+                    - Adopted
+                    type: string
+                  uid:
+                    description: uid is the UID of the owning resource.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                required:
+                - origin
+                - uid
+                type: object
+              server:
+                description: server is the last observed state of the server object.
+                  Counters are updated at most once per resync period.
+                properties:
+                  bytes:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: bytes is the size of the stored messages.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                    x-kubernetes-int-or-string: true
+                  created:
+                    description: created is when the object was created on the server.
+                    format: date-time
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  hadMessages:
+                    description: hadMessages is true if the stream has ever stored
+                      a message. Such a stream is not recreated automatically.
+                    type: boolean
+                  leader:
+                    description: leader is the server that leads the object's Raft
+                      group.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                  messages:
+                    description: messages is the number of stored messages. It is
+                      omitted for empty streams and for consumers.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  replicas:
+                    description: replicas lists the followers.
+                    items:
+                      description: ReplicaStatus is the state of one follower.
+                      properties:
+                        current:
+                          description: current is true if the follower is online and
+                            has caught up.
+                          type: boolean
+                        lag:
+                          description: lag is the number of operations that the follower
+                            is behind.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        name:
+                          description: name is the server's name.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                      required:
+                      - current
+                      - name
+                      type: object
+                    maxItems: 1024
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - created
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: spec.name is immutable
+          rule: '(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name)
+            ? oldSelf.spec.name : self.metadata.name)'
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,25 @@
+# RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
+# patch sets the finalizer and writes adopted configuration into the spec.
+- apiGroups: [jetstream.nats.mikluko.io]
+  resources: [natsstreams, natsconsumers, natskeyvalues, natsobjectstores]
+  verbs: [get, list, watch, patch]
+- apiGroups: [jetstream.nats.mikluko.io]
+  resources: [natsstreams/status, natsconsumers/status, natskeyvalues/status, natsobjectstores/status]
+  verbs: [update]
+- apiGroups: [nats.mikluko.io]
+  resources: [natsconnections, natsreferencegrants]
+  verbs: [list, watch]
+- apiGroups: [nats.mikluko.io]
+  resources: [natsconnections/status]
+  verbs: [update]
+# No list or watch. The controller reads the CA and credentials of each NatsConnection by name.
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get]
+# Detects a terminating namespace, which an unreachable server must not block. A Role covers its own namespace.
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [get]
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]

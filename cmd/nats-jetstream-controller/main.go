@@ -1,0 +1,55 @@
+// Command nats-jetstream-controller reconciles NatsConnections and JetStream streams, consumers and buckets.
+//
+//	nats-jetstream-controller [flags]     run the controller
+//	nats-jetstream-controller check URL   request URL once and exit 0 if it returns HTTP 200
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+
+	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a server may have a public certificate
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+const program = "nats-jetstream-controller"
+
+func main() { manager.Main(program, run) }
+
+func run(ctx context.Context, args []string) error {
+	options := controller.ManagerOptions()
+	flags := flag.NewFlagSet(program, flag.ContinueOnError)
+	options.Bind(flags, v1beta1.GroupVersion.Group)
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if flags.NArg() > 0 {
+		return fmt.Errorf("unknown argument %q", flags.Arg(0))
+	}
+	options.Scheme = runtime.NewScheme()
+	if err := errors.Join(
+		corev1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme),
+	); err != nil {
+		return err
+	}
+	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
+		c := &controller.Controller{
+			ResyncPeriod: options.ResyncPeriod,
+			Metrics:      kitmetrics.New(metrics.Registry, "nats_operator"),
+			Transport:    jsapi.Over,
+		}
+		return c.Setup(ctx, mgr, options.Controller())
+	})
+}

@@ -1,0 +1,378 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: natsobjectstores.jetstream.nats.mikluko.io
+spec:
+  group: jetstream.nats.mikluko.io
+  names:
+    categories:
+    - holdfast
+    - nats
+    kind: NatsObjectStore
+    listKind: NatsObjectStoreList
+    plural: natsobjectstores
+    singular: natsobjectstore
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.name
+      name: Bucket
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Synced")].status
+      name: Synced
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Synced")].reason
+      name: Reason
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1beta1
+    schema:
+      openAPIV3Schema:
+        description: NatsObjectStore manages an object store bucket, which is stored
+          in the stream OBJ_<name>.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: |-
+              spec is the desired configuration. Fields are mutable unless noted. An omitted field keeps its value on the
+              server, so the documented defaults apply only at creation.
+            properties:
+              adoptionPolicy:
+                default: Never
+                description: |-
+                  adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and replaces
+                  the configuration in this spec with the server's. AdoptOrCreate applies this spec, then fills in omitted fields from
+                  the server. Defaults to Never.
+                enum:
+                - Never
+                - Adopt
+                - AdoptOrCreate
+                type: string
+              compression:
+                description: compression enables S2 compression. Defaults to false.
+                type: boolean
+              connectionRef:
+                description: connectionRef names the NatsConnection, whose credentials
+                  select the account. Immutable.
+                properties:
+                  name:
+                    description: name is the object's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                      allow the reference with a NatsReferenceGrant.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-validations:
+                - message: connectionRef is immutable
+                  rule: self == oldSelf
+              deletionPolicy:
+                default: Retain
+                description: deletionPolicy selects whether deleting this resource
+                  also deletes the data on the server. Defaults to Retain.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              description:
+                description: description is a free-form description.
+                maxLength: 4096
+                minLength: 0
+                type: string
+              maxBytes:
+                anyOf:
+                - type: integer
+                - type: string
+                description: maxBytes limits the total size in bytes. Defaults to
+                  -1, which is unlimited.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                x-kubernetes-int-or-string: true
+              metadata:
+                additionalProperties:
+                  type: string
+                description: |-
+                  metadata replaces the user metadata on the server. Keys that start with _nats. or jetstream.nats.mikluko.io/ are
+                  reserved and ignored.
+                maxProperties: 1024
+                type: object
+              name:
+                description: name is the name on the server. Defaults to metadata.name.
+                  Immutable.
+                maxLength: 255
+                minLength: 1
+                type: string
+              placement:
+                description: placement restricts the servers that store replicas.
+                  A change moves the data. Set {} to remove it.
+                minProperties: 0
+                properties:
+                  cluster:
+                    description: cluster is the name of a NATS cluster.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                  preferred:
+                    description: preferred is the preferred leader. nats-server 2.15
+                      rejects it in a stream configuration.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                  tags:
+                    description: tags lists server tags, all of which a server must
+                      have.
+                    items:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    maxItems: 4096
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+              replicas:
+                description: replicas is the number of replicas. Defaults to 1.
+                format: int32
+                maximum: 5
+                minimum: 1
+                type: integer
+              storage:
+                description: storage is the storage backend. Defaults to File. Immutable.
+                enum:
+                - File
+                - Memory
+                type: string
+                x-kubernetes-validations:
+                - message: storage is immutable
+                  rule: self == oldSelf
+              terminalPolicy:
+                default: Hold
+                description: |-
+                  terminalPolicy selects whether a Terminal condition waits for a spec change (Hold) or is checked every resync period
+                  (Retry). Defaults to Hold.
+                enum:
+                - Hold
+                - Retry
+                type: string
+              ttl:
+                description: ttl is how long objects are kept. Defaults to 0s, which
+                  is unlimited.
+                maxLength: 64
+                minLength: 1
+                pattern: ^(0|([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+)$
+                type: string
+            required:
+            - connectionRef
+            type: object
+          status:
+            default:
+              observedGeneration: -1
+            description: status is the observed state.
+            minProperties: 1
+            properties:
+              conditions:
+                description: conditions include Ready and Synced. Terminal, Stalled,
+                  Adopted and ReferencesResolved appear when they apply.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              lastSyncedTime:
+                description: lastSyncedTime is when a successful sync last changed
+                  this status. It does not advance in steady state.
+                format: date-time
+                type: string
+              name:
+                description: name is the name on the server.
+                maxLength: 255
+                minLength: 1
+                type: string
+              nextCheckTime:
+                description: nextCheckTime is when a Terminal condition is checked
+                  again under terminalPolicy Retry.
+                format: date-time
+                type: string
+              observedGeneration:
+                description: observedGeneration is the metadata.generation that this
+                  status describes, or -1 before the first reconcile.
+                format: int64
+                minimum: -1
+                type: integer
+              ownership:
+                description: ownership is set once this resource has owned the server
+                  object.
+                properties:
+                  origin:
+                    description: origin is Created or Adopted.
+                    enum:
+                    - Created
+                    - Adopted
+                    type: string
+                  uid:
+                    description: uid is the UID of the owning resource.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                required:
+                - origin
+                - uid
+                type: object
+              server:
+                description: server is the last observed state of the server object.
+                  Counters are updated at most once per resync period.
+                properties:
+                  bytes:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: bytes is the size of the stored messages.
+                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                    x-kubernetes-int-or-string: true
+                  created:
+                    description: created is when the object was created on the server.
+                    format: date-time
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  hadMessages:
+                    description: hadMessages is true if the stream has ever stored
+                      a message. Such a stream is not recreated automatically.
+                    type: boolean
+                  leader:
+                    description: leader is the server that leads the object's Raft
+                      group.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                  messages:
+                    description: messages is the number of stored messages. It is
+                      omitted for empty streams and for consumers.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  replicas:
+                    description: replicas lists the followers.
+                    items:
+                      description: ReplicaStatus is the state of one follower.
+                      properties:
+                        current:
+                          description: current is true if the follower is online and
+                            has caught up.
+                          type: boolean
+                        lag:
+                          description: lag is the number of operations that the follower
+                            is behind.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        name:
+                          description: name is the server's name.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                      required:
+                      - current
+                      - name
+                      type: object
+                    maxItems: 1024
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - created
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: spec.name is immutable
+          rule: '(has(self.spec.name) ? self.spec.name : self.metadata.name) == (has(oldSelf.spec.name)
+            ? oldSelf.spec.name : self.metadata.name)'
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,68 @@
+package config
+
+import "slices"
+
+// Merge returns current with the declared fields applied. Other fields keep their values, unless the server would
+// reject them in combination with a declared one.
+func Merge(current, declared Config) Config {
+	changes := Config{}
+	for field, value := range declared {
+		if Same(current, declared, field) {
+			continue
+		}
+		changes[field] = value
+		if Same(nil, declared, field) {
+			changes[field] = nil
+		}
+	}
+	merged := current.With(changes)
+	for _, field := range conflicts(merged) {
+		if declared[field] == nil {
+			delete(merged, field)
+		}
+	}
+	age := merged.Int("max_age")
+	if declared["duplicate_window"] == nil && age > 0 && merged.Int("duplicate_window") > age {
+		merged["duplicate_window"] = number(age)
+	}
+	return merged
+}
+
+// conflicts returns the fields that are invalid because of another field's value.
+func conflicts(c Config) []string {
+	var fields []string
+	if c["filter_subject"] != nil && c["filter_subjects"] != nil {
+		fields = append(fields, "filter_subject", "filter_subjects")
+	}
+	if Same(c, nil, "priority_policy") {
+		fields = append(fields, "priority_groups", "priority_timeout")
+	}
+	return fields
+}
+
+// NextUpdate returns the next update from current towards desired. A NATS cluster rejects a placement change together
+// with a change of replicas or retention. The stream moves while it has the smaller number of replicas, because only
+// that number is known to fit both placements.
+func NextUpdate(current, desired Config) Config {
+	if desired["placement"] == nil || Same(current, desired, "placement") {
+		return desired
+	}
+	if desired.Int("num_replicas") < current.Int("num_replicas") {
+		return desired.With(Config{"placement": current["placement"]})
+	}
+	return desired.With(Config{"num_replicas": current["num_replicas"], "retention": current["retention"]})
+}
+
+// ImmutableChanges returns the differences that require a consumer to be recreated. It is empty for streams.
+func ImmutableChanges(current, desired Config) []string {
+	fields := []string{
+		"ack_policy", "deliver_policy", "max_waiting", "mem_storage", "opt_start_seq", "opt_start_time", "replay_policy",
+	}
+	if desired.Text("ack_policy") != "flow_control" { // with that policy, the server overrides both fields
+		fields = append(fields, "flow_control", "idle_heartbeat")
+	}
+	if current.Text("deliver_subject") == "" || desired.Text("deliver_subject") == "" {
+		fields = append(fields, "deliver_subject")
+	}
+	return slices.DeleteFunc(fields, func(field string) bool { return Same(current, desired, field) })
+}

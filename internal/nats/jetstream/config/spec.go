@@ -1,0 +1,154 @@
+package config
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+)
+
+const keyValuePrefix, objectStorePrefix = "KV_", "OBJ_"
+
+var (
+	objectName = regexp.MustCompile(`^[^.*>/\\\s[:cntrl:]]+$`)
+	bucketName = regexp.MustCompile(`^[a-zA-Z0-9_-]+$`)
+)
+
+// A Spec is the configuration part of a resource's spec.
+type Spec struct {
+	// Name is the name of the stream, consumer or bucket.
+	Name string
+	// Fields points to a StreamConfig, ConsumerConfig, KeyValueConfig or ObjectStoreConfig.
+	Fields any
+}
+
+// ServerName returns the name of the stream or consumer that implements the resource.
+func (s Spec) ServerName() string {
+	switch s.Fields.(type) {
+	case *v1beta1.KeyValueConfig:
+		return keyValuePrefix + s.Name
+	case *v1beta1.ObjectStoreConfig:
+		return objectStorePrefix + s.Name
+	}
+	return s.Name
+}
+
+func (s Spec) isBucket() bool { return s.ServerName() != s.Name }
+
+// CheckName returns an error if the name is invalid. Names become part of request subjects, so call it first.
+func (s Spec) CheckName() error {
+	if s.isBucket() && !bucketName.MatchString(s.Name) {
+		return fmt.Errorf("bucket name %q can contain only letters, digits, hyphens and underscores", s.Name)
+	}
+	if !objectName.MatchString(s.Name) {
+		return fmt.Errorf("name %q cannot contain whitespace, dots, wildcards or slashes", s.Name)
+	}
+	return nil
+}
+
+// Defaults returns the configuration of a new object before the declared fields are applied. For buckets, it is the
+// stream layout that NATS clients expect.
+func (s Spec) Defaults() Config {
+	base := Config{"name": s.ServerName()}
+	bucket := base.With(Config{"discard": "new", "allow_rollup_hdrs": true, "allow_direct": true})
+	switch fields := s.Fields.(type) {
+	case *v1beta1.ConsumerConfig:
+		return base.With(Config{"durable_name": s.Name, "ack_policy": "explicit", "deliver_policy": "all"})
+	case *v1beta1.ObjectStoreConfig:
+		return bucket.With(Config{"subjects": []any{"$O." + s.Name + ".C.>", "$O." + s.Name + ".M.>"}})
+	case *v1beta1.KeyValueConfig:
+		bucket = bucket.With(Config{
+			"deny_delete": true, "max_msgs_per_subject": number(1), "duplicate_window": number(int64(2 * time.Minute)),
+		})
+		if fields.Mirror.Name != "" {
+			return bucket.With(Config{"mirror_direct": true})
+		}
+		return bucket.With(Config{"subjects": []any{keySubjects(s.Name)}})
+	}
+	return base
+}
+
+func keySubjects(bucket string) string { return "$KV." + bucket + ".>" }
+
+// Fits reports whether an existing object has the layout of this kind. Only buckets have requirements.
+func (s Spec) Fits(current Config) bool {
+	subjects, _ := current["subjects"].([]any)
+	stores := func(subject any) bool { return slices.Contains(subjects, subject) }
+	switch s.Fields.(type) {
+	case *v1beta1.KeyValueConfig:
+		return current.Int("max_msgs_per_subject") > 0 && (len(subjects) == 0 || stores(keySubjects(s.Name)))
+	case *v1beta1.ObjectStoreConfig:
+		return stores("$O."+s.Name+".C.>") && stores("$O."+s.Name+".M.>")
+	}
+	return true
+}
+
+// Declared returns the fields that the spec sets, or an error if a value is out of range.
+func (s Spec) Declared() (Config, error) {
+	declared, err := encodeStruct(reflect.ValueOf(s.Fields).Elem())
+	if err != nil || !s.isBucket() {
+		return declared, err
+	}
+	if enabled, set := declared["compression"].(bool); set {
+		declared["compression"] = map[bool]string{true: "s2", false: "none"}[enabled]
+	}
+	return s.expandOrigins(declared), nil
+}
+
+// expandOrigins replaces the bucket names in a mirror and in sources with stream names, and maps the keys of each
+// source into this bucket.
+func (s Spec) expandOrigins(c Config) Config {
+	bucketOf := func(origin Config) string { return strings.TrimPrefix(origin.Text("name"), keyValuePrefix) }
+	if mirror, set := c["mirror"].(object); set {
+		c = c.With(Config{"mirror": object(Config(mirror).With(Config{"name": keyValuePrefix + bucketOf(mirror)}))})
+	}
+	sources, set := c["sources"].([]any)
+	if !set {
+		return c
+	}
+	sources = slices.Clone(sources)
+	for i := range sources {
+		source, _ := sources[i].(object)
+		if !Same(source, nil, "subject_transforms") {
+			continue
+		}
+		origin := bucketOf(source)
+		expanded := Config(source).With(Config{"name": keyValuePrefix + origin})
+		if origin != s.Name {
+			expanded["subject_transforms"] = []any{object{"src": keySubjects(origin), "dest": keySubjects(s.Name)}}
+		}
+		sources[i] = object(expanded)
+	}
+	return c.With(Config{"sources": sources})
+}
+
+// Clear unsets every field.
+func (s Spec) Clear() { reflect.ValueOf(s.Fields).Elem().SetZero() }
+
+// Fill sets the unset fields to their values in current.
+func (s Spec) Fill(current Config) {
+	current = current.With(Config{"metadata": current.metadataWithout(serverPrefix, markerPrefix)})
+	if s.isBucket() {
+		current["compression"] = current.Text("compression") == "s2"
+		// Origins that a spec cannot express stay unmanaged, so that the next sync does not rewrite them.
+		for _, field := range Diff(current, s.expandOrigins(current)) {
+			delete(current, field)
+		}
+	}
+	decodeStruct(current, reflect.ValueOf(s.Fields).Elem())
+}
+
+// FieldNames translates field names of the JetStream API to those of the spec, and joins them for a message.
+func (s Spec) FieldNames(fields []string) string {
+	names := slices.Clone(fields)
+	for _, field := range taggedFields(reflect.TypeOf(s.Fields).Elem()) {
+		if i := slices.Index(fields, field.Tag.Get("nats")); i >= 0 {
+			names[i] = specName(field)
+		}
+	}
+	return strings.Join(names, ", ")
+}

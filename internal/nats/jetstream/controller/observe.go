@@ -1,0 +1,75 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	apiresource "k8s.io/apimachinery/pkg/api/resource"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// listingLifetime is how long the resources of one resync share a list.
+const listingLifetime = 30 * time.Second
+
+// An observation summarizes a server object.
+type observation struct {
+	digest string // of the configuration
+	owner  v1beta1.Ownership
+	server v1beta1.ServerStatus
+}
+
+func observe(info *jsapi.Info) observation {
+	const maxName = 255
+	server := v1beta1.ServerStatus{
+		Created:  v1beta1.Timestamp(info.Created.UTC().Format(time.RFC3339Nano)),
+		Leader:   msgfmt.Truncate(info.Cluster.Leader, maxName),
+		Messages: info.State.Messages,
+	}
+	if info.State.Bytes > 0 {
+		server.Bytes = apiresource.NewQuantity(info.State.Bytes, apiresource.BinarySI)
+	}
+	// The sequence number also reveals messages that were consumed between two observations.
+	if info.State.Messages > 0 || info.State.LastSeq >= uint64(max(info.Config.Int("first_seq"), 1)) {
+		server.HadMessages = new(true)
+	}
+	for _, peer := range info.Cluster.Replicas {
+		server.Replicas = append(server.Replicas, v1beta1.ReplicaStatus{
+			Name:    msgfmt.Truncate(cmp.Or(peer.Name, "unknown"), maxName),
+			Current: new(peer.Current && !peer.Offline), Lag: int64(min(peer.Lag, math.MaxInt64)),
+		})
+	}
+	slices.SortFunc(server.Replicas, func(a, b v1beta1.ReplicaStatus) int { return cmp.Compare(a.Name, b.Name) })
+	return observation{digest: info.Config.Digest(), owner: info.Config.Owner(), server: server}
+}
+
+// listings shares one list among the resources whose resync is due at the same time. A list only confirms that nothing
+// changed. Every action is based on a direct read.
+type listings struct{ shared sync.Map }
+
+type listingKey struct {
+	conn   *nats.Conn
+	stream string
+	due    int64
+}
+
+// get returns the listed state of an object, or the zero value if the list failed or does not contain it.
+func (l *listings) get(ctx context.Context, key listingKey, api jsapi.Client, name string) observation {
+	list, _ := l.shared.LoadOrStore(key, sync.OnceValue(func() map[string]observation {
+		defer time.AfterFunc(listingLifetime, func() { l.shared.Delete(key) })
+		found := map[string]observation{}
+		if err := api.List(ctx, func(name string, info *jsapi.Info) { found[name] = observe(info) }); err != nil {
+			log.FromContext(ctx).Info("Cannot list JetStream objects; reading them individually", "error", err.Error())
+		}
+		return found
+	}))
+	return list.(func() map[string]observation)()[name]
+}

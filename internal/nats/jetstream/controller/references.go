@@ -1,0 +1,100 @@
+package controller
+
+import (
+	"context"
+	"errors"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// connect resolves the resource's references, checks their grants, acquires a slot and sets s.api.
+func (s *session) connect(ctx context.Context) error {
+	stream, ref, err := s.resolveStream(ctx)
+	if err != nil {
+		return err
+	}
+	if err = s.spec.CheckName(); err == nil && stream != "" {
+		err = config.Spec{Name: stream}.CheckName()
+	}
+	if err != nil {
+		return problemf(v1beta1.ReasonRejected, "The %v. Recreate the resource with a valid name.", err)
+	}
+	connection := &natsv1beta1.NatsConnection{}
+	if err := s.follow(ctx, ref, connection); apierrors.IsNotFound(err) {
+		return problemf(v1beta1.ReasonConnectionNotFound, "NatsConnection %s does not exist.", s.keyOf(ref))
+	} else if err != nil {
+		return err
+	}
+	s.conn, err = s.pool.Current(connection)
+	if failure, ok := errors.AsType[*connect.Error](err); ok {
+		return problemf(v1beta1.ReasonConnectionFailed, "NatsConnection %s is not ready. %s", s.keyOf(ref), failure.Message)
+	} else if err != nil {
+		return err
+	}
+	if !s.slots.acquire(s.key, s.keyOf(ref)) {
+		return errNoSlot
+	}
+	s.api = jsapi.Client{Transport: s.Transport(s.conn), Stream: stream}
+	return nil
+}
+
+// resolveStream returns the name of a consumer's stream, and the connection to use.
+func (s *session) resolveStream(ctx context.Context) (string, natsv1beta1.ObjectReference, error) {
+	ref := s.ConnectionRef
+	if s.streamRef.Name == "" {
+		return s.stream, ref, nil
+	}
+	stream := &v1beta1.NatsStream{}
+	if err := s.follow(ctx, s.streamRef, stream); apierrors.IsNotFound(err) {
+		return "", ref, problemf(v1beta1.ReasonStreamNotFound, "NatsStream %s does not exist.", s.keyOf(s.streamRef))
+	} else if err != nil {
+		return "", ref, err
+	}
+	// An unchanged consumer stays Ready while an edit of its stream is pending.
+	usable := view(stream).has(v1beta1.ConditionReady) ||
+		s.has(v1beta1.ConditionReady) && meta.IsStatusConditionTrue(stream.Status.Conditions, v1beta1.ConditionReady)
+	if !usable && !s.isDeleting() {
+		return "", ref, problemf(v1beta1.ReasonStreamNotReady,
+			"NatsStream %s is not Ready. Check its conditions.", s.keyOf(s.streamRef))
+	}
+	if ref.Name == "" {
+		ref = stream.Spec.ConnectionRef
+		ref.Namespace = ref.NamespaceFrom(stream.Namespace)
+	}
+	return view(stream).spec.Name, ref, nil
+}
+
+func (s *session) follow(ctx context.Context, ref natsv1beta1.ObjectReference, target client.Object) error {
+	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: s.kind.name, Namespace: s.key.Namespace}
+	err := grants.Get(ctx, s.client, s.client.Scheme(), from, ref, target)
+	if denied, ok := errors.AsType[*grants.DeniedError](err); ok {
+		return problemf(v1beta1.ReasonReferenceNotPermitted, "%v", denied)
+	}
+	return err
+}
+
+func (s *session) keyOf(ref natsv1beta1.ObjectReference) client.ObjectKey {
+	return client.ObjectKey{Namespace: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name}
+}
+
+// ownerExists reports whether a resource of any kind has the UID.
+func (s *session) ownerExists(ctx context.Context, uid string) (bool, error) {
+	if uid == "" || uid == s.uid() {
+		return uid != "", nil
+	}
+	for _, k := range kinds {
+		if found, err := s.lookup(ctx, k, uid); err != nil || len(found) > 0 {
+			return len(found) > 0, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,212 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
+)
+
+// sync brings the server object in line with the spec.
+func (s *session) sync(ctx context.Context) error {
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	if !controllerutil.ContainsFinalizer(s.object, v1beta1.Finalizer) {
+		if err := s.patch(ctx, func(o client.Object) { controllerutil.AddFinalizer(o, v1beta1.Finalizer) }); err != nil {
+			return err
+		}
+	}
+	if !s.isListedUnchanged(ctx) {
+		info, err := s.converge(ctx)
+		if err != nil {
+			return err
+		}
+		if s.needsLateInit() {
+			if err := s.editSpec(ctx, func(spec config.Spec) { spec.Fill(info.Config) }); err != nil {
+				return err
+			}
+		}
+	}
+	if _, set := s.object.GetAnnotations()[v1beta1.AnnotationRecreate]; set {
+		return s.patch(ctx, func(o client.Object) { delete(o.GetAnnotations(), v1beta1.AnnotationRecreate) })
+	}
+	return nil
+}
+
+// isListedUnchanged reports whether a resync is due and the shared list shows the configuration of the last sync.
+func (s *session) isListedUnchanged(ctx context.Context) bool {
+	if s.memo.digest == "" || time.Now().Before(s.memo.due) || !s.has(v1beta1.ConditionSynced) {
+		return false
+	}
+	listed := s.listings.get(ctx, listingKey{s.conn, s.api.Stream, s.memo.due.UnixNano()}, s.api, s.spec.ServerName())
+	if listed.digest != s.memo.digest {
+		return false
+	}
+	s.seen = listed
+	return true
+}
+
+// converge reads the server object, takes the next step of its lifecycle and returns the resulting state.
+func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
+	declared, err := s.spec.Declared()
+	if err != nil {
+		return nil, problemf(v1beta1.ReasonRejected, "The spec is invalid: %v.", err)
+	}
+	if s.api.Stream != "" && !s.needsLateInit() {
+		declared["deliver_subject"] = declared.Text("deliver_subject") // omitting it declares a pull consumer
+	}
+	info, err := s.api.Get(ctx, s.spec.ServerName())
+	if err != nil {
+		return nil, err
+	}
+	action, err := s.decide(ctx, info, declared)
+	if err != nil {
+		return nil, err
+	}
+	switch action {
+	case lifecycle.Create:
+		return s.create(ctx, declared)
+	case lifecycle.Recreate:
+		return s.recreate(ctx, declared)
+	case lifecycle.Import:
+		// The spec comes first. Once the object is marked, the next reconcile would apply the old spec to it.
+		if err := s.editSpec(ctx, func(spec config.Spec) { spec.Clear(); spec.Fill(info.Config) }); err != nil {
+			return nil, err
+		}
+		return s.update(ctx, info, nil)
+	default:
+		return s.update(ctx, info, declared)
+	}
+}
+
+// decide returns the next action, or a problem if the resource is blocked.
+func (s *session) decide(ctx context.Context, info *jsapi.Info, declared config.Config) (lifecycle.Action, error) {
+	in := lifecycle.Input{
+		UID: s.uid(), Adoption: s.AdoptionPolicy, MayRecreate: s.mayRecreate, Status: *s.status,
+		AcceptedLoss: s.object.GetAnnotations()[v1beta1.AnnotationRecreate],
+	}
+	var immutable []string
+	if info != nil {
+		s.seen = observe(info)
+		exists, err := s.ownerExists(ctx, s.seen.owner.UID)
+		if err != nil {
+			return lifecycle.Block, err
+		}
+		immutable = config.ImmutableChanges(info.Config, info.Config.With(declared))
+		in.Object = &lifecycle.Object{
+			Created: s.seen.server.Created, Owner: s.seen.owner.UID, OwnerExists: exists,
+			WrongLayout: !s.spec.Fits(info.Config), ImmutableChange: len(immutable) > 0,
+		}
+	}
+	plan := lifecycle.Decide(in)
+	if plan.Action == lifecycle.Block {
+		return plan.Action, s.explainBlock(plan.Reason, immutable)
+	}
+	return plan.Action, nil
+}
+
+func (s *session) create(ctx context.Context, declared config.Config) (*jsapi.Info, error) {
+	owner := v1beta1.Ownership{UID: s.uid(), Origin: v1beta1.OriginCreated}
+	info, err := s.api.Create(ctx, s.spec.ServerName(), config.Merge(s.spec.Defaults(), declared).OwnedBy(owner))
+	if err != nil {
+		return nil, err
+	}
+	s.recordChange(info, declared)
+	s.events.Action(s.object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.title()))
+	if s.has(v1beta1.ConditionReady) {
+		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.title())
+	}
+	return info, nil
+}
+
+func (s *session) recreate(ctx context.Context, declared config.Config) (*jsapi.Info, error) {
+	if err := s.api.ValidateConsumer(ctx, config.Merge(s.spec.Defaults(), declared)); err != nil {
+		return nil, err
+	}
+	if err := s.deleteIfOwned(ctx, v1beta1.DeletionDelete); err != nil {
+		return nil, err
+	}
+	return s.create(ctx, declared)
+}
+
+// update applies the declared fields and the ownership marker to an existing object.
+func (s *session) update(ctx context.Context, current *jsapi.Info, declared config.Config) (*jsapi.Info, error) {
+	owner, adopting := s.marker()
+	desired := config.Merge(current.Config, declared).OwnedBy(owner)
+	// The digest prevents a loop if the server overrides a declared value.
+	if s.seen.digest == s.memo.digest || len(config.Diff(current.Config, desired)) == 0 {
+		return current, nil
+	}
+	step := desired
+	if current.Cluster.Name != "" {
+		step = config.NextUpdate(current.Config, desired)
+	}
+	info, err := s.api.Update(ctx, s.spec.ServerName(), step)
+	if err != nil {
+		return nil, err
+	}
+	s.recordChange(info, declared)
+	switch changed := s.spec.FieldNames(config.Diff(current.Config, info.Config)); {
+	case adopting:
+		s.events.Action(s.object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.title()))
+	case changed == "":
+	case s.has(v1beta1.ConditionReady):
+		s.drift = fmt.Sprintf("The %s was changed outside Kubernetes. The controller restored: %s.", s.title(), changed)
+	default:
+		s.events.Action(s.object, nil, "Updated", "Update", fmt.Sprintf("Updated %s: %s.", s.title(), changed))
+	}
+	if len(config.Diff(step, desired)) > 0 {
+		return nil, errReconfiguring
+	}
+	return info, nil
+}
+
+// marker returns the ownership marker for an existing object, and whether writing it adopts the object.
+func (s *session) marker() (owner v1beta1.Ownership, adopting bool) {
+	switch {
+	case s.seen.owner.UID == s.uid():
+		return s.seen.owner, false
+	case s.status.Ownership.UID == s.uid() && s.status.Server.Created == s.seen.server.Created:
+		return s.status.Ownership, false
+	}
+	return v1beta1.Ownership{UID: s.uid(), Origin: v1beta1.OriginAdopted}, true
+}
+
+func (s *session) recordChange(info *jsapi.Info, declared config.Config) {
+	s.seen, s.memo.changed = observe(info), time.Now()
+	s.memo.overridden = s.spec.FieldNames(config.Diff(info.Config, info.Config.With(declared).OwnedBy(s.seen.owner)))
+}
+
+// editSpec patches the configuration in the spec, unless change has no effect.
+func (s *session) editSpec(ctx context.Context, change func(config.Spec)) error {
+	preview := view(s.object.DeepCopyObject().(client.Object)).spec
+	if change(preview); equality.Semantic.DeepEqual(preview, s.spec) {
+		return nil
+	}
+	err := s.patch(ctx, func(o client.Object) { change(view(o).spec) })
+	if apierrors.IsInvalid(err) {
+		return problemf(v1beta1.ReasonRejected,
+			"Cannot copy the server's configuration into the spec: %v. Remove that field from the spec.", err)
+	}
+	return err
+}
+
+// patch changes the resource, unless it was modified since it was read.
+func (s *session) patch(ctx context.Context, change func(client.Object)) error {
+	next, err := apply.Patch(ctx, s.client, s.object, change)
+	if err == nil {
+		s.resource = view(next)
+	}
+	return err
+}

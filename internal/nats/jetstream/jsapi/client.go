@@ -1,0 +1,219 @@
+// Package jsapi is a client for the stream and consumer endpoints of the JetStream API. Unlike the typed client in
+// nats.go, it preserves configuration fields that it does not know.
+package jsapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+)
+
+const (
+	// requestTimeout exceeds the four seconds that a cluster waits for offline streams when it builds a list.
+	requestTimeout = 10 * time.Second
+	// maxListed bounds the paging of a list.
+	maxListed = 1 << 18
+)
+
+// A Transport sends one request and returns the payload of the reply.
+type Transport func(ctx context.Context, subject string, body []byte) ([]byte, error)
+
+// Over returns a Transport that uses conn and explains missing replies.
+func Over(conn *nats.Conn) Transport {
+	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		reply, err := conn.RequestWithContext(ctx, subject, body)
+		switch {
+		case err == nil:
+			return reply.Data, nil
+		case errors.Is(err, nats.ErrNoResponders):
+			return nil, fmt.Errorf("JetStream is disabled or unavailable in this account: %w", err)
+		case isDenied(conn.LastError(), subject):
+			return nil, conn.LastError()
+		}
+		return nil, fmt.Errorf("no reply to %s: %w", subject, err)
+	}
+}
+
+// isDenied reports whether err is a permission violation for subject or for the reply inbox.
+func isDenied(err error, subject string) bool {
+	return errors.Is(err, nats.ErrPermissionViolation) &&
+		(strings.Contains(err.Error(), subject) || strings.Contains(err.Error(), "_INBOX."))
+}
+
+// Info describes a stream or consumer.
+type Info struct {
+	Config  config.Config `json:"config"`
+	Created time.Time     `json:"created"`
+	// State is zero for consumers.
+	State struct {
+		Messages int64  `json:"messages"`
+		Bytes    int64  `json:"bytes"`
+		LastSeq  uint64 `json:"last_seq"`
+	} `json:"state"`
+	Cluster struct {
+		// Name is empty on a standalone server.
+		Name     string `json:"name"`
+		Leader   string `json:"leader"`
+		Replicas []struct {
+			Name    string `json:"name"`
+			Current bool   `json:"current"`
+			Offline bool   `json:"offline"`
+			Lag     uint64 `json:"lag"`
+		} `json:"replicas"`
+	} `json:"cluster"`
+}
+
+// reply is the union of the replies that Client reads.
+type reply struct {
+	Info
+
+	Error     *Error `json:"error"`
+	Total     int    `json:"total"`
+	Limit     int    `json:"limit"`
+	Streams   []Info `json:"streams"`
+	Consumers []Info `json:"consumers"`
+}
+
+// A Client manages either the streams of an account or the consumers of one stream.
+type Client struct {
+	Transport Transport
+	// Stream, if set, selects the consumers of that stream.
+	Stream string
+}
+
+func (c Client) request(ctx context.Context, verb, name string, body any) (out *reply, err error) {
+	subject := "$JS.API.STREAM." + verb
+	if c.Stream != "" {
+		subject = "$JS.API.CONSUMER." + verb + "." + c.Stream
+	}
+	if name != "" {
+		subject += "." + name
+	}
+	var data []byte
+	if body != nil {
+		if data, err = json.Marshal(body); err != nil {
+			return nil, err
+		}
+	}
+	if data, err = c.Transport(ctx, subject, data); err != nil {
+		return nil, err
+	}
+	out = &reply{}
+	if err := json.Unmarshal(data, out); err != nil {
+		return nil, fmt.Errorf("decode the reply to %s: %w", subject, err)
+	}
+	if out.Error != nil {
+		return nil, out.Error
+	}
+	return out, nil
+}
+
+func (c Client) requestInfo(ctx context.Context, verb, name string, body any) (*Info, error) {
+	out, err := c.request(ctx, verb, name, body)
+	if err != nil {
+		return nil, err
+	}
+	if len(out.Config) == 0 {
+		return nil, errors.New("the server's reply contains no configuration")
+	}
+	return &out.Info, nil
+}
+
+// Get returns an object, or nil if the server replies that it does not exist. A consumer's missing stream is an error.
+func (c Client) Get(ctx context.Context, name string) (*Info, error) {
+	info, err := c.requestInfo(ctx, "INFO", name, nil)
+	if hasCode(err, codeConsumerNotFound) || c.Stream == "" && IsStreamNotFound(err) {
+		return nil, nil
+	}
+	return info, err
+}
+
+// List calls visit for each object. It can miss objects that are offline or that shift between pages.
+func (c Client) List(ctx context.Context, visit func(name string, info *Info)) error {
+	for offset := 0; offset < maxListed; {
+		page, err := c.request(ctx, "LIST", "", map[string]int{"offset": offset})
+		if err != nil {
+			return err
+		}
+		for _, info := range slices.Concat(page.Streams, page.Consumers) {
+			visit(cmp.Or(info.Config.Text("name"), info.Config.Text("durable_name")), &info)
+		}
+		if offset += page.Limit; page.Limit <= 0 || offset >= page.Total {
+			break
+		}
+	}
+	return nil
+}
+
+// Create creates an object. It fails if one exists with a different configuration.
+func (c Client) Create(ctx context.Context, name string, desired config.Config) (*Info, error) {
+	if c.Stream != "" {
+		return c.putConsumer(ctx, "create", name, desired)
+	}
+	// The server seals only existing streams.
+	info, err := c.requestInfo(ctx, "CREATE", name, desired.With(config.Config{"sealed": nil}))
+	if err != nil || config.Same(info.Config, desired, "sealed") {
+		return info, err
+	}
+	return c.Update(ctx, name, desired)
+}
+
+// Update replaces the configuration of an existing object.
+func (c Client) Update(ctx context.Context, name string, desired config.Config) (*Info, error) {
+	if c.Stream == "" {
+		return c.requestInfo(ctx, "UPDATE", name, desired)
+	}
+	info, err := c.putConsumer(ctx, "update", name, desired)
+	if err != nil || desired["pause_until"] == nil || config.Same(info.Config, desired, "pause_until") {
+		return info, err
+	}
+	// Updates ignore this field.
+	pause := config.Config{"pause_until": desired["pause_until"]}
+	info.Config = info.Config.With(pause)
+	_, err = c.request(ctx, "PAUSE", name, pause)
+	return info, err
+}
+
+func (c Client) putConsumer(ctx context.Context, action, name string, desired config.Config) (*Info, error) {
+	return c.requestInfo(ctx, "CREATE", name, map[string]any{"stream_name": c.Stream, "config": desired, "action": action})
+}
+
+// ValidateConsumer checks a consumer configuration without applying it. The API has no dry run, but the server
+// validates an update before it looks for the consumer, so this updates one that does not exist.
+func (c Client) ValidateConsumer(ctx context.Context, desired config.Config) error {
+	name := "validate-" + rand.Text()
+	_, err := c.putConsumer(ctx, "update", name, desired.With(config.Config{"name": name, "durable_name": name}))
+	if !hasCode(err, codeNoConsumerToUpdate) {
+		return err
+	}
+	// The server checks the rules of work queues only at creation.
+	stream, err := Client{Transport: c.Transport}.requestInfo(ctx, "INFO", c.Stream, nil)
+	if err != nil || stream.Config.Text("retention") != "workqueue" {
+		return err
+	}
+	if ack := desired.Text("ack_policy"); ack == "none" || ack == "all" || desired.Text("deliver_policy") != "all" {
+		return errWorkQueue
+	}
+	return nil
+}
+
+// Delete deletes an object. It succeeds if the object does not exist.
+func (c Client) Delete(ctx context.Context, name string) error {
+	_, err := c.request(ctx, "DELETE", name, nil)
+	if hasCode(err, codeStreamNotFound, codeConsumerNotFound) {
+		return nil
+	}
+	return err
+}

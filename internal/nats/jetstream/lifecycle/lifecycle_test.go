@@ -1,0 +1,71 @@
+package lifecycle
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+)
+
+func TestDecide(t *testing.T) {
+	const adopt, either = v1beta1.AdoptionAdopt, v1beta1.AdoptionAdoptOrCreate
+	owned := v1beta1.ResourceStatus{Ownership: v1beta1.Ownership{UID: "me"}, Server: v1beta1.ServerStatus{Created: "t1"}}
+	used := owned
+	used.Server.HadMessages = new(true)
+	do := func(action Action) Plan { return Plan{Action: action} }
+	block := func(reason string) Plan { return Plan{Reason: reason} }
+	changed := &Object{Owner: "me", ImmutableChange: true}
+	for name, c := range map[string]struct {
+		in   Input
+		want Plan
+	}{
+		"new":                     {Input{}, do(Create)},
+		"new under AdoptOrCreate": {Input{Adoption: either}, do(Create)},
+		"nothing to adopt":        {Input{Adoption: adopt, MayRecreate: true}, block("NotFound")},
+		"adopted and gone":        {Input{Adoption: adopt, Status: owned}, block("NotFound")},
+		"interrupted recreation":  {Input{Adoption: adopt, Status: owned, MayRecreate: true}, do(Create)},
+		"unused and gone":         {Input{Status: owned}, do(Create)},
+		"used and gone":           {Input{Status: used}, block("DataLossSuspected")},
+		"earlier loss accepted":   {Input{Status: used, AcceptedLoss: "t0"}, block("DataLossSuspected")},
+		"loss accepted":           {Input{Status: used, AcceptedLoss: "t1", Adoption: adopt}, do(Create)},
+
+		"marker only":        {Input{Adoption: adopt, Object: &Object{Owner: "me", OwnerExists: true}}, do(Update)},
+		"marker removed":     {Input{Status: owned, Object: &Object{Created: "t1"}}, do(Update)},
+		"replaced":           {Input{Status: owned, Object: &Object{Created: "t2"}}, block("ExistsUnowned")},
+		"unowned":            {Input{Object: &Object{}}, block("ExistsUnowned")},
+		"orphan under Never": {Input{Object: &Object{Owner: "x"}}, block("ExistsUnowned")},
+		"orphan under Adopt": {Input{Adoption: adopt, Object: &Object{Owner: "x", ImmutableChange: true}}, do(Import)},
+		"AdoptOrCreate":      {Input{Adoption: either, Object: &Object{}}, do(Update)},
+		"other owner":        {Input{Adoption: adopt, Object: &Object{Owner: "x", OwnerExists: true}}, block("OwnedByOther")},
+		"not a bucket":       {Input{Adoption: adopt, Object: &Object{WrongLayout: true}}, block("NotABucket")},
+		"adopted elsewhere": {
+			Input{Adoption: either, Status: owned, Object: &Object{Owner: "x", Created: "t1"}}, block("OwnedByOther"),
+		},
+
+		"immutable change":    {Input{Object: changed}, block("ImmutableField")},
+		"recreation allowed":  {Input{MayRecreate: true, Object: changed}, do(Recreate)},
+		"recreation unneeded": {Input{MayRecreate: true, Object: &Object{Owner: "me"}}, do(Update)},
+		"recreation of an unowned consumer": {
+			Input{Adoption: either, MayRecreate: true, Object: &Object{ImmutableChange: true}}, block("ImmutableField"),
+		},
+	} {
+		c.in.UID = "me"
+		if got := Decide(c.in); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestMayDelete(t *testing.T) {
+	for _, c := range []struct {
+		policy     v1beta1.DeletionPolicy
+		uid, owner string
+		want       bool
+	}{
+		{"Delete", "me", "me", true}, {"Retain", "me", "me", false}, {"", "me", "me", false},
+		{"Delete", "me", "other", false}, {"Delete", "me", "", false}, {"Delete", "", "", false},
+	} {
+		if got := MayDelete(c.policy, c.uid, c.owner); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}

@@ -1,0 +1,189 @@
+//go:build integration
+
+package chart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+// BenchmarkJetStream creates and deletes R1 streams with the shipped controller, and with a bare client that makes the
+// same requests without a cache or a queue. The resync period is one minute.
+func BenchmarkJetStream(b *testing.B) {
+	previous := map[string]float64{} // seconds per stream
+	for _, size := range []int{100, 1000, 10_000} {
+		b.Run(strconv.Itoa(size), func(b *testing.B) {
+			r, took := startStreamBenchmark(b, size), map[string]float64{}
+			took["ready"] = r.timed(isStreamReady, 8, r.createResource)
+			r.Eventually(r.eventCount).WithPolling(time.Second).Should(gomega.BeNumerically(">=", size))
+			r.measure(b, time.Minute)
+			took["deleted"] = r.timed(isDeleted, 8, r.deleteResource)
+			r.Expect(r.js.AccountInfo(b.Context())).To(gomega.HaveField("Streams", 0))
+			r.replica.stop(syscall.SIGTERM)
+
+			// The bare client has the workers of both the user and the controller.
+			bare := map[string]float64{"ready": r.timed(isStreamReady, 16, r.createBare)}
+			bare["deleted"] = r.timed(isDeleted, 16, r.deleteBare)
+			for phase, seconds := range took {
+				b.ReportMetric(seconds, phase+"-s")
+				b.ReportMetric(seconds/bare[phase], phase+"/bare")
+				if before, measured := previous[phase]; measured {
+					b.ReportMetric(seconds/float64(size)/before, phase+"/previous-size")
+				}
+				previous[phase] = seconds / float64(size)
+			}
+		})
+	}
+}
+
+type streamBenchmark struct {
+	*benchmark
+
+	size int
+	js   jetstream.JetStream
+	// bare uses the controller's ServiceAccount and proxy.
+	bare client.WithWatch
+}
+
+func startStreamBenchmark(b *testing.B, size int) *streamBenchmark {
+	b.Helper()
+	r, polls := &streamBenchmark{size: size}, 0
+	r.benchmark = startBenchmark(b, jetStreamChart(), func() int {
+		info, err := r.js.AccountInfo(b.Context())
+		r.must(err)
+		polls++
+		return int(info.API.Total) - polls
+	})
+	program, err := realnats.Program()
+	r.must(err)
+	servers, err := realnats.Make(program, b.TempDir(), 1, func(string) map[string]any { return nil })
+	r.must(err)
+	r.must(servers[0].Start())
+	b.Cleanup(func() { r.must(servers[0].Kill()) })
+	r.expectReasons(newConnection(r.namespace, servers[0].Client), natsv1beta1.ReasonConnected)
+	conn, err := nats.Connect(servers[0].Client)
+	r.must(err)
+	b.Cleanup(conn.Close)
+	r.js, err = jetstream.New(conn)
+	r.must(err)
+	config, err := clientcmd.BuildConfigFromFlags("", r.kubeconfig)
+	r.must(err)
+	config.QPS = -1
+	r.bare, err = client.NewWithWatch(config, client.Options{Scheme: r.env.Scheme})
+	r.must(err)
+	return r
+}
+
+func isDeleted(e watch.Event) bool { return e.Type == watch.Deleted }
+
+func isStreamReady(e watch.Event) bool {
+	return meta.IsStatusConditionTrue(e.Object.(*v1beta1.NatsStream).Status.Conditions, v1beta1.ConditionReady)
+}
+
+// timed calls do for every stream and returns the seconds until a watch has seen all of them done.
+func (r *streamBenchmark) timed(
+	done func(watch.Event) bool, workers int, do func(context.Context, *v1beta1.NatsStream) error,
+) float64 {
+	var group sync.WaitGroup
+	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Minute)
+	defer cancel()
+	defer group.Wait()
+	var list v1beta1.NatsStreamList
+	r.must(r.bare.List(ctx, &list, client.InNamespace(r.namespace), client.Limit(1)))
+	events, err := r.bare.Watch(ctx, &list,
+		&client.ListOptions{Namespace: r.namespace, Raw: &metav1.ListOptions{ResourceVersion: list.ResourceVersion}})
+	r.must(err)
+	defer events.Stop()
+	begin := time.Now()
+	for worker := range workers {
+		group.Go(func() {
+			for i := worker; i < r.size && ctx.Err() == nil; i += workers {
+				if err := do(ctx, newStream(r.namespace, fmt.Sprintf("s%d", i))); err != nil {
+					r.Error(err)
+					cancel()
+				}
+			}
+		})
+	}
+	finished := map[string]bool{}
+	for event := range events.ResultChan() {
+		if stream, ok := event.Object.(*v1beta1.NatsStream); ok && done(event) {
+			if finished[stream.Name] = true; len(finished) == r.size {
+				break
+			}
+		}
+	}
+	r.Expect(len(finished)).To(gomega.Equal(r.size), "the watch ended early")
+	return time.Since(begin).Seconds()
+}
+
+func (r *streamBenchmark) eventCount() (int, error) {
+	var list eventsv1.EventList
+	err := r.env.Client.List(r.Context(), &list, client.InNamespace(r.namespace))
+	return len(list.Items), err
+}
+
+func (r *streamBenchmark) createResource(ctx context.Context, s *v1beta1.NatsStream) error {
+	return r.env.Client.Create(ctx, s)
+}
+
+func (r *streamBenchmark) deleteResource(ctx context.Context, s *v1beta1.NatsStream) error {
+	return r.env.Client.Delete(ctx, s)
+}
+
+func (r *streamBenchmark) createBare(ctx context.Context, s *v1beta1.NatsStream) error {
+	if err := errors.Join(r.createResource(ctx, s), r.setFinalizers(ctx, s, v1beta1.Finalizer)); err != nil {
+		return err
+	}
+	if _, err := r.js.Stream(ctx, s.Name); !errors.Is(err, jetstream.ErrStreamNotFound) {
+		return errors.Join(fmt.Errorf("stream %s is not absent", s.Name), err)
+	}
+	_, err := r.js.CreateStream(ctx, jetstream.StreamConfig{Name: s.Name})
+	for _, kind := range []string{v1beta1.ConditionReady, v1beta1.ConditionSynced} {
+		meta.SetStatusCondition(&s.Status.Conditions, metav1.Condition{Type: kind, Status: "True", Reason: "Synced"})
+	}
+	return errors.Join(err, r.emit(ctx, s), r.bare.Status().Update(ctx, s))
+}
+
+func (r *streamBenchmark) deleteBare(ctx context.Context, s *v1beta1.NatsStream) error {
+	if err := errors.Join(r.deleteResource(ctx, s), r.bare.Get(ctx, client.ObjectKeyFromObject(s), s)); err != nil {
+		return err
+	}
+	_, err := r.js.Stream(ctx, s.Name)
+	return errors.Join(err, r.js.DeleteStream(ctx, s.Name), r.emit(ctx, s), r.setFinalizers(ctx, s))
+}
+
+func (r *streamBenchmark) setFinalizers(ctx context.Context, s *v1beta1.NatsStream, finalizers ...string) error {
+	return apply.Edit(ctx, r.bare, s, func(s *v1beta1.NatsStream) { s.Finalizers = finalizers })
+}
+
+func (r *streamBenchmark) emit(ctx context.Context, s *v1beta1.NatsStream) error {
+	return r.bare.Create(ctx, &eventsv1.Event{
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, GenerateName: s.Name + "-"},
+		Regarding:  corev1.ObjectReference{Kind: v1beta1.KindNatsStream, Namespace: s.Namespace, Name: s.Name},
+		EventTime:  metav1.NowMicro(), Type: corev1.EventTypeNormal, Reason: "Changed", Action: "Change",
+		ReportingController: "bare", ReportingInstance: "bare",
+	})
+}
