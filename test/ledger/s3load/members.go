@@ -21,6 +21,8 @@ type member struct {
 	// name is its URL, with the address where the URL's host has more than one.
 	name   string
 	client *s3.Client
+	// timeout limits one read, including retries. Zero means AttemptTimeout.
+	timeout time.Duration
 }
 
 // lookUpEvery is how long DNS results are cached.

@@ -43,6 +43,10 @@ type Config struct {
 	// Writers is the number of writers, and Keys is the key limit of each. Each writer creates First keys at full speed
 	// before the interval applies.
 	Writers, Keys, First int
+	// SDKDefaults sends writes and sampled reads to the first URL with the SDK's own retryer and HTTP client. Errors
+	// then counts what an ordinary application would see. Otherwise reads go to each member directly, without retries,
+	// and also fail on members that are restarting or outside the Service.
+	SDKDefaults bool
 }
 
 func (c Config) check() error {
@@ -177,6 +181,12 @@ func (c Config) access() (access, error) {
 
 // client returns a retrying client for the given endpoints.
 func (c Config) client(a access, urls ...string) *s3.Client {
+	if c.SDKDefaults {
+		return s3.New(s3.Options{
+			Credentials: a.credentials, Region: c.Region, UsePathStyle: true, BaseEndpoint: &urls[0],
+			DisableLogOutputChecksumValidationSkipped: true,
+		})
+	}
 	return s3.New(s3.Options{Credentials: a.credentials}, ClientOptions(c.Region, a.authorities, urls...))
 }
 

@@ -1,6 +1,7 @@
 package s3load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func (r *reader) read(ctx context.Context, stop <-chan struct{}) {
 		if o == nil {
 			return true
 		}
-		through, err := r.members.take(ctx)
+		through, err := r.endpoint(ctx)
 		if err == nil {
 			_, _, err = through.check(ctx, o)
 		}
@@ -44,6 +45,14 @@ func (r *reader) read(ctx context.Context, stop <-chan struct{}) {
 		w.Seen()
 		return true
 	})
+}
+
+// endpoint returns where to send the next read.
+func (r *reader) endpoint(ctx context.Context) (*member, error) {
+	if l := r.load; l.config.SDKDefaults {
+		return &member{load: l, name: l.config.URL, client: l.client, timeout: WriteTimeout}, nil
+	}
+	return r.members.take(ctx)
 }
 
 // pick returns the most recently written key half of the time, and otherwise a random one. It returns nil if there are
@@ -75,7 +84,7 @@ func (m *member) check(ctx context.Context, o *object) (a answer, right bool, er
 }
 
 func (m *member) get(ctx context.Context, key string) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.timeout, AttemptTimeout))
 	defer cancel()
 	out, err := m.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &m.load.config.Bucket, Key: &key})
 	if _, none := errors.AsType[*types.NoSuchKey](err); none {

@@ -59,7 +59,7 @@ func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*ga
 		return ledger.Report{}, err
 	}
 	logf("starting S3 clients that record every acknowledged write")
-	load, err := e.StartLedger(ctx, cluster)
+	load, err := e.StartLedger(ctx, cluster, "--sdk-defaults")
 	if err != nil {
 		return ledger.Report{}, err
 	}
