@@ -38,6 +38,9 @@ func TestRefusedCluster(t *testing.T) {
 		"port zero":     {network(v1beta2.NetworkSpec{RPCBindAddress: "[::]:0"}), "spec.network.rpcBindAddress"},
 		"zero size":     {func(s *spec) { s.Blocks.Size = size("0") }, "spec.blocks.size"},
 		"negative size": {func(s *spec) { s.Blocks.RAMBufferMax = size("-1") }, "spec.blocks.ramBufferMax"},
+		"buffer smaller than a block": {
+			func(s *spec) { s.Blocks.RAMBufferMax = size("512Ki") }, "spec.blocks.ramBufferMax",
+		},
 		"size too large": {
 			func(s *spec) { s.Database = &v1beta2.DatabaseSpec{LMDBMapSize: size("65Pi")} }, "spec.database.lmdbMapSize",
 		},

@@ -61,3 +61,13 @@ func TestDecide(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeWithoutQuorumJoinsOnlyIfNoBetterOneServes(t *testing.T) {
+	report := fact.Known(Report{Layout: adminapi.Layout{Roles: []adminapi.NodeRole{{ID: "a"}}}})
+	for _, peerHasQuorum := range []bool{true, false} {
+		plan := Decide([]Node{{Name: "a", ID: "a", Current: true, Report: report}, {Serves: true, Quorate: peerHasQuorum}})
+		if joins := len(plan.In) == 1; joins == peerHasQuorum {
+			t.Errorf("peer has quorum: %t, but the plan is %+v", peerHasQuorum, plan)
+		}
+	}
+}

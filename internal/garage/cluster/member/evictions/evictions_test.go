@@ -1,0 +1,98 @@
+package evictions
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func healthyCluster() observe.Snapshot {
+	snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{}}
+	for _, name := range []string{"a", "b", "c"} {
+		node := observe.Node{GarageNode: &v1beta1.GarageNode{}, Pod: &corev1.Pod{}}
+		node.GarageNode.Name, node.GarageNode.Status = name, v1beta1.GarageNodeStatus{NodeID: name, InLayout: new(true)}
+		node.Pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		snap.Nodes = append(snap.Nodes, node)
+		snap.Processes[name] = fact.Known(observe.Process{
+			ID: adminapi.NodeID(name), Health: adminapi.ClusterHealth{ConnectedNodes: 3},
+		})
+	}
+	return snap
+}
+
+func editFirst(change func(*observe.Process)) func(observe.Snapshot) {
+	return func(snap observe.Snapshot) {
+		process, _ := snap.Processes["a"].Get()
+		change(&process)
+		snap.Processes["a"] = fact.Known(process)
+	}
+}
+
+var restartFirst = editFirst(func(p *observe.Process) { p.Restarts++ })
+
+func TestBudgetProtectsHealthyNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(observe.Snapshot)
+		want   string
+	}{
+		"healthy":      {func(observe.Snapshot) {}, ""},
+		"no Pod":       {func(s observe.Snapshot) { s.Nodes[0].Pod = nil }, "a is down"},
+		"empty volume": {editFirst(func(p *observe.Process) { p.ID = "new" }), "a does not respond with its node ID"},
+		"partitioned":  {editFirst(func(p *observe.Process) { p.Health.ConnectedNodes = 1 }), "a is not connected to any peer"},
+		"restarted":    {restartFirst, "a is catching up after a restart"},
+		"full disk": {
+			editFirst(func(p *observe.Process) { p.Info.Data = fact.Known(adminapi.Space{Total: 1 << 30}) }), "a has a full disk",
+		},
+		"rollout":      {func(s observe.Snapshot) { s.Cluster.Status.StorageRollout.GarageNodeName = "a" }, "a is being replaced"},
+		"joining node": {func(s observe.Snapshot) { s.Nodes[0].Pod, s.Nodes[0].GarageNode.Status.InLayout = nil, nil }, ""},
+		"fixed budget": {func(s observe.Snapshot) {
+			s.Nodes[0].Pod = nil
+			s.Cluster.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MinAvailable: new(intstr.FromInt32(2))}
+		}, ""},
+	} {
+		var memory Memory
+		snap := healthyCluster()
+		memory.restarted(snap, false)
+		c.change(snap)
+		budget := &policyv1.PodDisruptionBudget{Spec: policyv1.PodDisruptionBudgetSpec{
+			MinAvailable: new(intstr.FromInt32(2)),
+			Selector:     &metav1.LabelSelector{MatchLabels: map[string]string{v1beta2.LabelS3Member: "true"}},
+		}}
+		got := strings.Join(restrict(budget, snap, memory.restarted(snap, false)), ",")
+		minimum, selector := 2, v1beta2.LabelS3Member+"=true"
+		if c.want != "" {
+			minimum, selector = 3, v1beta2.LabelNode+" notin (a)"
+		}
+		if got != c.want || budget.Spec.MinAvailable.IntValue() != minimum ||
+			metav1.FormatLabelSelector(budget.Spec.Selector) != selector {
+			t.Errorf("%s: got %q and %v, want %q", name, got, budget.Spec, c.want)
+		}
+	}
+}
+
+func TestRestartIsRememberedUntilCatchUp(t *testing.T) {
+	var memory Memory
+	snap, outage := healthyCluster(), healthyCluster()
+	memory.restarted(snap, false)
+	delete(outage.Processes, "a")
+	memory.restarted(outage, false)
+	restartFirst(snap)
+	var got []int
+	for _, caughtUp := range []bool{false, false, true, false} {
+		got = append(got, len(memory.restarted(snap, caughtUp)))
+	}
+	if want := []int{1, 1, 0, 0}; !slices.Equal(got, want) {
+		t.Errorf("restarted members per observation: got %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,33 @@
+package identity
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func TestEphemeralNodeGetsNewIDOnlyIfNoDataRemains(t *testing.T) {
+	survivor := fact.Known(Report{ID: "b1", Roles: []adminapi.NodeRole{{ID: "b1"}}})
+	for name, c := range map[string]struct {
+		change func(a, b *Node)
+		want   bool
+	}{
+		"all nodes are empty":      {func(_, _ *Node) {}, true},
+		"peer is already recorded": {func(_, b *Node) { b.Recorded = "b2" }, true},
+		"never had a role":         {func(a, b *Node) { a.HadRole, b.Report = false, survivor }, true},
+		"peer has data":            {func(_, b *Node) { b.Report = survivor }, false},
+		"peer does not respond":    {func(_, b *Node) { b.Report = fact.Unknown[Report]("timeout") }, false},
+		"peer uses a PVC":          {func(_, b *Node) { b.Ephemeral = false }, false},
+		"node uses a PVC":          {func(a, _ *Node) { a.Ephemeral, a.HadRole = false, false }, false},
+		"ID is pinned":             {func(a, _ *Node) { a.Pinned = "a1" }, false},
+	} {
+		a := Node{Name: "a", Recorded: "a1", Ephemeral: true, HadRole: true, Report: fact.Known(Report{ID: "a2"})}
+		b := Node{Name: "b", Recorded: "b1", Ephemeral: true, HadRole: true, Report: fact.Known(Report{ID: "b2"})}
+		c.change(&a, &b)
+		plan := Decide(Input{Nodes: []Node{a, b}})
+		if got := len(plan.Records) > 0 && plan.Records[0].ID == "a2"; got != c.want || got != (plan.Conflicts["a"] == "") {
+			t.Errorf("%s: got %+v, want a new ID: %t", name, plan, c.want)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+)
+
+func TestRestartsPassTheGates(t *testing.T) {
+	for want, change := range map[string]func(*Input){
+		"Replace b": func(in *Input) { in.node("b").RestartRequested = true },
+		"Replace c": func(in *Input) { in.outdate("a"); in.node("c").Disconnect = true },
+		"Correct a": func(in *Input) { in.outdate("a"); in.node("a").Ephemeral = true },
+		GateHealthy: func(in *Input) { in.node("b").RestartRequested, in.HealthySince = true, now },
+		GateLimits:  func(in *Input) { in.outdate("a"); in.node("a").LimitProblem = "too large" },
+	} {
+		in := three()
+		change(in)
+		plan := Decide(*in, now)
+		got := strings.Join(gates.Names(plan.Gates), ",")
+		if plan.Action != nil {
+			got = string(plan.Action.Kind) + " " + plan.Action.Node
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestDrainSourceRestartsOnlyIfItCanReturn(t *testing.T) {
+	type state struct {
+		host    corev1.Node
+		pod     corev1.Pod
+		drain   v1beta2.StorageDrain
+		process observe.Process
+		built   Node
+	}
+	cordon := func(s *state) {
+		s.host.Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeUnschedulable, Effect: corev1.TaintEffectNoSchedule}}
+	}
+	for name, c := range map[string]struct {
+		change func(*state)
+		want   bool
+	}{
+		"has served":      {func(*state) {}, true},
+		"never served":    {func(s *state) { s.pod.Annotations = nil }, false},
+		"another source":  {func(s *state) { s.drain.GarageNodeName = "b" }, false},
+		"cancelled":       {func(s *state) { s.drain.Cancelled = new(true) }, false},
+		"role is removed": {func(s *state) { s.process.Layout.Roles = nil }, false},
+		"PVC is deleted":  {func(s *state) { s.built.PVCProblem = "terminating" }, false},
+		"suspended":       {func(s *state) { s.built.Suspended = "suspended" }, false},
+		"host is unknown": {func(s *state) { s.host.Name = "other" }, false},
+		"host deselected": {func(s *state) { s.pod.Spec.NodeSelector = map[string]string{"disk": "ssd"} }, false},
+		"host cordoned":   {cordon, false},
+		"cordon tolerated": {func(s *state) {
+			cordon(s)
+			s.pod.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+		}, true},
+	} {
+		s := state{drain: v1beta2.StorageDrain{GarageNodeName: "a"}, built: Node{Pod: &Pod{}}}
+		s.host.Name, s.pod.Spec.NodeName = "host", "host"
+		s.pod.Annotations = map[string]string{v1beta2.AnnotationFormerS3Member: "true"}
+		s.process.ID, s.process.Layout.Roles = id(0), []adminapi.NodeRole{{ID: id(0)}}
+		c.change(&s)
+		snap := observe.Snapshot{
+			Cluster:   &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: s.drain}},
+			Processes: observe.Processes{"a": fact.Known(s.process)},
+		}
+		node := observe.Node{Pod: &s.pod, GarageNode: &v1beta1.GarageNode{
+			ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: v1beta1.GarageNodeStatus{NodeID: string(id(0))},
+		}}
+		env := step.Env{Live: fake.NewClientBuilder().WithObjects(&s.host).Build()}
+		if got := withRestartState(t.Context(), env, snap, node, s.built).Disconnect; got != c.want {
+			t.Errorf("%s: got %t, want %t", name, got, c.want)
+		}
+	}
+}
+
+func TestLimitsAreComparedWithTheRunningNode(t *testing.T) {
+	size := func(text string) *resource.Quantity {
+		if text == "" {
+			return nil
+		}
+		return new(resource.MustParse(text))
+	}
+	limited := func(memory string) corev1.PodSpec {
+		container := corev1.Container{Name: render.ContainerGarage}
+		if memory != "" {
+			container.Resources.Limits = corev1.ResourceList{corev1.ResourceMemory: *size(memory)}
+		}
+		return corev1.PodSpec{Containers: []corev1.Container{container}}
+	}
+	for name, c := range map[string]struct{ buffer, spec, template, pod, mapSize, fileSystem, want string }{
+		"buffer fits":              {buffer: "1Gi", spec: "2Gi", pod: "512Mi"},
+		"buffer exceeds the limit": {buffer: "1Gi", spec: "1Gi", want: "total 1Gi, but the memory limit of a is 1Gi"},
+		"limit from a LimitRange":  {buffer: "1Gi", pod: "512Mi", want: "the memory limit of a is 512Mi"},
+		"limit is being removed":   {buffer: "1Gi", template: "512Mi", pod: "512Mi"},
+		"map fits":                 {mapSize: "2Gi", fileSystem: "2Gi"},
+		"map is below usage":       {mapSize: "512Mi", fileSystem: "2Gi", want: "already uses 1024Mi"},
+		"file system is shared":    {mapSize: "512Mi", fileSystem: "1Ti"},
+	} {
+		cluster, set, pvc := &v1beta2.GarageCluster{}, &appsv1.StatefulSet{}, corev1.PersistentVolumeClaim{}
+		cluster.Spec.Blocks.RAMBufferMax = size(c.buffer)
+		cluster.Spec.Database = &v1beta2.DatabaseSpec{LMDBMapSize: size(c.mapSize)}
+		cluster.Spec.Storage.Resources, set.Spec.Template.Spec = &limited(c.spec).Containers[0].Resources, limited(c.template)
+		pvc.Name, pvc.Status.Capacity = "metadata-a-0", corev1.ResourceList{corev1.ResourceStorage: *size("2Gi")}
+		node := observe.Node{
+			GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, PVCs: []corev1.PersistentVolumeClaim{pvc},
+			Workload: statefulset.Workload{Set: set}, Pod: &corev1.Pod{Spec: limited(c.pod)},
+		}
+		if c.fileSystem != "" {
+			node.GarageNode.Status.MetadataPartition = &v1beta1.Partition{Total: size(c.fileSystem), Available: size("1Gi")}
+		}
+		got := limitProblem(observe.Snapshot{Cluster: cluster}, node)
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

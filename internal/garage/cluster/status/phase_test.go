@@ -1,0 +1,71 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+)
+
+func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
+	down := func(r *Report) { makeUnreachable(*r, 2); r.Identity.Current[name(2)] = false }
+	replace := func(r *Report) { down(r); r.Cluster.Status.StorageRollout.GarageNodeName = name(2) }
+	free := func(bytes uint64) fact.Fact[adminapi.Space] {
+		return fact.Known(adminapi.Space{Available: bytes, Total: 10 << 30})
+	}
+	blockDrain := func(gate string) func(*Report) {
+		return func(r *Report) {
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []gates.Gate{{Name: gate}}}}
+		}
+	}
+	const ready, running, degraded = v1beta2.ConditionReady, v1beta2.PhaseRunning, v1beta2.PhaseDegraded
+	for title, c := range map[string]struct {
+		change          func(*Report)
+		phase           v1beta2.Phase
+		condition, text string
+	}{
+		"node is down":       {down, degraded, ready, "False"},
+		"node is joining":    {join, running, ready, "False"},
+		"node is restarting": {replace, running, ready, "False"},
+		"new Pod cannot start": {
+			func(r *Report) { replace(r); r.PodProblems = map[string]string{name(2): "OOMKilled"} },
+			degraded, ready, "The Pod of g-storage-2 is not running: OOMKilled",
+		},
+		"node is draining": {func(r *Report) {
+			(*r.Nodes)[2].GarageNode.Status.EverInLayout = new(true)
+			for i := range 3 {
+				editProcess(*r, i, func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[:2] })
+			}
+		}, running, ready, "False"},
+		"Admin API call timed out": {func(r *Report) { r.Failure.Text, r.Retrying = "slow", true }, running, ready, "slow"},
+		"spec is invalid":          {func(r *Report) { r.Failure.Text = "invalid" }, v1beta2.PhaseFailed, ready, "invalid"},
+		"disk is nearly full": {
+			func(r *Report) { editProcess(*r, 1, func(p *observe.Process) { p.Info.Metadata = free(1 << 29) }) },
+			running, v1beta2.ConditionDiskPressure, "True LowDiskSpace: At least 90% full: g-storage-1 (metadata)",
+		},
+		"disk is full before Garage 2.4": {func(r *Report) {
+			editProcess(*r, 1, func(p *observe.Process) { p.Info, p.Status.Nodes[1].Data = adminapi.NodeInfo{}, free(4096) })
+		}, degraded, ready, "The data volume of g-storage-1 is full"},
+		"drain needs a newer Garage": {
+			blockDrain(drain.GateVersions), running, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonUnsupportedVersion,
+		},
+		"drain cannot scan": {
+			blockDrain(drain.GateDirectories), running, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonUnsupportedStorage,
+		},
+		"drain needs space": {
+			blockDrain(drain.GateFreeSpace), running, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonInsufficientCapacity,
+		},
+	} {
+		r := healthyReport()
+		c.change(&r)
+		next, _ := r.all()
+		if got := formatCondition(next.Conditions, c.condition); next.Phase != c.phase || !strings.Contains(got, c.text) {
+			t.Errorf("%s: got phase %s and %q, want %s and %q", title, next.Phase, got, c.phase, c.text)
+		}
+	}
+}
