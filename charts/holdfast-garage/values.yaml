@@ -27,6 +27,11 @@ webhook:
     # An existing issuer, such as {kind: ClusterIssuer, name: internal-ca}. Defaults to a new self-signed Issuer.
     issuerRef: {}
 
+nodeLocalPools:
+  # Support spec.storage.nodeLocalPools and zoneFrom. The operator may then watch and label Nodes and manage DaemonSets.
+  # Ignored if watchNamespaces is set. Do not disable it while pools exist: their new Pods would not start.
+  enabled: true
+
 # The Garage operator Deployment.
 operator:
   # One replica is the leader, and the others are on standby.

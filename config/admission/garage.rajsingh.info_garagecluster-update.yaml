@@ -21,11 +21,24 @@ spec:
     expression: has(oldObject.status) && has(oldObject.status.storageDrain)
   - name: fewer
     expression: object.spec.storage.replicas < oldObject.spec.storage.replicas
+  - name: pools
+    expression: dyn(object.spec.storage).?nodeLocalPools.orValue([])
+  - name: oldPools
+    expression: dyn(oldObject.spec.storage).?nodeLocalPools.orValue([])
+  - name: hasLayout
+    expression: has(oldObject.status) && has(oldObject.status.layoutVersion)
+  - name: removedPools
+    expression: variables.oldPools.filter(o, variables.hasLayout && !variables.pools.exists(p, p.name == o.name))
+  - name: unselects
+    expression: |-
+      variables.hasLayout && variables.oldPools.exists(o, !variables.pools.exists(p, p.name == o.name && p.selector == o.selector))
   - name: others
     expression: |-
       (dyn(object.spec).map(k, k) + dyn(oldObject.spec).map(k, k)).filter(k, k != 'storage' && dyn(object.spec)[?k] != dyn(oldObject.spec)[?k]) +
-      (dyn(object.spec.storage).map(k, k) + dyn(oldObject.spec.storage).map(k, k)).filter(k, k != 'replicas' &&
-      dyn(object.spec.storage)[?k] != dyn(oldObject.spec.storage)[?k]).map(k, 'storage.' + k)
+      (dyn(object.spec.storage).map(k, k) + dyn(oldObject.spec.storage).map(k, k)).filter(k, k != 'replicas' && k != 'nodeLocalPools' &&
+      dyn(object.spec.storage)[?k] != dyn(oldObject.spec.storage)[?k]).map(k, 'storage.' + k) +
+      variables.pools.filter(p, variables.oldPools.exists(o, o.name == p.name &&
+      (p.map(k, k) + o.map(k, k)).exists(k, k != 'selector' && p[?k] != o[?k]))).map(p, 'storage.nodeLocalPools[' + p.name + ']')
   - name: converged
     expression: |-
       !has(oldObject.status) || !has(oldObject.status.layoutVersion) || has(oldObject.status.conditions) && oldObject.status.conditions.exists(c,
@@ -42,6 +55,28 @@ spec:
     message: >-
       storage.replicas cannot decrease until the previous spec change has rolled out.
       Wait until StorageRolloutReady is True for the current generation.
+  - expression: "!variables.unselects || variables.others.size() == 0"
+    reason: Forbidden
+    messageExpression: |-
+      'spec.' + variables.others[0] + ' cannot change together with a pool selector or the removal of a pool. Apply that change first.'
+  # A member that is down (reason Initializing) does not prevent a selector change, which may add its replacement.
+  - expression: |-
+      !variables.unselects || variables.draining || variables.converged || oldObject.status.?conditions.orValue([]).exists(c,
+      c.type == 'StorageRolloutReady' && c.reason == 'Initializing' || c.type == 'Ready' && c.reason == 'ReconcileFailed')
+    reason: Forbidden
+    message: >-
+      A pool cannot be removed or change its selector until the previous spec change has rolled out.
+      Wait until StorageRolloutReady is True for the current generation.
+  - expression: |-
+      variables.removedPools.size() == 0 ||
+      object.spec.replication.consistencyMode == 'consistent' && oldObject.status.?health.?healthy.orValue(false)
+    reason: Forbidden
+    message: A pool can be removed only when status.health.healthy is true and replication.consistencyMode is consistent.
+  - expression: |-
+      !variables.removedPools.exists(o, variables.pools.exists(p, !variables.oldPools.exists(q, q.name == p.name) &&
+      (p.selector == o.selector || p.metadata.hostPath == o.metadata.hostPath)))
+    reason: Forbidden
+    message: A pool cannot be renamed. Remove it, wait until it is drained, and then add the new pool.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -35,6 +35,14 @@ spec:
     - jsonPath: .status.inLayout
       name: InLayout
       type: boolean
+    - jsonPath: .spec.nodeLocalPoolName
+      name: Pool
+      priority: 1
+      type: string
+    - jsonPath: .spec.kubernetesNodeName
+      name: Node
+      priority: 1
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -509,6 +517,14 @@ spec:
                         x-kubernetes-list-type: atomic
                     type: object
                 type: object
+              backing:
+                description: |-
+                  backing is StatefulSet (the default) or NodeLocalPool. Only the operator creates NodeLocalPool nodes, from the
+                  GarageCluster's spec.storage.nodeLocalPools. Immutable.
+                enum:
+                - StatefulSet
+                - NodeLocalPool
+                type: string
               capacity:
                 description: |-
                   capacity is the node's capacity in the layout in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
@@ -895,6 +911,15 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              kubernetesNodeName:
+                description: kubernetesNodeName is the Kubernetes Node whose disks
+                  a NodeLocalPool node uses. Immutable.
+                maxLength: 253
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: kubernetesNodeName is immutable
+                  rule: self == oldSelf
               logging:
                 description: |-
                   logging configures the node's logs. Unset fields are inherited from the GarageCluster. Changing it restarts the
@@ -951,6 +976,15 @@ spec:
                 minLength: 64
                 pattern: ^[a-fA-F0-9]{64}$
                 type: string
+              nodeLocalPoolName:
+                description: nodeLocalPoolName is the pool of a NodeLocalPool node.
+                  Immutable.
+                maxLength: 63
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: nodeLocalPoolName is immutable
+                  rule: self == oldSelf
               nodeSelector:
                 additionalProperties:
                   type: string
@@ -1601,6 +1635,21 @@ spec:
                 minLength: 1
                 pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
                 type: string
+              zoneFrom:
+                description: |-
+                  zoneFrom takes the zone from the Kubernetes Node that runs the Pod. zone applies if the label is missing. Unset
+                  by default. Changing it or the label rebalances data.
+                properties:
+                  nodeLabel:
+                    description: nodeLabel is the key of the Node label that contains
+                      the zone, such as topology.kubernetes.io/zone.
+                    maxLength: 316
+                    minLength: 1
+                    pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$
+                    type: string
+                required:
+                - nodeLabel
+                type: object
             required:
             - capacity
             - clusterRef
@@ -1608,7 +1657,7 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: exactly one of storage and external must be set
-              rule: has(self.storage) != has(self.external)
+              rule: has(self.nodeLocalPoolName) || has(self.storage) != has(self.external)
             - message: nodeId is required for an external node; run 'garage node id
                 -q' on that node and use the part before any @
               rule: '!has(self.external) || has(self.nodeId)'
@@ -1619,6 +1668,24 @@ spec:
                 because only such a node has its own Pod template
               rule: has(self.storage) || !has(self.initContainers) && !has(self.extraContainers)
                 && !has(self.extraVolumes)
+            - message: nodeLocalPoolName and kubernetesNodeName must be set if and
+                only if backing is NodeLocalPool
+              rule: has(self.nodeLocalPoolName) == (has(self.backing) && self.backing
+                == 'NodeLocalPool') && has(self.nodeLocalPoolName) == has(self.kubernetesNodeName)
+            - message: backing is immutable
+              rule: has(self.nodeLocalPoolName) == has(oldSelf.nodeLocalPoolName)
+            - message: a pool member takes its volumes and Pod settings from the GarageCluster
+              rule: '!has(self.nodeLocalPoolName) || !(has(self.storage) || has(self.external)
+                || has(self.nodeId) || has(self.image) || has(self.imageRepository)
+                || has(self.imagePullPolicy) || has(self.imagePullSecrets) || has(self.serviceAccountName)
+                || has(self.logging) || has(self.resources) || has(self.nodeSelector)
+                || has(self.tolerations) || has(self.affinity) || has(self.podAnnotations)
+                || has(self.podLabels) || has(self.priorityClassName) || has(self.securityContext)
+                || has(self.containerSecurityContext) || has(self.topologySpreadConstraints)
+                || has(self.env) || has(self.envFrom))'
+            - message: zoneFrom cannot be set on an external node, which has no Kubernetes
+                Node
+              rule: '!has(self.external) || !has(self.zoneFrom)'
             - message: a container name cannot be in both initContainers and extraContainers
               rule: '!has(self.initContainers) || !has(self.extraContainers) || self.initContainers.all(i,
                 self.extraContainers.all(e, e.name != i.name))'
@@ -1992,7 +2059,7 @@ spec:
             ''Pi'': 1125899906842624.0}[q.size.find(''[a-zA-Z]*$'')]))'
         - message: name must be at most 52 characters, so that the StatefulSet revision
             label fits in 63
-          rule: size(self.metadata.name) <= 52
+          rule: size(self.metadata.name) <= 52 || has(self.spec.nodeLocalPoolName)
         - message: name must not contain dots, because it is part of the Pod's host
             name
           rule: self.metadata.name.matches('^[a-z0-9][-a-z0-9]*$')

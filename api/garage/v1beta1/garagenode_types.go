@@ -19,6 +19,8 @@ import (
 // +kubebuilder:printcolumn:name="Capacity",type=string,JSONPath=`.spec.capacity`
 // +kubebuilder:printcolumn:name="Connected",type=boolean,JSONPath=`.status.connected`
 // +kubebuilder:printcolumn:name="InLayout",type=boolean,JSONPath=`.status.inLayout`
+// +kubebuilder:printcolumn:name="Pool",type=string,priority=1,JSONPath=`.spec.nodeLocalPoolName`
+// +kubebuilder:printcolumn:name="Node",type=string,priority=1,JSONPath=`.spec.kubernetesNodeName`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="!(has(oldSelf.status) && has(oldSelf.status.everInLayout)) || (has(self.spec.nodeId) ? self.spec.nodeId : '-') == (has(oldSelf.spec.nodeId) ? oldSelf.spec.nodeId : '-')",message="nodeId cannot be added, changed or removed once the node has had a role; create a new GarageNode and drain this one"
 // +kubebuilder:validation:XValidation:rule="!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout))) || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(self.spec.storage.data)) == (has(oldSelf.spec.storage.data))",message="a node cannot switch between data and dataPaths; create a new GarageNode and drain this one"
@@ -29,7 +31,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout))) || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.metadata.size) || !has(oldSelf.spec.storage.metadata.size) || double(self.spec.storage.metadata.size.find('^[0-9.]+')) * {\"\": 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.spec.storage.metadata.size.find('[a-zA-Z]*$')] >= double(oldSelf.spec.storage.metadata.size.find('^[0-9.]+')) * {\"\": 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[oldSelf.spec.storage.metadata.size.find('[a-zA-Z]*$')]",message="storage.metadata.size cannot decrease, because PVCs cannot shrink; move the data to nodes with smaller volumes instead"
 // +kubebuilder:validation:XValidation:rule="!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout))) || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.data) || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.size) || !has(oldSelf.spec.storage.data.size) || double(self.spec.storage.data.size.find('^[0-9.]+')) * {\"\": 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[self.spec.storage.data.size.find('[a-zA-Z]*$')] >= double(oldSelf.spec.storage.data.size.find('^[0-9.]+')) * {\"\": 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[oldSelf.spec.storage.data.size.find('[a-zA-Z]*$')]",message="storage.data.size cannot decrease, because PVCs cannot shrink; move the data to nodes with smaller volumes instead"
 // +kubebuilder:validation:XValidation:rule="!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout))) || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths) || !has(oldSelf.spec.storage.dataPaths) || self.spec.storage.dataPaths.all(p, oldSelf.spec.storage.dataPaths.all(q, p.path != q.path || !has(p.size) || !has(q.size) || double(p.size.find('^[0-9.]+')) * {\"\": 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[p.size.find('[a-zA-Z]*$')] >= double(q.size.find('^[0-9.]+')) * {\"\": 1.0, 'k': 1e3, 'M': 1e6, 'G': 1e9, 'T': 1e12, 'P': 1e15, 'Ki': 1024.0, 'Mi': 1048576.0, 'Gi': 1073741824.0, 'Ti': 1099511627776.0, 'Pi': 1125899906842624.0}[q.size.find('[a-zA-Z]*$')]))",message="storage.dataPaths[].size cannot decrease, because PVCs cannot shrink; move the data to nodes with smaller volumes instead"
-// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 52",message="name must be at most 52 characters, so that the StatefulSet revision label fits in 63"
+// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 52 || has(self.spec.nodeLocalPoolName)",message="name must be at most 52 characters, so that the StatefulSet revision label fits in 63"
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z0-9][-a-z0-9]*$')",message="name must not contain dots, because it is part of the Pod's host name"
 type GarageNode struct {
 	metav1.TypeMeta `json:",inline"`
@@ -56,10 +58,14 @@ type GarageNodeList struct {
 }
 
 // GarageNodeSpec is the desired state of a GarageNode.
-// +kubebuilder:validation:XValidation:rule="has(self.storage) != has(self.external)",message="exactly one of storage and external must be set"
+// +kubebuilder:validation:XValidation:rule="has(self.nodeLocalPoolName) || has(self.storage) != has(self.external)",message="exactly one of storage and external must be set"
 // +kubebuilder:validation:XValidation:rule="!has(self.external) || has(self.nodeId)",message="nodeId is required for an external node; run 'garage node id -q' on that node and use the part before any @"
 // +kubebuilder:validation:XValidation:rule="has(self.external) == has(oldSelf.external)",message="a node cannot switch between storage and external; create a new GarageNode and drain this one"
 // +kubebuilder:validation:XValidation:rule="has(self.storage) || !has(self.initContainers) && !has(self.extraContainers) && !has(self.extraVolumes)",message="initContainers, extraContainers and extraVolumes require storage, because only such a node has its own Pod template"
+// +kubebuilder:validation:XValidation:rule="has(self.nodeLocalPoolName) == (has(self.backing) && self.backing == 'NodeLocalPool') && has(self.nodeLocalPoolName) == has(self.kubernetesNodeName)",message="nodeLocalPoolName and kubernetesNodeName must be set if and only if backing is NodeLocalPool"
+// +kubebuilder:validation:XValidation:rule="has(self.nodeLocalPoolName) == has(oldSelf.nodeLocalPoolName)",message="backing is immutable"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodeLocalPoolName) || !(has(self.storage) || has(self.external) || has(self.nodeId) || has(self.image) || has(self.imageRepository) || has(self.imagePullPolicy) || has(self.imagePullSecrets) || has(self.serviceAccountName) || has(self.logging) || has(self.resources) || has(self.nodeSelector) || has(self.tolerations) || has(self.affinity) || has(self.podAnnotations) || has(self.podLabels) || has(self.priorityClassName) || has(self.securityContext) || has(self.containerSecurityContext) || has(self.topologySpreadConstraints) || has(self.env) || has(self.envFrom))",message="a pool member takes its volumes and Pod settings from the GarageCluster"
+// +kubebuilder:validation:XValidation:rule="!has(self.external) || !has(self.zoneFrom)",message="zoneFrom cannot be set on an external node, which has no Kubernetes Node"
 type GarageNodeSpec struct {
 	// clusterRef names the GarageCluster that the node belongs to, in the same namespace. Immutable.
 	// +required
@@ -73,6 +79,30 @@ type GarageNodeSpec struct {
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`
 	Zone string `json:"zone,omitempty"`
+
+	// zoneFrom takes the zone from the Kubernetes Node that runs the Pod. zone applies if the label is missing. Unset
+	// by default. Changing it or the label rebalances data.
+	// +optional
+	ZoneFrom v1beta2.ZoneSource `json:"zoneFrom,omitzero"`
+
+	// backing is StatefulSet (the default) or NodeLocalPool. Only the operator creates NodeLocalPool nodes, from the
+	// GarageCluster's spec.storage.nodeLocalPools. Immutable.
+	// +optional
+	Backing Backing `json:"backing,omitempty"`
+
+	// nodeLocalPoolName is the pool of a NodeLocalPool node. Immutable.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="nodeLocalPoolName is immutable"
+	NodeLocalPoolName string `json:"nodeLocalPoolName,omitempty"`
+
+	// kubernetesNodeName is the Kubernetes Node whose disks a NodeLocalPool node uses. Immutable.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="kubernetesNodeName is immutable"
+	KubernetesNodeName string `json:"kubernetesNodeName,omitempty"`
 
 	// capacity is the node's capacity in the layout in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
 	// Mi, Gi, Ti or Pi). The minimum is 1Ki. Garage assigns data in proportion to capacity. Changing it rebalances
@@ -172,6 +202,16 @@ type GarageNodeSpec struct {
 	// +optional
 	Maintenance v1beta2.Maintenance `json:"maintenance,omitzero"`
 }
+
+// Backing is the kind of workload that runs a node.
+// +kubebuilder:validation:Enum=StatefulSet;NodeLocalPool
+type Backing string
+
+// BackingNodeLocalPool means that a pool's DaemonSet runs the node on host directories.
+const BackingNodeLocalPool Backing = "NodeLocalPool"
+
+// InPool reports whether the node belongs to a node-local pool.
+func (n *GarageNode) InPool() bool { return n.Spec.Backing == BackingNodeLocalPool }
 
 // ClusterReference names a GarageCluster in the same namespace.
 type ClusterReference struct {

@@ -650,6 +650,7 @@ func (in *GarageNodeList) DeepCopyObject() runtime.Object {
 func (in *GarageNodeSpec) DeepCopyInto(out *GarageNodeSpec) {
 	*out = *in
 	out.ClusterRef = in.ClusterRef
+	out.ZoneFrom = in.ZoneFrom
 	if in.Capacity != nil {
 		in, out := &in.Capacity, &out.Capacity
 		x := (*in).DeepCopy()

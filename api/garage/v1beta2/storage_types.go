@@ -10,8 +10,8 @@ import (
 // StorageSpec configures the storage nodes.
 type StorageSpec struct {
 	// replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
-	// previous layout change to settle. Scaling down drains and removes the highest ordinal first, and cannot reach 0.
-	// Start with 0 to create all GarageNodes yourself. Ignored when the layout policy is Manual.
+	// previous layout change to settle. Scaling down drains and removes the highest ordinal first, and can reach 0
+	// only with nodeLocalPools. Start with 0 to create all GarageNodes yourself. Ignored when the layout policy is Manual.
 	// +optional
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=0
@@ -32,6 +32,15 @@ type StorageSpec struct {
 	// have started, the volume types and the list of paths are immutable.
 	// +optional
 	Data *DataVolumeConfig `json:"data,omitempty"`
+
+	// nodeLocalPools run additional nodes on the local disks of selected Kubernetes Nodes, whatever the layout policy.
+	// Set replicas to 0 to use only pools. They need Kubernetes 1.27 and can select up to 255 Nodes in total. Mutable:
+	// removing a pool drains its members one at a time.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=32
+	NodeLocalPools []NodeLocalPoolSpec `json:"nodeLocalPools,omitempty"`
 
 	// PodTemplate customizes the Pods of the storage nodes.
 	PodTemplate `json:",inline"`

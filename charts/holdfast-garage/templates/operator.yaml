@@ -1,5 +1,8 @@
 {{- $args := list (printf "--default-garage-image=%s" .Values.operator.garageImage) (printf "--operator-image=%s" (include "holdfast.image" (dict "root" $ "values" .Values.operator))) }}
 {{- $args = append $args (printf "--drift-period=%s" .Values.operator.driftPeriod) }}
+{{- if and .Values.nodeLocalPools.enabled (not .Values.watchNamespaces) }}
+{{- $args = append $args "--node-local-pools" }}
+{{- end }}
 {{- $election := .Values.operator.leaderElection }}
 {{- if not $election.enabled }}
 {{- if not $election.unsafeAllowDisabled }}

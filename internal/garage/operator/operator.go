@@ -6,10 +6,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/discovery"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/clock"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
@@ -33,10 +35,12 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 		return scanDisks(ctx, args[1:], terminationLog)
 	}
 	var webhooks webhook.Options
-	var driftPeriod time.Duration
-	options, images, err := parse(args, &webhooks, &driftPeriod)
+	options, settings, err := parse(args, &webhooks)
 	if err != nil {
 		return err
+	}
+	if settings.pools {
+		maps.Copy(options.Cached, garagecontroller.CachedForPools())
 	}
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		if err := webhook.Setup(mgr, webhooks); err != nil {
@@ -48,54 +52,64 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 			Events:       events.Recorder{Events: mgr.GetEventRecorder(garagecontroller.Owner), Log: mgr.GetLogger()},
 			Metrics:      kitmetrics.New(metrics.Registry, "garage_operator"),
 			Clock:        clock,
-			DefaultImage: images.garage,
-			ScanImage:    images.own,
+			DefaultImage: settings.garage,
+			ScanImage:    settings.own,
 
 			ResyncPeriod: options.ResyncPeriod,
 		}
+		if settings.pools {
+			if reconciler.Pools, err = discovery.NewDiscoveryClientForConfig(mgr.GetConfig()); err != nil {
+				return err
+			}
+		}
 		return errors.Join(
 			reconciler.Setup(mgr, options.Controller()),
-			SetupResources(ctx, mgr, options.Controller(), reconciler, driftPeriod),
+			SetupResources(ctx, mgr, options.Controller(), reconciler, settings.driftPeriod),
 		)
 	})
 }
 
-type images struct {
+// settings are the flags that are specific to this operator.
+type settings struct {
 	// garage is the default Garage image, and own is the operator's image.
 	garage, own string
+	pools       bool
+	driftPeriod time.Duration
 }
 
-func parse(
-	args []string, webhooks *webhook.Options, driftPeriod *time.Duration,
-) (options manager.Options, images images, err error) {
+func parse(args []string, webhooks *webhook.Options) (options manager.Options, settings settings, err error) {
 	options = manager.Options{
 		Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: Cached(),
 	}
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
 	webhooks.Bind(flags)
-	flags.StringVar(&images.garage, "default-garage-image", defaultImage,
+	flags.StringVar(&settings.garage, "default-garage-image", defaultImage,
 		"Garage image for GarageClusters that do not specify one.")
-	flags.StringVar(&images.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
-	flags.DurationVar(driftPeriod, "drift-period", 10*time.Minute,
+	flags.StringVar(&settings.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
+	flags.DurationVar(&settings.driftPeriod, "drift-period", 10*time.Minute,
 		"Interval between checks of an unchanged bucket or key in Garage.")
+	flags.BoolVar(&settings.pools, "node-local-pools", false,
+		"Enable node-local pools and zoneFrom. The operator then watches and labels Kubernetes Nodes.")
 	allowUnelected := flags.Bool("unsafe-allow-no-leader-election", false,
 		"Allow --leader-elect=false. Safe only if two replicas can never run at once, because both would write layouts.")
 	if err := flags.Parse(args); err != nil {
-		return options, images, err
+		return options, settings, err
 	}
 	switch {
 	case flags.NArg() > 0:
-		return options, images, fmt.Errorf("unknown argument %q", flags.Arg(0))
-	case *driftPeriod < time.Second:
-		return options, images, errors.New("--drift-period must be at least 1s")
-	case images.garage == "":
-		return options, images, errors.New("--default-garage-image is empty: specify an image or omit the flag")
+		return options, settings, fmt.Errorf("unknown argument %q", flags.Arg(0))
+	case settings.driftPeriod < time.Second:
+		return options, settings, errors.New("--drift-period must be at least 1s")
+	case settings.pools && len(options.WatchNamespaces) > 0:
+		return options, settings, errors.New("--node-local-pools must watch all namespaces to detect HostPath conflicts")
+	case settings.garage == "":
+		return options, settings, errors.New("--default-garage-image is empty: specify an image or omit the flag")
 	case !options.LeaderElection && !*allowUnelected:
-		return options, images, errors.New("--leader-elect=false lets two replicas write one layout: " +
+		return options, settings, errors.New("--leader-elect=false lets two replicas write one layout: " +
 			"run one replica with --unsafe-allow-no-leader-election, or leave leader election on")
 	}
-	return options, images, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
+	return options, settings, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
 		v1beta1.AddToScheme(options.Scheme), v1beta2.AddToScheme(options.Scheme))
 }
 

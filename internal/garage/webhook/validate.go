@@ -21,13 +21,16 @@ func validateCluster(cluster *v1beta2.GarageCluster) error {
 			return err
 		}
 	}
-	return nil
+	return render.ValidatePools(cluster)
 }
 
 // nodeValidator checks a node together with the lists that it inherits. If its GarageCluster is unreadable or invalid,
 // only the node's own lists are checked, so that the two objects can be applied in any order.
 func nodeValidator(reader client.Reader) validator[*v1beta1.GarageNode] {
 	return func(ctx context.Context, node *v1beta1.GarageNode) error {
+		if node.InPool() {
+			return validatePoolMember(ctx, reader, node)
+		}
 		var cluster v1beta2.GarageCluster
 		key := client.ObjectKey{Namespace: node.Namespace, Name: node.Spec.ClusterRef.Name}
 		if reader.Get(ctx, key, &cluster) == nil && validateCluster(&cluster) == nil {
@@ -44,7 +47,7 @@ type validator[T client.Object] func(context.Context, T) error
 
 // ValidateCreate implements admission.Validator.
 func (v validator[T]) ValidateCreate(ctx context.Context, object T) (admission.Warnings, error) {
-	return nil, v(ctx, object)
+	return poolWarnings(nil, object), v(ctx, object)
 }
 
 // ValidateUpdate implements admission.Validator. A problem that the object already had is only a warning, so that an
@@ -52,7 +55,7 @@ func (v validator[T]) ValidateCreate(ctx context.Context, object T) (admission.W
 func (v validator[T]) ValidateUpdate(ctx context.Context, old, object T) (admission.Warnings, error) {
 	problem := v(ctx, object)
 	if problem == nil {
-		return nil, nil
+		return poolWarnings(old, object), nil
 	}
 	if previous := v(ctx, old); previous == nil || previous.Error() != problem.Error() {
 		return nil, problem

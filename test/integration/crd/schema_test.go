@@ -34,6 +34,11 @@ const (
 // maxSize is the size limit in bytes of the last-applied annotation that kubectl apply writes.
 const maxSize = 262144
 
+// maxGarageClusterSize leaves room for a gateway tier, and for a second version without descriptions.
+const maxGarageClusterSize = 160_000
+
+const poolPath = ".spec.storage.nodeLocalPools[]"
+
 // standardFields are defined by Kubernetes for every kind.
 var standardFields = []string{".metadata", ".status.conditions[]", ".apiVersion", ".kind"}
 
@@ -43,7 +48,8 @@ var embedded = map[string][]string{
 		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]",
 		".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
 	},
-	garageFile: append(podFields(".spec.storage"), ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
+	garageFile: append(slices.Concat(podFields(".spec.storage"), podFields(poolPath+".podTemplate")),
+		poolPath+".selector.", ".spec.imagePullSecrets[]", ".spec.storage.metadata.selector.",
 		".spec.storage.data.selector.",
 		".spec.storage.data.paths[].volume.selector."),
 	garageGrantFile: {".spec.from[].namespaceSelector."},
@@ -68,6 +74,7 @@ var unboundedMaps = []string{
 	".spec.jetstream.volumeClaimTemplate.metadata.labels", ".spec.jetstream.volumeClaimTemplate.metadata.annotations",
 	".spec.storage.nodeSelector", ".spec.storage.podAnnotations", ".spec.storage.podLabels", ".spec.nodeSelector",
 	".spec.podAnnotations", ".spec.podLabels",
+	poolPath + ".podTemplate.nodeSelector", poolPath + ".podTemplate.podAnnotations", poolPath + ".podTemplate.podLabels",
 	".spec.secretTemplate.labels", ".spec.secretTemplate.annotations", ".spec.secretTemplate.additionalData",
 	".spec.monitoring.additionalLabels",
 	".spec.network.service.annotations", ".spec.network.service.labels", ".spec.storage.metadata.labels",
@@ -109,6 +116,9 @@ var defaults = map[string]any{
 	garageFile + " .spec.storage.podDisruptionBudget.enabled":          true,
 	garageFile + " .spec.storage.pvcRetentionPolicy.whenDeleted":       "Retain",
 	garageFile + " .spec.storage.pvcRetentionPolicy.whenScaled":        "Retain",
+	garageFile + " " + poolPath + ".metadata.hostPathType":             "Directory",
+	garageFile + " " + poolPath + ".data.hostPathType":                 "Directory",
+	garageFile + " " + poolPath + ".dataPaths[].hostPathType":          "Directory",
 	nodeFile + " .spec.external.port":                                  float64(3901),
 }
 
@@ -169,7 +179,8 @@ var kinds = map[string]struct {
 	}},
 	nodeFile: {80, []string{
 		"Cluster .spec.clusterRef.name", "Zone .status.zone", "Capacity .spec.capacity", "Connected .status.connected",
-		"InLayout .status.inLayout", "Age .metadata.creationTimestamp",
+		"InLayout .status.inLayout", "Pool .spec.nodeLocalPoolName (wide)", "Node .spec.kubernetesNodeName (wide)",
+		"Age .metadata.creationTimestamp",
 	}},
 }
 
@@ -190,7 +201,7 @@ func version(t *testing.T, file string) map[string]any {
 	return versions[0].(map[string]any)
 }
 
-// BenchmarkCRD reports the size of each CRD file.
+// BenchmarkCRD reports the size of each CRD as compact JSON.
 func BenchmarkCRD(b *testing.B) {
 	for file := range kinds {
 		crd, size := env.CRD(b, file)
@@ -207,6 +218,9 @@ func TestSchema(t *testing.T) {
 			t.Logf("%d of %d bytes", size, maxSize)
 			if size > maxSize {
 				t.Errorf("%d bytes; kubectl apply takes %d", size, maxSize)
+			}
+			if file == garageFile && size > maxGarageClusterSize {
+				t.Errorf("%d bytes; the budget is %d", size, maxGarageClusterSize)
 			}
 			if fields := checkFields(t, file); fields < kind.fields {
 				t.Errorf("only %d fields were checked", fields)

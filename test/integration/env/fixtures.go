@@ -27,8 +27,19 @@ import (
 // Security Standard.
 func (e *Env) Namespace(tb testing.TB) string {
 	tb.Helper()
+	return e.namespace(tb, "restricted")
+}
+
+// PrivilegedNamespace is like Namespace, but allows hostPath volumes.
+func (e *Env) PrivilegedNamespace(tb testing.TB) string {
+	tb.Helper()
+	return e.namespace(tb, "privileged")
+}
+
+func (e *Env) namespace(tb testing.TB, podSecurity string) string {
+	tb.Helper()
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
-		GenerateName: "t-", Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
+		GenerateName: "t-", Labels: map[string]string{"pod-security.kubernetes.io/enforce": podSecurity},
 	}}
 	if err := e.Client.Create(tb.Context(), ns); err != nil {
 		tb.Fatal("creating a namespace:", err)
@@ -218,11 +229,15 @@ func readConfig(tb testing.TB, folder, file string) []byte {
 	return content
 }
 
-// CRD returns the decoded file from config/crd and its size in bytes.
+// CRD returns the decoded file from config/crd and its size in bytes as compact JSON, which kubectl apply stores.
 func CRD(tb testing.TB, file string) (crd *unstructured.Unstructured, size int) {
 	tb.Helper()
-	content := readConfig(tb, "crd", file)
-	return Decode(tb, content)[0], len(content)
+	crd = Decode(tb, readConfig(tb, "crd", file))[0]
+	content, err := crd.MarshalJSON()
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return crd, len(content)
 }
 
 // Policy installs a policy from config/admission and binds it to one namespace. Enforcement starts after a short delay.

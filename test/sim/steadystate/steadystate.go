@@ -80,14 +80,7 @@ func run(
 	if err := c.Create(ctx, pod); err != nil {
 		return err
 	}
-	pod.Status = corev1.PodStatus{
-		Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}},
-		Conditions: []corev1.PodCondition{
-			{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()},
-		},
-		ContainerStatuses: []corev1.ContainerStatus{{Name: container, Ready: true, Started: new(true),
-			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}}},
-	}
+	pod.Status = readyStatus(container, address)
 	if err := write(ctx, c, pod); err != nil {
 		return err
 	}
@@ -108,4 +101,15 @@ func write(ctx context.Context, c client.Client, object client.Object) error {
 	object.SetResourceVersion("")
 	object.SetManagedFields(nil)
 	return c.Status().Update(ctx, object)
+}
+
+func readyStatus(container, address string) corev1.PodStatus {
+	return corev1.PodStatus{
+		Phase: corev1.PodRunning, PodIP: address, PodIPs: []corev1.PodIP{{IP: address}},
+		Conditions: []corev1.PodCondition{
+			{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()},
+		},
+		ContainerStatuses: []corev1.ContainerStatus{{Name: container, Ready: true, Started: new(true),
+			State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}}}},
+	}
 }

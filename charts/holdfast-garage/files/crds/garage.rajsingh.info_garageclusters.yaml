@@ -1932,6 +1932,1248 @@ spec:
                     x-kubernetes-validations:
                     - message: path must not contain . or .. segments
                       rule: '!self.matches(''(^|/)[.][.]?(/|$)'')'
+                  nodeLocalPools:
+                    description: |-
+                      nodeLocalPools run additional nodes on the local disks of selected Kubernetes Nodes, whatever the layout policy.
+                      Set replicas to 0 to use only pools. They need Kubernetes 1.27 and can select up to 255 Nodes in total. Mutable:
+                      removing a pool drains its members one at a time.
+                    items:
+                      description: NodeLocalPoolSpec runs one Garage node on the local
+                        disks of each selected Kubernetes Node.
+                      properties:
+                        capacity:
+                          description: |-
+                            capacity is the layout capacity of each member in bytes, as a string with an optional suffix (k, M, G, T, P, Ki,
+                            Mi, Gi, Ti or Pi). It is a weight, not a quota. The minimum is 1Ki, and the maximum is the sum of the capacities
+                            in dataPaths. Changing it rebalances data.
+                          maxLength: 20
+                          minLength: 1
+                          pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: capacity must be at least 1Ki
+                            rule: 'self.matches(''[MGTPi]$'') || double(self.find(''^[0-9.]+''))
+                              * (self.endsWith(''k'') ? 1000.0 : 1.0) >= 1024.0'
+                        data:
+                          description: |-
+                            data is the directory for data blocks, mounted at /data/data. Set exactly one of data and dataPaths. Its path is
+                            immutable.
+                          properties:
+                            hostPath:
+                              description: |-
+                                hostPath is an absolute path without . or .. segments. It must not overlap the pool's other directories, and the
+                                Pod's user (1000 by default) must be able to write to it. Immutable.
+                              maxLength: 255
+                              minLength: 2
+                              pattern: ^(/\.*[A-Za-z0-9_@%+=,-][A-Za-z0-9._@%+=,-]*)+$
+                              type: string
+                              x-kubernetes-validations:
+                              - message: hostPath is immutable; remove the pool, wait
+                                  until it is drained, and add it again
+                                rule: self == oldSelf
+                            hostPathType:
+                              default: Directory
+                              description: |-
+                                hostPathType is Directory (the default), which starts Garage only if the directory contains a .garage-volume-id
+                                file, or DirectoryOrCreate, which skips that check and is meant for tests. It can change only to Directory.
+                              enum:
+                              - Directory
+                              - DirectoryOrCreate
+                              maxLength: 17
+                              type: string
+                              x-kubernetes-validations:
+                              - message: hostPathType cannot change to DirectoryOrCreate,
+                                  because Garage would start on an unmounted disk
+                                rule: self == 'Directory' || oldSelf != 'Directory'
+                          required:
+                          - hostPath
+                          type: object
+                        dataPaths:
+                          description: |-
+                            dataPaths stores data blocks on several disks. Entries can be added or marked readOnly, but not removed. Changing
+                            it restarts the members one at a time.
+                          items:
+                            description: NodeLocalDataPath is one of several disks
+                              of a pool member.
+                            properties:
+                              capacity:
+                                description: |-
+                                  capacity sets this disk's share of the member's blocks, in the same format as the pool's capacity. It is required
+                                  unless readOnly is true. Mutable.
+                                maxLength: 20
+                                minLength: 1
+                                pattern: ^[1-9][0-9]{0,14}(\.[0-9]{1,3})?([kMGTP]|[KMGTP]i)?$
+                                type: string
+                              hostPath:
+                                description: |-
+                                  hostPath is an absolute path without . or .. segments. It must not overlap the pool's other directories, and the
+                                  Pod's user (1000 by default) must be able to write to it. Immutable.
+                                maxLength: 255
+                                minLength: 2
+                                pattern: ^(/\.*[A-Za-z0-9_@%+=,-][A-Za-z0-9._@%+=,-]*)+$
+                                type: string
+                                x-kubernetes-validations:
+                                - message: hostPath is immutable; remove the pool,
+                                    wait until it is drained, and add it again
+                                  rule: self == oldSelf
+                              hostPathType:
+                                default: Directory
+                                description: |-
+                                  hostPathType is Directory (the default), which starts Garage only if the directory contains a .garage-volume-id
+                                  file, or DirectoryOrCreate, which skips that check and is meant for tests. It can change only to Directory.
+                                enum:
+                                - Directory
+                                - DirectoryOrCreate
+                                maxLength: 17
+                                type: string
+                                x-kubernetes-validations:
+                                - message: hostPathType cannot change to DirectoryOrCreate,
+                                    because Garage would start on an unmounted disk
+                                  rule: self == 'Directory' || oldSelf != 'Directory'
+                              path:
+                                description: |-
+                                  path is the absolute mount path in the container. It must not overlap another path, /data/metadata, /etc/garage,
+                                  /secrets or /var/run/garage-volume-markers. Immutable.
+                                maxLength: 255
+                                minLength: 2
+                                pattern: ^(/\.*[A-Za-z0-9_@%+=,-][A-Za-z0-9._@%+=,-]*)+$
+                                type: string
+                                x-kubernetes-validations:
+                                - message: path must not overlap /data/metadata, /etc/garage,
+                                    /secrets or /var/run/garage-volume-markers; use
+                                    a path such as /data/hdd1
+                                  rule: '!self.matches(''^/(data|etc|var|var/run|(data/metadata|etc/garage|secrets|var/run/garage-volume-markers)(/.*)?)$'')'
+                              readOnly:
+                                description: readOnly stops Garage from writing new
+                                  blocks to this disk. Defaults to false. Mutable.
+                                type: boolean
+                            required:
+                            - hostPath
+                            - path
+                            type: object
+                            x-kubernetes-validations:
+                            - message: 'set either capacity or readOnly: true'
+                              rule: has(self.capacity) != (has(self.readOnly) && self.readOnly)
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-map-keys:
+                          - path
+                          x-kubernetes-list-type: map
+                          x-kubernetes-validations:
+                          - message: at least one path must not be readOnly
+                            rule: self.exists(p, !has(p.readOnly) || !p.readOnly)
+                        metadata:
+                          description: metadata is the directory for each member's
+                            node key and metadata database. Its path is immutable.
+                          properties:
+                            hostPath:
+                              description: |-
+                                hostPath is an absolute path without . or .. segments. It must not overlap the pool's other directories, and the
+                                Pod's user (1000 by default) must be able to write to it. Immutable.
+                              maxLength: 255
+                              minLength: 2
+                              pattern: ^(/\.*[A-Za-z0-9_@%+=,-][A-Za-z0-9._@%+=,-]*)+$
+                              type: string
+                              x-kubernetes-validations:
+                              - message: hostPath is immutable; remove the pool, wait
+                                  until it is drained, and add it again
+                                rule: self == oldSelf
+                            hostPathType:
+                              default: Directory
+                              description: |-
+                                hostPathType is Directory (the default), which starts Garage only if the directory contains a .garage-volume-id
+                                file, or DirectoryOrCreate, which skips that check and is meant for tests. It can change only to Directory.
+                              enum:
+                              - Directory
+                              - DirectoryOrCreate
+                              maxLength: 17
+                              type: string
+                              x-kubernetes-validations:
+                              - message: hostPathType cannot change to DirectoryOrCreate,
+                                  because Garage would start on an unmounted disk
+                                rule: self == 'Directory' || oldSelf != 'Directory'
+                          required:
+                          - hostPath
+                          type: object
+                        name:
+                          description: name identifies the pool in object names, labels
+                            and layout tags. It is not a zone. Immutable.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        network:
+                          description: network configures the address that is published
+                            for each member.
+                          minProperties: 1
+                          properties:
+                            rpcPublicAddrTemplate:
+                              description: |-
+                                rpcPublicAddrTemplate is a host:port that contains {nodeName}. The result for each Kubernetes Node is published
+                                in the layout tag rpc-address, for peers outside this Kubernetes cluster. Unset by default. Mutable.
+                              maxLength: 262
+                              minLength: 12
+                              pattern: ^[A-Za-z0-9._-]*(\{nodeName\}[A-Za-z0-9._-]*)+:[0-9]{1,5}$
+                              type: string
+                          type: object
+                        podTemplate:
+                          description: |-
+                            podTemplate customizes the pool's Pods. It does not inherit the Pod settings of spec.storage. nodeSelector and
+                            required node affinity are not allowed. Changing it restarts the members one at a time.
+                          properties:
+                            affinity:
+                              description: |-
+                                affinity replaces the default affinity, which prefers a different Kubernetes node for each Pod. Changing it
+                                restarts the affected nodes one at a time.
+                              properties:
+                                nodeAffinity:
+                                  properties:
+                                    preferredDuringSchedulingIgnoredDuringExecution:
+                                      items:
+                                        properties:
+                                          preference:
+                                            properties:
+                                              matchExpressions:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              matchFields:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                            type: object
+                                            x-kubernetes-map-type: atomic
+                                          weight:
+                                            format: int32
+                                            type: integer
+                                        required:
+                                        - preference
+                                        - weight
+                                        type: object
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    requiredDuringSchedulingIgnoredDuringExecution:
+                                      properties:
+                                        nodeSelectorTerms:
+                                          items:
+                                            properties:
+                                              matchExpressions:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              matchFields:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                            type: object
+                                            x-kubernetes-map-type: atomic
+                                          type: array
+                                          x-kubernetes-list-type: atomic
+                                      required:
+                                      - nodeSelectorTerms
+                                      type: object
+                                      x-kubernetes-map-type: atomic
+                                  type: object
+                                podAffinity:
+                                  properties:
+                                    preferredDuringSchedulingIgnoredDuringExecution:
+                                      items:
+                                        properties:
+                                          podAffinityTerm:
+                                            properties:
+                                              labelSelector:
+                                                properties:
+                                                  matchExpressions:
+                                                    items:
+                                                      properties:
+                                                        key:
+                                                          type: string
+                                                        operator:
+                                                          type: string
+                                                        values:
+                                                          items:
+                                                            type: string
+                                                          type: array
+                                                          x-kubernetes-list-type: atomic
+                                                      required:
+                                                      - key
+                                                      - operator
+                                                      type: object
+                                                    type: array
+                                                    x-kubernetes-list-type: atomic
+                                                  matchLabels:
+                                                    additionalProperties:
+                                                      type: string
+                                                    type: object
+                                                type: object
+                                                x-kubernetes-map-type: atomic
+                                              matchLabelKeys:
+                                                items:
+                                                  type: string
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              mismatchLabelKeys:
+                                                items:
+                                                  type: string
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              namespaceSelector:
+                                                properties:
+                                                  matchExpressions:
+                                                    items:
+                                                      properties:
+                                                        key:
+                                                          type: string
+                                                        operator:
+                                                          type: string
+                                                        values:
+                                                          items:
+                                                            type: string
+                                                          type: array
+                                                          x-kubernetes-list-type: atomic
+                                                      required:
+                                                      - key
+                                                      - operator
+                                                      type: object
+                                                    type: array
+                                                    x-kubernetes-list-type: atomic
+                                                  matchLabels:
+                                                    additionalProperties:
+                                                      type: string
+                                                    type: object
+                                                type: object
+                                                x-kubernetes-map-type: atomic
+                                              namespaces:
+                                                items:
+                                                  type: string
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              topologyKey:
+                                                type: string
+                                            required:
+                                            - topologyKey
+                                            type: object
+                                          weight:
+                                            format: int32
+                                            type: integer
+                                        required:
+                                        - podAffinityTerm
+                                        - weight
+                                        type: object
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    requiredDuringSchedulingIgnoredDuringExecution:
+                                      items:
+                                        properties:
+                                          labelSelector:
+                                            properties:
+                                              matchExpressions:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              matchLabels:
+                                                additionalProperties:
+                                                  type: string
+                                                type: object
+                                            type: object
+                                            x-kubernetes-map-type: atomic
+                                          matchLabelKeys:
+                                            items:
+                                              type: string
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                          mismatchLabelKeys:
+                                            items:
+                                              type: string
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                          namespaceSelector:
+                                            properties:
+                                              matchExpressions:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              matchLabels:
+                                                additionalProperties:
+                                                  type: string
+                                                type: object
+                                            type: object
+                                            x-kubernetes-map-type: atomic
+                                          namespaces:
+                                            items:
+                                              type: string
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                          topologyKey:
+                                            type: string
+                                        required:
+                                        - topologyKey
+                                        type: object
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                  type: object
+                                podAntiAffinity:
+                                  properties:
+                                    preferredDuringSchedulingIgnoredDuringExecution:
+                                      items:
+                                        properties:
+                                          podAffinityTerm:
+                                            properties:
+                                              labelSelector:
+                                                properties:
+                                                  matchExpressions:
+                                                    items:
+                                                      properties:
+                                                        key:
+                                                          type: string
+                                                        operator:
+                                                          type: string
+                                                        values:
+                                                          items:
+                                                            type: string
+                                                          type: array
+                                                          x-kubernetes-list-type: atomic
+                                                      required:
+                                                      - key
+                                                      - operator
+                                                      type: object
+                                                    type: array
+                                                    x-kubernetes-list-type: atomic
+                                                  matchLabels:
+                                                    additionalProperties:
+                                                      type: string
+                                                    type: object
+                                                type: object
+                                                x-kubernetes-map-type: atomic
+                                              matchLabelKeys:
+                                                items:
+                                                  type: string
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              mismatchLabelKeys:
+                                                items:
+                                                  type: string
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              namespaceSelector:
+                                                properties:
+                                                  matchExpressions:
+                                                    items:
+                                                      properties:
+                                                        key:
+                                                          type: string
+                                                        operator:
+                                                          type: string
+                                                        values:
+                                                          items:
+                                                            type: string
+                                                          type: array
+                                                          x-kubernetes-list-type: atomic
+                                                      required:
+                                                      - key
+                                                      - operator
+                                                      type: object
+                                                    type: array
+                                                    x-kubernetes-list-type: atomic
+                                                  matchLabels:
+                                                    additionalProperties:
+                                                      type: string
+                                                    type: object
+                                                type: object
+                                                x-kubernetes-map-type: atomic
+                                              namespaces:
+                                                items:
+                                                  type: string
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              topologyKey:
+                                                type: string
+                                            required:
+                                            - topologyKey
+                                            type: object
+                                          weight:
+                                            format: int32
+                                            type: integer
+                                        required:
+                                        - podAffinityTerm
+                                        - weight
+                                        type: object
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    requiredDuringSchedulingIgnoredDuringExecution:
+                                      items:
+                                        properties:
+                                          labelSelector:
+                                            properties:
+                                              matchExpressions:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              matchLabels:
+                                                additionalProperties:
+                                                  type: string
+                                                type: object
+                                            type: object
+                                            x-kubernetes-map-type: atomic
+                                          matchLabelKeys:
+                                            items:
+                                              type: string
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                          mismatchLabelKeys:
+                                            items:
+                                              type: string
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                          namespaceSelector:
+                                            properties:
+                                              matchExpressions:
+                                                items:
+                                                  properties:
+                                                    key:
+                                                      type: string
+                                                    operator:
+                                                      type: string
+                                                    values:
+                                                      items:
+                                                        type: string
+                                                      type: array
+                                                      x-kubernetes-list-type: atomic
+                                                  required:
+                                                  - key
+                                                  - operator
+                                                  type: object
+                                                type: array
+                                                x-kubernetes-list-type: atomic
+                                              matchLabels:
+                                                additionalProperties:
+                                                  type: string
+                                                type: object
+                                            type: object
+                                            x-kubernetes-map-type: atomic
+                                          namespaces:
+                                            items:
+                                              type: string
+                                            type: array
+                                            x-kubernetes-list-type: atomic
+                                          topologyKey:
+                                            type: string
+                                        required:
+                                        - topologyKey
+                                        type: object
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                  type: object
+                              type: object
+                            containerSecurityContext:
+                              description: |-
+                                containerSecurityContext replaces the default container security context: no privilege escalation, no
+                                capabilities and a read-only root file system. Changing it restarts the affected nodes one at a time.
+                              properties:
+                                allowPrivilegeEscalation:
+                                  type: boolean
+                                appArmorProfile:
+                                  properties:
+                                    localhostProfile:
+                                      type: string
+                                    type:
+                                      type: string
+                                  required:
+                                  - type
+                                  type: object
+                                capabilities:
+                                  properties:
+                                    add:
+                                      items:
+                                        type: string
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    drop:
+                                      items:
+                                        type: string
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                  type: object
+                                privileged:
+                                  type: boolean
+                                procMount:
+                                  type: string
+                                readOnlyRootFilesystem:
+                                  type: boolean
+                                runAsGroup:
+                                  format: int64
+                                  type: integer
+                                runAsNonRoot:
+                                  type: boolean
+                                runAsUser:
+                                  format: int64
+                                  type: integer
+                                seLinuxOptions:
+                                  properties:
+                                    level:
+                                      type: string
+                                    role:
+                                      type: string
+                                    type:
+                                      type: string
+                                    user:
+                                      type: string
+                                  type: object
+                                seccompProfile:
+                                  properties:
+                                    localhostProfile:
+                                      type: string
+                                    type:
+                                      type: string
+                                  required:
+                                  - type
+                                  type: object
+                                windowsOptions:
+                                  properties:
+                                    gmsaCredentialSpec:
+                                      type: string
+                                    gmsaCredentialSpecName:
+                                      type: string
+                                    hostProcess:
+                                      type: boolean
+                                    runAsUserName:
+                                      type: string
+                                  type: object
+                              type: object
+                            env:
+                              description: |-
+                                env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
+                                are reserved. Changing it restarts the affected nodes one at a time.
+                              items:
+                                properties:
+                                  name:
+                                    type: string
+                                  value:
+                                    type: string
+                                  valueFrom:
+                                    properties:
+                                      configMapKeyRef:
+                                        properties:
+                                          key:
+                                            type: string
+                                          name:
+                                            default: ""
+                                            type: string
+                                          optional:
+                                            type: boolean
+                                        required:
+                                        - key
+                                        type: object
+                                        x-kubernetes-map-type: atomic
+                                      fieldRef:
+                                        properties:
+                                          apiVersion:
+                                            type: string
+                                          fieldPath:
+                                            type: string
+                                        required:
+                                        - fieldPath
+                                        type: object
+                                        x-kubernetes-map-type: atomic
+                                      fileKeyRef:
+                                        properties:
+                                          key:
+                                            type: string
+                                          optional:
+                                            default: false
+                                            type: boolean
+                                          path:
+                                            type: string
+                                          volumeName:
+                                            type: string
+                                        required:
+                                        - key
+                                        - path
+                                        - volumeName
+                                        type: object
+                                        x-kubernetes-map-type: atomic
+                                      resourceFieldRef:
+                                        properties:
+                                          containerName:
+                                            type: string
+                                          divisor:
+                                            anyOf:
+                                            - type: integer
+                                            - type: string
+                                            pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                                            x-kubernetes-int-or-string: true
+                                          resource:
+                                            type: string
+                                        required:
+                                        - resource
+                                        type: object
+                                        x-kubernetes-map-type: atomic
+                                      secretKeyRef:
+                                        properties:
+                                          key:
+                                            type: string
+                                          name:
+                                            default: ""
+                                            type: string
+                                          optional:
+                                            type: boolean
+                                        required:
+                                        - key
+                                        type: object
+                                        x-kubernetes-map-type: atomic
+                                    type: object
+                                required:
+                                - name
+                                type: object
+                              maxItems: 256
+                              type: array
+                              x-kubernetes-list-map-keys:
+                              - name
+                              x-kubernetes-list-type: map
+                              x-kubernetes-validations:
+                              - message: GARAGE_CONFIG_FILE, GARAGE_RPC_SECRET, GARAGE_ADMIN_TOKEN,
+                                  GARAGE_METRICS_TOKEN and their _FILE variants are
+                                  reserved; use network.rpcSecretRef, admin.adminTokenSecretRef
+                                  or admin.metricsTokenSecretRef
+                                rule: self.all(e, !(e.name in ['GARAGE_CONFIG_FILE',
+                                  'GARAGE_RPC_SECRET', 'GARAGE_RPC_SECRET_FILE', 'GARAGE_ADMIN_TOKEN',
+                                  'GARAGE_ADMIN_TOKEN_FILE', 'GARAGE_METRICS_TOKEN',
+                                  'GARAGE_METRICS_TOKEN_FILE']))
+                            envFrom:
+                              description: |-
+                                envFrom adds environment variables from ConfigMaps or Secrets. Each source needs a prefix that cannot produce a
+                                name starting with GARAGE_. Changing it restarts the affected nodes one at a time.
+                              items:
+                                properties:
+                                  configMapRef:
+                                    properties:
+                                      name:
+                                        default: ""
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                  prefix:
+                                    type: string
+                                  secretRef:
+                                    properties:
+                                      name:
+                                        default: ""
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                type: object
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              x-kubernetes-validations:
+                              - message: each source needs a prefix, such as EXTRA_,
+                                  that cannot produce a reserved GARAGE_ variable
+                                rule: self.all(e, has(e.prefix) && e.prefix != ''
+                                  && !(e.prefix in ['G', 'GA', 'GAR', 'GARA', 'GARAG',
+                                  'GARAGE']) && !e.prefix.startsWith('GARAGE_'))
+                            extraContainers:
+                              description: |-
+                                extraContainers run alongside Garage and count towards the Pod's readiness. They can mount only extraVolumes.
+                                Changing it restarts the affected nodes one at a time.
+                              items:
+                                description: |-
+                                  PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
+                                  and the operator validate the other fields.
+                                properties:
+                                  name:
+                                    description: name is the container's name. garage,
+                                      purge-cluster-layout and the prefix garage-operator-
+                                      are reserved.
+                                    maxLength: 63
+                                    minLength: 1
+                                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: this container name is reserved for
+                                        the operator
+                                      rule: '!(self in [''garage'', ''purge-cluster-layout''])
+                                        && !self.startsWith(''garage-operator-'')'
+                                required:
+                                - name
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-map-keys:
+                              - name
+                              x-kubernetes-list-type: map
+                            extraVolumes:
+                              description: |-
+                                extraVolumes are the volumes of initContainers and extraContainers. They cannot refer to the PVC of a Garage node.
+                                Changing it restarts the affected nodes one at a time.
+                              items:
+                                description: |-
+                                  PodExtraVolume is a Kubernetes Volume. To keep the CRD small, the schema describes only its name. The webhook and the
+                                  operator validate the other fields.
+                                properties:
+                                  name:
+                                    description: name is the volume's name. config,
+                                      metadata, data, data-N, rpc-secret, admin-token
+                                      and metrics-token are reserved.
+                                    maxLength: 63
+                                    minLength: 1
+                                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: this volume name is reserved for the
+                                        operator
+                                      rule: '!(self in [''config'', ''metadata'',
+                                        ''data'', ''rpc-secret'', ''admin-token'',
+                                        ''metrics-token'']) && !self.matches(''^data-[0-9]+$'')'
+                                required:
+                                - name
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-map-keys:
+                              - name
+                              x-kubernetes-list-type: map
+                            initContainers:
+                              description: |-
+                                initContainers run in order before Garage starts. With restartPolicy: Always, an entry is a native sidecar, which
+                                requires Kubernetes 1.29. They can mount only extraVolumes. Changing it restarts the affected nodes one at a time.
+                              items:
+                                description: |-
+                                  PodExtraContainer is a Kubernetes Container. To keep the CRD small, the schema describes only its name. The webhook
+                                  and the operator validate the other fields.
+                                properties:
+                                  name:
+                                    description: name is the container's name. garage,
+                                      purge-cluster-layout and the prefix garage-operator-
+                                      are reserved.
+                                    maxLength: 63
+                                    minLength: 1
+                                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: this container name is reserved for
+                                        the operator
+                                      rule: '!(self in [''garage'', ''purge-cluster-layout''])
+                                        && !self.startsWith(''garage-operator-'')'
+                                required:
+                                - name
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-map-keys:
+                              - name
+                              x-kubernetes-list-type: map
+                            nodeSelector:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                nodeSelector restricts the Pods to Kubernetes nodes with these labels. Changing it restarts the affected nodes
+                                one at a time.
+                              maxProperties: 64
+                              type: object
+                            podAnnotations:
+                              additionalProperties:
+                                type: string
+                              description: podAnnotations are added to the Pods. Changing
+                                it restarts the affected nodes one at a time.
+                              maxProperties: 64
+                              type: object
+                              x-kubernetes-validations:
+                              - message: annotations with the prefix garage.rajsingh.info/
+                                  are reserved for the operator
+                                rule: self.all(k, !k.startsWith('garage.rajsingh.info/'))
+                            podLabels:
+                              additionalProperties:
+                                type: string
+                              description: podLabels are added to the Pods. Changing
+                                it restarts the affected nodes one at a time.
+                              maxProperties: 64
+                              type: object
+                              x-kubernetes-validations:
+                              - message: the labels garage.rajsingh.info/* and app.kubernetes.io/{name,instance,component,managed-by}
+                                  are reserved for the operator
+                                rule: self.all(k, !k.startsWith('garage.rajsingh.info/')
+                                  && !(k in ['app.kubernetes.io/name', 'app.kubernetes.io/instance',
+                                  'app.kubernetes.io/component', 'app.kubernetes.io/managed-by']))
+                            priorityClassName:
+                              description: |-
+                                priorityClassName is the PriorityClass of the Pods. Defaults to the default PriorityClass. Changing it restarts
+                                the affected nodes one at a time.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            resources:
+                              description: |-
+                                resources are the requests and limits of the garage container. None are set by default. Changing it restarts the
+                                affected nodes one at a time.
+                              properties:
+                                claims:
+                                  items:
+                                    properties:
+                                      name:
+                                        type: string
+                                      request:
+                                        type: string
+                                    required:
+                                    - name
+                                    type: object
+                                  type: array
+                                  x-kubernetes-list-map-keys:
+                                  - name
+                                  x-kubernetes-list-type: map
+                                limits:
+                                  additionalProperties:
+                                    anyOf:
+                                    - type: integer
+                                    - type: string
+                                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                                    x-kubernetes-int-or-string: true
+                                  type: object
+                                requests:
+                                  additionalProperties:
+                                    anyOf:
+                                    - type: integer
+                                    - type: string
+                                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                                    x-kubernetes-int-or-string: true
+                                  type: object
+                              type: object
+                            securityContext:
+                              description: |-
+                                securityContext replaces the default Pod security context: non-root, with user, group and fsGroup 1000 and the
+                                RuntimeDefault seccomp profile. Changing it restarts the affected nodes one at a time.
+                              properties:
+                                appArmorProfile:
+                                  properties:
+                                    localhostProfile:
+                                      type: string
+                                    type:
+                                      type: string
+                                  required:
+                                  - type
+                                  type: object
+                                fsGroup:
+                                  format: int64
+                                  type: integer
+                                fsGroupChangePolicy:
+                                  type: string
+                                runAsGroup:
+                                  format: int64
+                                  type: integer
+                                runAsNonRoot:
+                                  type: boolean
+                                runAsUser:
+                                  format: int64
+                                  type: integer
+                                seLinuxChangePolicy:
+                                  type: string
+                                seLinuxOptions:
+                                  properties:
+                                    level:
+                                      type: string
+                                    role:
+                                      type: string
+                                    type:
+                                      type: string
+                                    user:
+                                      type: string
+                                  type: object
+                                seccompProfile:
+                                  properties:
+                                    localhostProfile:
+                                      type: string
+                                    type:
+                                      type: string
+                                  required:
+                                  - type
+                                  type: object
+                                supplementalGroups:
+                                  items:
+                                    format: int64
+                                    type: integer
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                supplementalGroupsPolicy:
+                                  type: string
+                                sysctls:
+                                  items:
+                                    properties:
+                                      name:
+                                        type: string
+                                      value:
+                                        type: string
+                                    required:
+                                    - name
+                                    - value
+                                    type: object
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                windowsOptions:
+                                  properties:
+                                    gmsaCredentialSpec:
+                                      type: string
+                                    gmsaCredentialSpecName:
+                                      type: string
+                                    hostProcess:
+                                      type: boolean
+                                    runAsUserName:
+                                      type: string
+                                  type: object
+                              type: object
+                            tolerations:
+                              description: tolerations are added to the Pods. Changing
+                                it restarts the affected nodes one at a time.
+                              items:
+                                properties:
+                                  effect:
+                                    type: string
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  tolerationSeconds:
+                                    format: int64
+                                    type: integer
+                                  value:
+                                    type: string
+                                type: object
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            topologySpreadConstraints:
+                              description: topologySpreadConstraints are added to
+                                the Pods. Changing it restarts the affected nodes
+                                one at a time.
+                              items:
+                                properties:
+                                  labelSelector:
+                                    properties:
+                                      matchExpressions:
+                                        items:
+                                          properties:
+                                            key:
+                                              type: string
+                                            operator:
+                                              type: string
+                                            values:
+                                              items:
+                                                type: string
+                                              type: array
+                                              x-kubernetes-list-type: atomic
+                                          required:
+                                          - key
+                                          - operator
+                                          type: object
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      matchLabels:
+                                        additionalProperties:
+                                          type: string
+                                        type: object
+                                    type: object
+                                    x-kubernetes-map-type: atomic
+                                  matchLabelKeys:
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                  maxSkew:
+                                    format: int32
+                                    type: integer
+                                  minDomains:
+                                    format: int32
+                                    type: integer
+                                  nodeAffinityPolicy:
+                                    type: string
+                                  nodeTaintsPolicy:
+                                    type: string
+                                  topologyKey:
+                                    type: string
+                                  whenUnsatisfiable:
+                                    type: string
+                                required:
+                                - maxSkew
+                                - topologyKey
+                                - whenUnsatisfiable
+                                type: object
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          type: object
+                          x-kubernetes-validations:
+                          - message: nodeSelector and required node affinity would
+                              stop members without a drain; use the pool's selector
+                            rule: '!has(self.nodeSelector) && !(has(self.affinity)
+                              && has(self.affinity.nodeAffinity) && has(self.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution))'
+                          - message: a container name cannot be in both initContainers
+                              and extraContainers
+                            rule: '!has(self.initContainers) || !has(self.extraContainers)
+                              || self.initContainers.all(i, self.extraContainers.all(e,
+                              e.name != i.name))'
+                        selector:
+                          description: |-
+                            selector selects the Kubernetes Nodes of the pool. It must not be empty, and a Node may match only one pool.
+                            Mutable: newly selected Nodes join first, and unselected ones are then drained one at a time.
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                          x-kubernetes-validations:
+                          - message: selector must not be empty
+                            rule: has(self.matchLabels) && size(self.matchLabels)
+                              > 0 || has(self.matchExpressions) && size(self.matchExpressions)
+                              > 0
+                      required:
+                      - capacity
+                      - metadata
+                      - name
+                      - selector
+                      type: object
+                      x-kubernetes-validations:
+                      - message: exactly one of data and dataPaths must be set
+                        rule: has(self.data) != has(self.dataPaths)
+                      - message: a data path cannot be removed, because it may still
+                          contain blocks; mark it readOnly, or remove the pool and
+                          wait until it is drained
+                        rule: '!has(oldSelf.dataPaths) || has(self.dataPaths) && oldSelf.dataPaths.all(o,
+                          self.dataPaths.exists(p, p.path == o.path))'
+                      - message: to switch from data to dataPaths, keep the same hostPath
+                          and hostPathType at path /data/data
+                        rule: '!has(oldSelf.data) || !has(self.dataPaths) || self.dataPaths.exists(p,
+                          p.path == ''/data/data'' && p.hostPath == oldSelf.data.hostPath
+                          && (p.hostPathType == ''Directory'' || oldSelf.data.hostPathType
+                          != ''Directory''))'
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
                   nodeSelector:
                     additionalProperties:
                       type: string
@@ -2037,8 +3279,8 @@ spec:
                     default: 3
                     description: |-
                       replicas is the number of nodes that the operator creates, from 0 to 50. Defaults to 3. Scaling up waits for the
-                      previous layout change to settle. Scaling down drains and removes the highest ordinal first, and cannot reach 0.
-                      Start with 0 to create all GarageNodes yourself. Ignored when the layout policy is Manual.
+                      previous layout change to settle. Scaling down drains and removes the highest ordinal first, and can reach 0
+                      only with nodeLocalPools. Start with 0 to create all GarageNodes yourself. Ignored when the layout policy is Manual.
                     format: int32
                     maximum: 50
                     minimum: 0
@@ -2332,6 +3574,21 @@ spec:
                 minLength: 1
                 pattern: ^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
                 type: string
+              zoneFrom:
+                description: |-
+                  zoneFrom takes the zone of each operator-created node from its Kubernetes Node. zone applies where the label is
+                  missing. Unset by default. Changing it or the label rebalances data.
+                properties:
+                  nodeLabel:
+                    description: nodeLabel is the key of the Node label that contains
+                      the zone, such as topology.kubernetes.io/zone.
+                    maxLength: 316
+                    minLength: 1
+                    pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$
+                    type: string
+                required:
+                - nodeLabel
+                type: object
             type: object
             x-kubernetes-validations:
             - message: storage.metadata and storage.data are required when storage.replicas
@@ -2343,8 +3600,8 @@ spec:
                 cannot be drained; keep at least replication.factor nodes or delete
                 the GarageCluster
               rule: '!has(self.storage) || self.storage.replicas > 0 || oldSelf.storage.replicas
-                == 0 || (has(self.storage.layoutPolicy) ? self.storage.layoutPolicy
-                : self.layoutPolicy) == ''Manual'''
+                == 0 || has(self.storage.nodeLocalPools) || (has(self.storage.layoutPolicy)
+                ? self.storage.layoutPolicy : self.layoutPolicy) == ''Manual'''
             - message: listener ports must be distinct; change network.rpcBindPort
                 (3901), s3Api.bindPort (3900), webApi.bindPort (3902), admin.bindPort
                 (3903), k2vApi.bindPort (3904) or the corresponding bind address
@@ -3401,10 +4658,14 @@ spec:
           rule: self.metadata.name.matches('^[a-z][-a-z0-9]*$')
         - message: spec cannot change during a drain; wait until status.storageDrain
             is cleared, or cancel the drain by raising storage.replicas to the node's
-            ordinal plus one or by removing its garage.rajsingh.info/drain annotation
+            ordinal plus one, by selecting its Node for its pool again, or by removing
+            its garage.rajsingh.info/drain annotation
           rule: '!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec
-            == oldSelf.spec || (has(self.spec.storage) && self.spec.storage.replicas
-            > oldSelf.spec.storage.replicas && oldSelf.status.storageDrain.garageNodeName.matches(''-storage-[0-9]{1,2}$'')
+            == oldSelf.spec || (has(self.spec.storage) && has(self.spec.storage.nodeLocalPools)
+            && self.spec.storage.replicas == oldSelf.spec.storage.replicas && (!has(oldSelf.spec.storage.nodeLocalPools)
+            || self.spec.storage.nodeLocalPools != oldSelf.spec.storage.nodeLocalPools))
+            || (has(self.spec.storage) && self.spec.storage.replicas > oldSelf.spec.storage.replicas
+            && oldSelf.status.storageDrain.garageNodeName.matches(''-storage-[0-9]{1,2}$'')
             && int(oldSelf.status.storageDrain.garageNodeName.substring(oldSelf.status.storageDrain.garageNodeName.lastIndexOf(''-'')
             + 1)) == self.spec.storage.replicas - 1)'
         - message: storage.replicas, storage.capacityReservePercent, zone, defaultNodeTags,

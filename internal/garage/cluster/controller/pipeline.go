@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 )
 
 // A pipeline runs the steps of one reconcile. It passes results between steps as arguments and copies them to the
@@ -36,9 +37,11 @@ type pipeline struct {
 	out                     *reporter
 	memory                  *topology.Memory
 	defaultImage, scanImage string
+	poolStep                nodepool.Step
 
 	snap      observe.Snapshot
 	queryTime time.Duration
+	pools     *nodepool.State
 	// routing outlives a failed step, because keepServing still needs it.
 	routing struct {
 		identities identity.Plan
@@ -52,6 +55,7 @@ func (p *pipeline) run(ctx context.Context) {
 	switch {
 	case err != nil:
 		p.out.proceed(step.Abort(err))
+	case !p.readPools(ctx):
 	case !ptr.Deref(p.snap.Cluster.Spec.Maintenance.Suspended, false):
 		p.converge(ctx, retained)
 	case p.keepServing(ctx):
@@ -222,7 +226,7 @@ func (p *pipeline) syncNodes(
 		Env: p.env, Objects: objects, Retained: retained, KeepRunning: removed.KeepRunning,
 		LayoutSettled: !layoutPlan.Wanted && layoutPlan.Settled,
 	}.Run(ctx, p.snap)
-	return p.out.proceed(result)
+	return p.out.proceed(result) && p.syncPools(ctx, layoutPlan)
 }
 
 func (p *pipeline) connectPeers(ctx context.Context) bool {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/discovery"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -24,6 +25,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/backing"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -55,6 +58,9 @@ type Reconciler struct {
 	DefaultImage string
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration
+	// Pools enables node-local pools and zoneFrom, and reports the Kubernetes version for them. It requires the cache
+	// entries of CachedForPools. If it is nil, Kubernetes Nodes and DaemonSets are not watched.
+	Pools discovery.ServerVersionInterface
 
 	memories memories
 }
@@ -69,7 +75,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	out.resyncPeriod = r.ResyncPeriod
 	steps := pipeline{
 		env: env, out: out, memory: &memory.topology, defaultImage: r.DefaultImage, scanImage: r.ScanImage,
-		snap: observe.Snapshot{Cluster: cluster},
+		snap: observe.Snapshot{Cluster: cluster}, poolStep: nodepool.Step{Version: r.Pools, Memory: &memory.pools},
 	}
 	stepCtx, cancel := step.Reserve(ctx, statusReserve)
 	defer cancel()
@@ -86,9 +92,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 }
 
 func (r *Reconciler) env() step.Env {
+	workloads := backing.Backing(statefulset.Backing{})
+	if r.Pools != nil {
+		workloads = nodepool.Backing{Backing: workloads}
+	}
 	return step.Env{
 		Client: r.Client, Live: r.Live, Events: r.Events, Clock: r.Clock,
-		Backing: statefulset.Backing{},
+		Backing: workloads,
 		Admin:   observe.Admin{Live: r.Live, Transport: r.Transport},
 		Applier: &apply.Applier{
 			Client: r.Client, Reader: r.Live, Owner: Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
@@ -99,7 +109,14 @@ func (r *Reconciler) env() step.Env {
 // tearDown finalizes a GarageCluster that is being deleted and reports what the deletion is waiting for.
 func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	key := client.ObjectKeyFromObject(cluster)
-	waitingFor, out := removal.TearDown(ctx, r.env(), key)
+	waitingFor, err := r.tearDownPools(ctx, cluster)
+	if err != nil {
+		return outcome.Result(outcome.Failed(err))
+	}
+	out := outcome.Retry(step.WhenUnsettled, waitingFor)
+	if waitingFor == "" {
+		waitingFor, out = removal.TearDown(ctx, r.env(), key)
+	}
 	if waitingFor == "" {
 		return outcome.Result(out)
 	}
@@ -125,6 +142,7 @@ type clusterMemory struct {
 	uid      types.UID
 	topology topology.Memory
 	blockers blockerLog
+	pools    nodepool.Memory
 }
 
 // memories is keyed by name, because the UID of a deleted GarageCluster is no longer available.

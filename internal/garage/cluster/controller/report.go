@@ -37,10 +37,15 @@ var (
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
 				v1beta2.ConditionDiskPressure,
+				v1beta2.ConditionNodeLocalPoolsReady,
 			},
 			Warnings: []string{
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
+				v1beta2.ReasonIdentityCollision, v1beta2.ReasonSelectorConflict, v1beta2.ReasonHostPathConflict,
+				v1beta2.ReasonReplicationUnsafe, v1beta2.ReasonDirectNodeLocalPoolMoveBlocked, v1beta2.ReasonMemberLimitExceeded,
+				v1beta2.ReasonGarageRoleLimitExceeded, v1beta2.ReasonUnsupportedKubernetesVersion,
+				v1beta2.ReasonSchedulingGatesUnavailable, v1beta2.ReasonSchedulingGateCapabilityUnknown,
 			},
 		},
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
@@ -27,6 +28,13 @@ func Cached() map[client.Object]cache.ByObject {
 	return manager.Cached(v1beta2.LabelCluster, []client.Object{
 		&v1beta2.GarageCluster{}, &v1beta1.GarageNode{},
 	}, labelled())
+}
+
+// CachedForPools returns the additional cache configuration that Reconciler.Pools requires.
+func CachedForPools() map[client.Object]cache.ByObject {
+	cached := manager.Cached(v1beta2.LabelCluster, nil, []client.Object{&appsv1.DaemonSet{}})
+	cached[&corev1.Node{}] = cache.ByObject{Transform: nodepool.TrimNode}
+	return cached
 }
 
 // labelled returns the kinds that are cached and watched by the cluster label.
@@ -55,6 +63,12 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 			options = append(options, builder.WithPredicates(manager.IgnoreStatusUpdates))
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta2.LabelCluster), options...)
+	}
+	if r.Pools != nil {
+		build = build.
+			Watches(&corev1.Node{}, nodepool.EnqueueClusters(r.Client), builder.WithPredicates(nodepool.NodeChanged)).
+			Watches(&appsv1.DaemonSet{}, manager.ByLabel(v1beta2.LabelCluster),
+				builder.WithPredicates(manager.IgnoreStatusUpdates))
 	}
 	return build.Complete(r.ByName())
 }

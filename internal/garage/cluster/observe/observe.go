@@ -42,6 +42,14 @@ func (n Node) Name() string { return n.GarageNode.Name }
 // External reports whether the Garage process runs outside the operator's control.
 func (n Node) External() bool { return n.GarageNode.Spec.External != nil }
 
+// RecoveryID returns the node ID that a pool member had before its GarageNode was recreated, or "".
+func (n Node) RecoveryID() string {
+	if !n.GarageNode.InPool() {
+		return ""
+	}
+	return n.GarageNode.Annotations[v1beta2.AnnotationRecoveryNodeID]
+}
+
 // Suspended returns an explanation if the user has suspended the node, and "" otherwise.
 func (n Node) Suspended() string {
 	if !ptr.Deref(n.GarageNode.Spec.Maintenance.Suspended, false) {

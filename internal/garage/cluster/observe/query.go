@@ -57,6 +57,8 @@ func Observe(ctx context.Context, connect ConnectFunc, nodes Nodes) Processes {
 
 func observeNode(ctx context.Context, connect ConnectFunc, node Node) fact.Fact[Process] {
 	switch {
+	case node.Pod == nil && node.GarageNode.InPool():
+		return fact.Unknown[Process]("no pool Pod exists on Node " + node.GarageNode.Spec.KubernetesNodeName)
 	case node.Pod == nil:
 		return fact.Unknown[Process](fmt.Sprintf("Pod %s does not exist", render.PodName(node.Name())))
 	case node.Address() == "":

@@ -25,6 +25,20 @@ type Snapshot struct {
 	Nodes Nodes
 	// Processes contains the Admin API responses. It is nil until the nodes have been queried.
 	Processes Processes
+	// Pools summarizes the node-local pools.
+	Pools Pools
+	// Zones contains the zones of the nodes that set zoneFrom, by GarageNode name.
+	Zones map[string]string
+}
+
+// Pools is what the other steps know about node-local pools, beyond their GarageNodes.
+type Pools struct {
+	// Specs are the pools to render, including removed pools that still have members.
+	Specs []v1beta2.NodeLocalPoolSpec
+	// Expected names the GarageNodes that selected Kubernetes Nodes do not have yet.
+	Expected []string
+	// Activated names those of these Kubernetes Nodes whose Pod could start at any moment.
+	Activated []string
 }
 
 // Draining returns the name of the node in the persisted drain journal, or "" if no drain is in progress.
@@ -96,8 +110,12 @@ func (s Snapshot) MixedVersions() string {
 	return ""
 }
 
-// IsSurplus reports whether the operator created the node and spec.storage.replicas no longer includes it.
+// IsSurplus reports whether the operator created the node and now removes it: spec.storage.replicas no longer
+// includes it, or its pool has retired it.
 func IsSurplus(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	if node.InPool() {
+		return render.IsPoolMember(cluster, node) && node.Annotations[v1beta2.AnnotationPoolRetiring] == "true"
+	}
 	ordinal, auto := render.Ordinal(node)
 	return auto && metav1.IsControlledBy(node, cluster) && render.Policy(cluster) != v1beta2.LayoutPolicyManual &&
 		ordinal >= int(render.Replicas(cluster))
@@ -113,6 +131,9 @@ func NeverInLayout(recorded v1beta1.GarageNodeStatus) bool {
 // If the GarageCluster or GarageNode was recreated without a drain, only the cluster annotation on the PVCs shows
 // that the node had a role. The version is then unknown and 1 is returned, which is enough to detect a lost role.
 func RoleVersion(cluster *v1beta2.GarageCluster, node Node) int64 {
+	if node.RecoveryID() != "" { // a pool member's equivalent of that annotation
+		return cmp.Or(node.GarageNode.Status.RoleVersion, 1)
+	}
 	for _, pvc := range node.ManagedPVCs() {
 		owner := pvc.Annotations[v1beta2.AnnotationClusterUID]
 		predatesNode := pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)

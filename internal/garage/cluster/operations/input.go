@@ -52,6 +52,8 @@ func MayReturn(node observe.Node, report fact.Fact[observe.Process]) string {
 		return "" // its metadata volume was replaced
 	case node.Pod != nil:
 		return "its Pod still exists"
+	case node.GarageNode.InPool():
+		return "its host directories may still exist"
 	case len(node.PVCs) > 0:
 		return "its PVCs still exist"
 	case node.GarageNode.Spec.Storage != nil && node.GarageNode.Spec.Storage.Metadata.ExistingClaim != "":

@@ -47,6 +47,7 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 		Spec: v1beta1.GarageNodeSpec{
 			ClusterRef: v1beta1.ClusterReference{Name: p.cluster.Name},
 			Zone:       cmp.Or(spec.Zone, DefaultZone),
+			ZoneFrom:   spec.ZoneFrom,
 			Capacity:   resource.NewQuantity(capacity, resource.BinarySI),
 			Storage:    storage,
 		},

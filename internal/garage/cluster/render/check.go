@@ -144,6 +144,9 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 		return &UnsupportedError{Node: node.Name, Path: path, Message: fmt.Sprintf(format, args...)}
 	}
 	switch spec := node.Spec; {
+	case IsPoolMember(p.cluster, node):
+	case node.InPool():
+		return bad("spec.backing", "only the GarageCluster creates pool members; delete this GarageNode")
 	case len(node.Name) > maxNodeName || len(validation.IsDNS1123Label(node.Name)) > 0:
 		return bad("metadata.name",
 			"must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)

@@ -26,6 +26,9 @@ const diskScanDeadline = 900
 func DataDirectories(
 	node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.PersistentVolumeClaim,
 ) ([]string, error) {
+	if node.InPool() && pod != nil {
+		return hostDataDisks(pod).Paths(), nil
+	}
 	if node.Spec.Storage == nil || pod == nil {
 		return nil, fmt.Errorf("cannot scan the volumes of %s: it has no Pod", node.Name)
 	}
@@ -67,7 +70,6 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 	if err != nil {
 		return nil, err
 	}
-	disks, _ := volumesOf(node) // validated by DataDirectories
 	labels := Labels(cluster)
 	maps.DeleteFunc(labels, func(name, _ string) bool { return name == "app.kubernetes.io/component" })
 	out := &corev1.Pod{
@@ -98,6 +100,16 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 			}},
 		},
 	}
+	if node.InPool() {
+		for i, host := range hostDataDisks(pod) {
+			name := fmt.Sprintf("%s-%d", volumeData, i)
+			addHostVolume(&out.Spec, name, host) // with its marker, so that an unmounted disk cannot appear drained
+			out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts,
+				corev1.VolumeMount{Name: name, MountPath: host.Path, ReadOnly: true})
+		}
+		return out, nil
+	}
+	disks, _ := volumesOf(node) // validated by DataDirectories
 	for _, disk := range disks.data {
 		out.Spec.Volumes = append(out.Spec.Volumes, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{
 			// Without ReadOnly, the container runtime may relabel the volume for SELinux and lock Garage out.

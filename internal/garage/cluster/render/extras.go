@@ -8,7 +8,15 @@ import (
 
 // ClusterExtras returns the extras of every Pod template in the GarageCluster's spec.
 func ClusterExtras(cluster *v1beta2.GarageCluster) []podextras.Template {
-	return []podextras.Template{extrasAt(cluster, "spec.storage", cluster.Spec.Storage.PodExtras)}
+	all := []podextras.Template{extrasAt(cluster, "spec.storage", cluster.Spec.Storage.PodExtras)}
+	for _, pool := range cluster.Spec.Storage.NodeLocalPools {
+		all = append(all, poolExtras(cluster, pool))
+	}
+	return all
+}
+
+func poolExtras(cluster *v1beta2.GarageCluster, pool v1beta2.NodeLocalPoolSpec) podextras.Template {
+	return extrasAt(cluster, poolPath(pool)+".podTemplate", deref(pool.PodTemplate).PodExtras)
 }
 
 // NodeExtras returns the extras of a GarageNode's StatefulSet, including the lists that it inherits.

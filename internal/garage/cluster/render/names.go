@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -33,8 +34,8 @@ const (
 // Paths in a node's container.
 const (
 	dirConfig   = "/etc/garage"
-	dirMetadata = "/data/metadata"
-	dirData     = "/data/data"
+	dirMetadata = hostpath.MetadataDir
+	dirData     = hostpath.DataDir
 )
 
 // DefaultZone is the zone of nodes where spec.zone is unset.

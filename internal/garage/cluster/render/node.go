@@ -31,6 +31,8 @@ type Node struct {
 	Shared bool
 	// StatefulSet runs the node's single Pod, with the OnDelete update strategy.
 	StatefulSet *appsv1.StatefulSet
+	// DaemonSet is set instead for a member of a node-local pool, and shared with the other members.
+	DaemonSet *appsv1.DaemonSet
 	// PVCs are the node's desired PVCs.
 	PVCs []PVC
 }
@@ -39,6 +41,9 @@ type Node struct {
 func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	if err := p.checkNode(node); err != nil {
 		return Node{}, err
+	}
+	if node.InPool() {
+		return p.poolMember(node)
 	}
 	disks, err := volumesOf(node)
 	if err != nil {
@@ -63,7 +68,8 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	if err := NodeExtras(p.cluster, node).AddTo(&out.StatefulSet.Spec.Template.Spec); err != nil {
 		return Node{}, err
 	}
-	out.PodSpecHash = p.stamp(out.StatefulSet, out.ConfigMap.Name, out.ConfigHash)
+	out.PodSpecHash = p.stamp(
+		&out.StatefulSet.ObjectMeta, &out.StatefulSet.Spec.Template, out.ConfigMap.Name, out.ConfigHash)
 	return out, nil
 }
 
@@ -137,13 +143,12 @@ func DeletesPVCs(cluster *v1beta2.GarageCluster, scaledAway bool) bool {
 	return policy.WhenDeleted == v1beta2.RetentionDelete
 }
 
-// stamp sets the ConfigMap name and annotates the StatefulSet and Pod template with the revision hashes. It returns the
+// stamp sets the ConfigMap name and annotates the workload and Pod template with the revision hashes. It returns the
 // Pod spec hash, which includes the Secrets' digests because their content can change under the same name.
-func (p *Plan) stamp(set *appsv1.StatefulSet, configMap, configHash string) string {
-	podSpecHash := digest.Of([]any{set.Spec.Template, p.rpc.Digest, p.admin.Digest, p.metrics.Digest})[:hashLength]
+func (p *Plan) stamp(set *metav1.ObjectMeta, template *corev1.PodTemplateSpec, configMap, configHash string) string {
+	podSpecHash := digest.Of([]any{template, p.rpc.Digest, p.admin.Digest, p.metrics.Digest})[:hashLength]
 	hashes := map[string]string{v1beta2.AnnotationConfigHash: configHash, v1beta2.AnnotationPodSpecHash: podSpecHash}
 	set.Annotations = podspec.Overlay(set.Annotations, hashes)
-	template := &set.Spec.Template
 	template.Annotations = podspec.Overlay(template.Annotations, hashes)
 	template.Spec.Volumes[0].ConfigMap.Name = configMap
 	return podSpecHash

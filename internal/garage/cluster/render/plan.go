@@ -15,6 +15,8 @@ type Input struct {
 	// RPC, Admin and Metrics locate the RPC secret, the Admin API token and the metrics token. Metrics.Name is empty if
 	// there is no metrics token.
 	RPC, Admin, Metrics SecretKey
+	// Pools are the node-local pools to render. They include removed pools that still have members.
+	Pools []v1beta2.NodeLocalPoolSpec
 }
 
 // SecretKey is a key of a Secret in the GarageCluster's namespace.
@@ -56,6 +58,7 @@ type Plan struct {
 	metrics      SecretKey
 	listeners    listeners
 	settings     settings
+	pools        map[string]Node
 }
 
 // NewPlan validates the input without modifying it. It returns an *UnsupportedError for an invalid field.
@@ -72,7 +75,10 @@ func NewPlan(in Input) (*Plan, error) {
 		cluster: in.Cluster, defaultImage: in.DefaultImage, rpc: in.RPC, admin: in.Admin, metrics: in.Metrics,
 		listeners: listeners, settings: settings,
 	}
-	return p, p.check()
+	if err := p.check(); err != nil {
+		return p, err
+	}
+	return p, p.renderPools(in.Pools)
 }
 
 // HandlePlan returns the partial Plan of a management handle. It provides roles and settings, but renders no objects.

@@ -40,7 +40,10 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 		v1beta2.TagClusterUID + string(p.cluster.UID),
 		v1beta2.TagTier + v1beta2.TierStorage,
 	}
-	if node.Spec.External == nil {
+	if node.InPool() {
+		tags = append(tags,
+			v1beta2.TagNodeLocalPool+node.Spec.NodeLocalPoolName, v1beta2.TagKubernetesNode+node.Spec.KubernetesNodeName)
+	} else if node.Spec.External == nil {
 		tags = append(tags, PodName(node.Name))
 	}
 	if address, own := p.publicAddr(node); own {

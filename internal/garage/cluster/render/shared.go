@@ -105,5 +105,8 @@ func (p *Plan) budget(nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	default:
 		out.Spec.MaxUnavailable = new(intstr.FromInt32(1))
 	}
+	if len(p.pools)+len(p.cluster.Spec.Storage.NodeLocalPools) > 0 {
+		useAbsoluteBudget(&out.Spec, nodes)
+	}
 	return out
 }

@@ -78,7 +78,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(), r.diskPressure(nodes),
-		}, r.podExtrasValid(), r.Monitoring, r.suspension())...))
+		}, r.poolsReady(), r.podExtrasValid(), r.Monitoring, r.suspension())...))
 	return next
 }
 

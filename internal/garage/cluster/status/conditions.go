@@ -34,6 +34,8 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 			fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
 	case r.ScaleDown != "":
 		return notReady(v1beta2.ReasonStorageScaleDownBlocked, r.ScaleDown)
+	case r.poolsPending() != "":
+		return notReady(v1beta2.ReasonNodeLocalPoolsNotReady, r.poolsPending())
 	case topology.Status != metav1.ConditionTrue:
 		return notReady(v1beta2.ReasonStorageTopologyNotReady, topology.Message)
 	case behind != "":

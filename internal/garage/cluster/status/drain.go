@@ -102,6 +102,9 @@ func (r Report) cancelHint() string {
 	switch {
 	case !r.Drain.isProving() || !exists || node.GarageNode.DeletionTimestamp != nil:
 		return ""
+	case node.GarageNode.InPool() && observe.IsSurplus(r.Cluster, node.GarageNode):
+		spec := node.GarageNode.Spec
+		return fmt.Sprintf("select Node %s for pool %s again", spec.KubernetesNodeName, spec.NodeLocalPoolName)
 	case node.DrainRequested():
 		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace,
 			v1beta2.AnnotationDrain)

@@ -39,6 +39,8 @@ type Report struct {
 	Rollout *rollout.Plan
 	// Drain is nil if the reconcile did not reach the drain step.
 	Drain *Drain
+	// Pools is the NodeLocalPoolsReady condition. Nil keeps the previous one, and the zero value removes it.
+	Pools *metav1.Condition
 	// ScaleDown is the reason why a scale-down is blocked, or "".
 	ScaleDown string
 	// Operation is the result of an operation requested by annotation. Nil keeps the previous result.

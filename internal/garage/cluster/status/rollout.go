@@ -78,13 +78,17 @@ func (r Report) replacing() string {
 
 // recoveryHint returns what to do about a node that has not come back.
 func (r Report) recoveryHint(name string) string {
-	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and ", render.PodName(name), r.Cluster.Namespace)
+	node, exists := r.nodes().Get(name)
+	pod := render.PodName(name)
+	if exists && node.GarageNode.InPool() {
+		pod = "-l " + v1beta2.LabelNode + "=" + name
+	}
+	next := fmt.Sprintf("check kubectl describe pod %s -n %s, and ", pod, r.Cluster.Namespace)
 	if r.Drain != nil && r.Drain.Journal != nil {
 		next += "fix its GarageNode, because the cluster spec is locked during a drain"
 	} else {
 		next += "fix or revert the spec"
 	}
-	node, exists := r.nodes().Get(name)
 	if exists && r.Cluster.Status.LayoutVersion != nil && canRecreate(node) {
 		next += fmt.Sprintf("; or recreate the node, which holds no data yet: kubectl delete garagenode %s -n %s",
 			name, r.Cluster.Namespace)

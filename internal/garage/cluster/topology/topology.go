@@ -3,6 +3,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
@@ -120,6 +121,7 @@ func journals(snap observe.Snapshot) arbiter.State {
 func (b Inputs) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
 	state := journals(snap)
 	state.Expanding = len(b.Volumes.Plan.Growing) > 0
+	state.Joining = cmp.Or(snap.Pools.Activated...)
 	state.Layout = arbiter.LayoutDemand{
 		Pending:       plan.Wanted,
 		Foreign:       len(plan.Foreign) > 0,

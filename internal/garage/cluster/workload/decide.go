@@ -32,6 +32,8 @@ func Decide(in Input) Plan {
 	plan.Add, plan.Later = in.missing()
 	for _, node := range in.Nodes {
 		switch {
+		case node.GarageNode.InPool(): // package nodepool manages it
+			continue
 		case !controlled(node):
 		case in.Manual:
 			plan.Eject = append(plan.Eject, node.Name())

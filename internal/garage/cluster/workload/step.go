@@ -61,7 +61,7 @@ func Render(
 	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
 ) (*render.Plan, Objects, step.Result) {
 	in := render.Input{
-		Cluster: snap.Cluster, DefaultImage: defaultImage,
+		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs,
 		RPC:   render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
 		Admin: render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
 	}
@@ -92,7 +92,7 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 	}
 	objects := Objects{Nodes: nodes, Rendered: map[string]render.Node{}}
 	for _, node := range snap.Nodes {
-		if node.External() {
+		if !plan.Manages(node.GarageNode) {
 			continue
 		}
 		switch rendered, err := plan.Node(node.GarageNode); {

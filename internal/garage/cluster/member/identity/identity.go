@@ -64,8 +64,10 @@ type Node struct {
 	Recorded adminapi.NodeID
 	// RecordedPod is the UID of the Pod that last confirmed the ID.
 	RecordedPod types.UID
-	// Pinned is the ID that spec.nodeId requires. If it is empty, any ID is accepted.
+	// Pinned is the ID that spec.nodeId or a pool's records require. If it is empty, any ID is accepted.
 	Pinned adminapi.NodeID
+	// InPool reports whether the node belongs to a node-local pool.
+	InPool bool
 	// Report is the identity that the node's Pod reports.
 	Report fact.Fact[Report]
 	// Former are the tags of earlier GarageClusters with the same name, as recorded on the GarageNode and its PVCs.
@@ -182,7 +184,7 @@ func (in Input) conflict(
 		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; %s",
 			report.ID, node.Recorded, node.changedIDRemedy())
 	case known && node.Pinned != "" && report.ID != node.Pinned:
-		return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", report.ID, node.Pinned)
+		return node.pinMismatch(report.ID)
 	case len(namesByID[id]) > 1:
 		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so "+
 			"Garage treats them as one node", id, msgfmt.Names(namesByID[id]))
@@ -194,6 +196,14 @@ func (in Input) conflict(
 		return in.foreign(node, id, report.Roles)
 	}
 	return in.foreign(node, id, ours().roles)
+}
+
+func (n Node) pinMismatch(id adminapi.NodeID) string {
+	if n.InPool {
+		return fmt.Sprintf("it reports node ID %.16s, but its Kubernetes Node last ran %.16s; restore the original "+
+			"metadata directory", id, n.Pinned)
+	}
+	return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", id, n.Pinned)
 }
 
 // referenceLayout distinguishes this cluster from others. Garage has no cluster ID, and a process adopts any newer

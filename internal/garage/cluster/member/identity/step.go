@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -50,14 +51,14 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 	for _, node := range snap.Nodes {
 		response := snap.Processes.Of(node.Name())
 		built := Node{
-			Name: node.Name(), External: node.External(), Former: formerClusterTags(node),
+			Name: node.Name(), External: node.External(), InPool: node.GarageNode.InPool(), Former: formerClusterTags(node),
 			Recorded: observe.Recorded(node.GarageNode), RecordedPod: node.GarageNode.Status.ObservedPodUID,
 			Report: fact.Unknown[Report](response.Why()),
 		}
 		built.Ephemeral = node.Pod != nil && render.EphemeralMetadata(node.Pod.Spec)
 		built.HadRole = !observe.NeverInLayout(node.GarageNode.Status)
 		if !node.External() {
-			built.Pinned = adminapi.NodeID(strings.ToLower(node.GarageNode.Spec.NodeID))
+			built.Pinned = adminapi.NodeID(cmp.Or(node.RecoveryID(), strings.ToLower(node.GarageNode.Spec.NodeID)))
 		}
 		if process, known := response.Get(); known {
 			built.Report = fact.Known(Report{ID: process.ID, Pod: process.PodUID, Roles: process.Layout.Roles})

@@ -64,9 +64,18 @@ func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (Input
 	for _, config := range configs.Items {
 		ownedBy := func(node observe.Node) bool { return metav1.IsControlledBy(&config, node.GarageNode) }
 		owned := metav1.IsControlledBy(&config, snap.Cluster) || slices.ContainsFunc(snap.Nodes, ownedBy)
-		if owned && config.Annotations[v1beta2.AnnotationConfigHash] != "" {
+		if owned && config.Annotations[v1beta2.AnnotationConfigHash] != "" && !isOnlyDiskRecord(config, in.Templates) {
 			in.Configs = append(in.Configs, config)
 		}
 	}
 	return in, nil
+}
+
+// isOnlyDiskRecord reports whether the ConfigMap belongs to a pool whose DaemonSet was deleted. It then shows which
+// disks the pool's members use.
+func isOnlyDiskRecord(config corev1.ConfigMap, templates []corev1.PodTemplateSpec) bool {
+	pool := config.Labels[v1beta2.LabelNodeLocalPool]
+	return pool != "" && !slices.ContainsFunc(templates, func(template corev1.PodTemplateSpec) bool {
+		return template.Labels[v1beta2.LabelNodeLocalPool] == pool
+	})
 }

@@ -20,6 +20,8 @@ type State struct {
 	Rollout             RolloutDemand
 	// Expanding is true while PVCs are being expanded, which leads to a layout change.
 	Expanding bool
+	// Joining names a Kubernetes Node whose pool Pod could start at any moment, which also leads to one.
+	Joining string
 }
 
 // LayoutDemand summarizes the layout plan.
@@ -96,6 +98,8 @@ func (s State) blocksDrain() string {
 		return "a pending rollout must finish first"
 	case s.Layout.Pending:
 		return layoutFirst
+	case s.Joining != "":
+		return "Node " + s.Joining + " must join its pool first, or be unselected"
 	case s.Expanding:
 		return "PVC expansion must finish first"
 	}

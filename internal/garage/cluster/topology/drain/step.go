@@ -132,7 +132,7 @@ func (r Runner) deleteSurplus(ctx context.Context, snap observe.Snapshot, plan P
 		}
 		if deleted {
 			r.Env.Events.Action(node.GarageNode, nil, "NodeDismissed", "Delete",
-				"Deleted the GarageNode: spec.storage.replicas no longer includes it and it stores no needed data")
+				"Deleted the GarageNode: spec.storage no longer includes it and it stores no needed data")
 			return step.Requeue(step.WhenActed, "a node is being deleted")
 		}
 	}

@@ -56,7 +56,8 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, buildNode(snap, node, c))
 	}
-	for _, name := range snap.DesiredNodes() { // the first layout must wait for nodes that are not created yet
+	// The first layout must wait for nodes that are not created yet.
+	for _, name := range slices.Concat(snap.DesiredNodes(), snap.Pools.Expected) {
 		if _, exists := snap.Nodes.Get(name); !exists {
 			missing := fact.Unknown[View]("GarageNode " + name + " does not exist yet")
 			in.Nodes = append(in.Nodes, Node{Name: name, View: missing})
@@ -108,7 +109,7 @@ func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string
 	case node.Name() == snap.Draining():
 		return "the node is draining"
 	case observe.IsSurplus(snap.Cluster, node.GarageNode):
-		return "spec.storage.replicas no longer includes the node"
+		return "spec.storage no longer includes the node"
 	case node.Pod != nil && !snap.HasDesiredConfig(node) && snap.Bootstrapping(): // the factor or engine may differ
 		return "its Pod must restart with the current configuration"
 	}
@@ -119,6 +120,7 @@ func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string
 // reach the requested size, the capacity is multiplied by its entry in shares.
 func DesiredRole(snap observe.Snapshot, node observe.Node, shares map[string]float64) (adminapi.Role, error) {
 	role, err := snap.Plan.Role(node.GarageNode)
+	role.Zone = cmp.Or(snap.Zones[node.Name()], role.Zone)
 	if joinsUndersized(node, shares) {
 		role.Capacity = int64(float64(role.Capacity) * shares[node.Name()])
 	}

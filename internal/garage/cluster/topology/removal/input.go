@@ -48,7 +48,7 @@ type Node struct {
 	Layout fact.Fact[adminapi.Layout]
 	// HasWorkload and HasPod are true while those objects exist.
 	HasWorkload, HasPod bool
-	// UserMetadata is true if the metadata volume is a user-supplied PVC.
+	// UserMetadata is true if the metadata volume is a user-supplied PVC or a host directory.
 	UserMetadata bool
 	// PVCs are the operator-created PVCs, sorted by name.
 	PVCs []PVC

@@ -211,7 +211,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		HasPod:       node.Pod != nil,
 		HasWorkload:  node.Workload != nil,
 		Proof:        drain.ProvedNodeID(cluster, object.Status),
-		UserMetadata: object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
+		UserMetadata: object.InPool() || object.Spec.Storage != nil && object.Spec.Storage.Metadata.ExistingClaim != "",
 		LossAccepted: object.Annotations[v1beta2.AnnotationAllowMissingData] == "true",
 		Layout:       fact.Unknown[adminapi.Layout](response.Why()),
 	}

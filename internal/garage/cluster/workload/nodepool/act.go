@@ -1,0 +1,196 @@
+package nodepool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+)
+
+// An actor takes actions with the preconditions of the objects in a live State.
+type actor struct {
+	*State
+	env step.Env
+	// plan is needed only to publish and enroll.
+	plan *render.Plan
+}
+
+// takeAll continues after an error, so that one Node cannot block the others.
+func (a actor) takeAll(ctx context.Context, actions []membership.Action) error {
+	var first error
+	for _, action := range actions {
+		related, note := a.describe(action)
+		switch err := a.take(ctx, action); {
+		case err == nil:
+			a.env.Events.Action(a.cluster, related, "NodeLocalPool", string(action.Kind), "Pool "+action.Pool+": "+note)
+		case first == nil:
+			first = fmt.Errorf("pool %s: %w", action.Pool, err)
+		}
+	}
+	return first
+}
+
+func (a actor) describe(action membership.Action) (related runtime.Object, note string) {
+	node := "Node " + action.Node
+	return a.hosts[action.Node], map[membership.Kind]string{
+		membership.Activate:   "claimed and activated " + node,
+		membership.Publish:    "applied the DaemonSet and its configuration",
+		membership.Ungate:     "allowed Pod " + action.Pod + " to start on " + node,
+		membership.Enroll:     "created the GarageNode for " + node,
+		membership.Pin:        "recorded node ID " + action.ID + " on " + node,
+		membership.Retire:     "requested the drain of " + node + ", which is no longer selected",
+		membership.Reinstate:  "cancelled the drain of " + node,
+		membership.Deactivate: "deactivated " + node,
+		membership.DeletePod:  "deleted obsolete Pod " + action.Pod,
+		membership.Release:    "released " + node + " and left its directories unchanged",
+		membership.DeletePool: "deleted the DaemonSet and its configuration",
+	}[action.Kind]
+}
+
+func (a actor) take(ctx context.Context, action membership.Action) error {
+	switch action.Kind {
+	case membership.Publish:
+		return a.publish(ctx, a.pools[action.Pool])
+	case membership.Ungate:
+		return a.ungate(ctx, action)
+	case membership.Enroll:
+		return a.enroll(ctx, action)
+	case membership.Retire, membership.Reinstate:
+		return a.setRetiring(ctx, a.members[slotKey{action.Pool, action.Node}].GarageNode, action.Kind == membership.Retire)
+	case membership.DeletePod:
+		return a.env.Applier.Delete(ctx, a.pods[action.Pod], apply.At(a.pods[action.Pod]))
+	case membership.DeletePool:
+		var errs []error
+		for _, object := range a.pools[action.Pool].objects() {
+			errs = append(errs, a.env.Applier.Delete(ctx, object, apply.At(object)))
+		}
+		return errors.Join(errs...)
+	default:
+		_, err := apply.Patch(ctx, a.env.Client, a.hosts[action.Node], func(host *corev1.Node) { a.mark(host, action) })
+		return err
+	}
+}
+
+// mark applies an action to the labels and annotations of a Node.
+func (a actor) mark(host *corev1.Node, action membership.Action) {
+	if action.ID != "" {
+		metav1.SetMetaDataAnnotation(&host.ObjectMeta, a.keys.NodeID(action.Pool), action.ID)
+	}
+	switch action.Kind {
+	case membership.Activate:
+		claim := hostpath.Claim{
+			Namespace: a.cluster.Namespace, Cluster: a.cluster.Name, Pool: action.Pool,
+			HostPaths: a.pools[action.Pool].Disks.HostPaths(),
+		}
+		metav1.SetMetaDataAnnotation(&host.ObjectMeta, a.keys.Claim(action.Pool), claim.Encode())
+		metav1.SetMetaDataLabel(&host.ObjectMeta, a.keys.Activation(action.Pool), "true")
+	case membership.Deactivate:
+		member := a.slots[slotKey{action.Pool, action.Node}].Member
+		deactivate(host, a.keys, action.Pool, member != nil && member.Lost)
+	case membership.Release:
+		delete(host.Annotations, a.keys.Claim(action.Pool))
+		delete(host.Annotations, a.keys.NodeID(action.Pool))
+	default:
+	}
+}
+
+func deactivate(host *corev1.Node, keys hostpath.Keys, pool string, lost bool) {
+	delete(host.Labels, keys.Activation(pool))
+	if claim := hostpath.ParseClaim(host.Annotations[keys.Claim(pool)]); claim != nil {
+		claim.Retiring, claim.Lost = true, claim.Lost || lost
+		host.Annotations[keys.Claim(pool)] = claim.Encode()
+	}
+}
+
+func (a actor) publish(ctx context.Context, pool *poolState) error {
+	desired, _ := a.plan.Pool(pool.Name)
+	if _, err := a.env.Applier.Apply(ctx, a.cluster, desired.ConfigMap); err != nil {
+		return err
+	}
+	var at apply.Precondition
+	if pool.set != nil {
+		at = apply.At(pool.set)
+	}
+	return a.env.Applier.ApplyAt(ctx, a.cluster, desired.DaemonSet, at)
+}
+
+func (a actor) ungate(ctx context.Context, action membership.Action) error {
+	_, err := apply.Patch(ctx, a.env.Client, a.pods[action.Pod], func(pod *corev1.Pod) {
+		pod.Spec.SchedulingGates = slices.DeleteFunc(pod.Spec.SchedulingGates, isActivationGate)
+		maps.Copy(pod.Labels, render.MemberLabels(a.cluster.Name, action.Pool, action.Node))
+		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, v1beta2.LabelKubernetesNode, action.Node)
+	})
+	return err
+}
+
+func (a actor) enroll(ctx context.Context, action membership.Action) error {
+	member := a.plan.Member(*a.pools[action.Pool].spec, action.Node)
+	for key, other := range a.members {
+		if other.Name() == member.Name {
+			return fmt.Errorf("the GarageNode name %s is already used by Node %s in pool %s; choose another pool name",
+				member.Name, key.node, key.pool)
+		}
+	}
+	if action.ID != "" {
+		member.Annotations[v1beta2.AnnotationRecoveryNodeID] = action.ID
+	}
+	return a.env.Applier.ApplyAt(ctx, a.cluster, member, apply.Precondition{})
+}
+
+// setRetiring uses a separate field manager, because server-side apply would otherwise remove the annotations.
+func (a actor) setRetiring(ctx context.Context, member *v1beta1.GarageNode, retiring bool) error {
+	_, err := apply.Patch(ctx, a.env.Client, member, func(member *v1beta1.GarageNode) {
+		for _, key := range []string{v1beta2.AnnotationDrain, v1beta2.AnnotationPoolRetiring} {
+			if retiring {
+				metav1.SetMetaDataAnnotation(&member.ObjectMeta, key, "true")
+			} else {
+				delete(member.Annotations, key)
+			}
+		}
+	}, client.FieldOwner(a.env.Applier.Owner+"-pools"))
+	return err
+}
+
+// updateMembers applies the pools' capacity, zone and address to their GarageNodes. A larger capacity waits until the
+// whole pool mounts its new disks, so that no disk is overfilled and data moves once.
+func (s *State) updateMembers(ctx context.Context, applier *apply.Applier, plan *render.Plan) error {
+	for _, pool := range s.pools {
+		mounted := !slices.ContainsFunc(pool.Slots, func(slot *membership.Slot) bool {
+			return slot.Member != nil && (len(slot.Pods) != 1 || !slot.Pods[0].Disks.SameMounts(pool.Disks))
+		})
+		for _, slot := range pool.Slots {
+			if slot.Member == nil || slot.Member.Deleting || pool.spec == nil {
+				continue
+			}
+			desired := plan.Member(*pool.spec, slot.Node)
+			keepFields(desired, s.members[slotKey{pool.Name, slot.Node}].GarageNode, mounted)
+			if _, err := applier.Apply(ctx, s.cluster, desired); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func keepFields(desired, current *v1beta1.GarageNode, mayGrow bool) {
+	if id := current.Annotations[v1beta2.AnnotationRecoveryNodeID]; id != "" {
+		desired.Annotations[v1beta2.AnnotationRecoveryNodeID] = id
+	}
+	if !mayGrow && desired.Spec.Capacity.Cmp(*current.Spec.Capacity) > 0 {
+		desired.Spec.Capacity = current.Spec.Capacity
+	}
+}

@@ -1,0 +1,192 @@
+package nodepool
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+)
+
+// chooseDisks selects the spec that a pool is rendered from, and finds its conflicts. A pool that was removed, or whose
+// new disks are rejected, keeps running with the spec that is recorded on its DaemonSet.
+func (s *State) chooseDisks(pool *poolState, others neighbours) {
+	if pool.Declared {
+		if err := s.checkDisks(pool, hostpath.OfPool(*pool.declared), others); err != nil {
+			pool.Rejected = err.Error()
+		} else {
+			pool.spec = pool.declared
+		}
+	}
+	if pool.spec == nil && pool.set != nil {
+		var recorded v1beta2.NodeLocalPoolSpec
+		if json.Unmarshal([]byte(pool.set.Annotations[v1beta2.AnnotationPoolSpec]), &recorded) == nil {
+			pool.spec = &recorded
+		}
+	}
+	if pool.spec == nil {
+		return
+	}
+	pool.Disks = hostpath.OfPool(*pool.spec)
+	for _, slot := range pool.Slots {
+		slot.Conflict = s.conflict(pool.Name, slot, pool.Disks, others)
+	}
+}
+
+// checkDisks compares the declared disks with every record of the pool's earlier disks. Admission cannot do that for a
+// pool that was removed and added again.
+func (s *State) checkDisks(pool *poolState, disks hostpath.Disks, others neighbours) error {
+	if err := disks.Validate(); err != nil {
+		return err
+	}
+	for _, object := range pool.objects() {
+		text, exists := object.GetAnnotations()[v1beta2.AnnotationDiskLayout]
+		if !exists {
+			continue
+		}
+		recorded, err := hostpath.ParseDisks(text)
+		if err := errors.Join(err, recorded.CheckChange(disks)); err != nil {
+			return fmt.Errorf("%w (see %s)", err, object.GetName())
+		}
+	}
+	if pool.set == nil {
+		return nil
+	}
+	// A rollout must not stop a member that could not start with an additional disk.
+	for _, slot := range pool.Slots {
+		if slot.Active && !slot.Claim.Covers(disks) {
+			if conflict := s.conflict(pool.Name, slot, disks, others); conflict != "" {
+				return fmt.Errorf("on Node %s, %s", slot.Node, conflict)
+			}
+		}
+	}
+	return hostpath.OfPod(&pool.set.Spec.Template.Spec).CheckChange(disks)
+}
+
+// objects returns the pool's DaemonSet and ConfigMaps.
+func (p *poolState) objects() []client.Object {
+	var objects []client.Object
+	if p.set != nil {
+		objects = append(objects, p.set)
+	}
+	for i := range p.configs {
+		objects = append(objects, &p.configs[i])
+	}
+	return objects
+}
+
+// conflict explains why a pool cannot use the disks on one Node, or returns "".
+func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disks, others neighbours) string {
+	host := s.hosts[slot.Node]
+	if host == nil {
+		return ""
+	}
+	for _, key := range slices.Sorted(maps.Keys(host.Annotations)) {
+		if !hostpath.IsClaim(key) {
+			continue
+		}
+		if conflict := s.claimConflict(pool, key, hostpath.ParseClaim(host.Annotations[key]), disks); conflict != "" {
+			return fmt.Sprintf("%s (to drop an obsolete claim, run kubectl annotate node %s %s-)", conflict, host.Name, key)
+		}
+	}
+	// Another cluster's spec cannot take away a directory that is already claimed.
+	unclaimed := slices.DeleteFunc(slices.Clone(disks), func(d hostpath.Disk) bool {
+		return slot.Claim.Covers(hostpath.Disks{d})
+	})
+	var conflicts []string
+	for _, other := range others {
+		if conflict := overlap(unclaimed, other.paths, other.name); conflict != "" && other.runsOn(host) {
+			conflicts = append(conflicts, conflict)
+		}
+	}
+	if len(conflicts) == 0 {
+		return ""
+	}
+	return slices.Min(conflicts) // the cache lists objects in random order
+}
+
+func (s *State) claimConflict(pool, key string, claim *hostpath.Claim, disks hostpath.Disks) string {
+	switch {
+	case claim == nil:
+		return "a HostPath claim is unreadable"
+	case key != s.keys.Claim(claim.Pool):
+		return overlap(disks, claim.HostPaths, describePool(claim.Namespace, claim.Cluster, claim.Pool))
+	case claim.Pool != pool: // package membership separates the pools of one cluster
+		return ""
+	}
+	for _, claimed := range claim.HostPaths {
+		if !slices.Contains(disks.HostPaths(), claimed) {
+			return "its member used hostPath " + claimed + ", which the pool no longer mounts"
+		}
+	}
+	return ""
+}
+
+func overlap(disks hostpath.Disks, paths []string, owner string) string {
+	for _, disk := range disks {
+		for _, path := range paths {
+			if hostpath.Overlap(disk.HostPath, path) {
+				return fmt.Sprintf("hostPath %s overlaps %s of %s", disk.HostPath, path, owner)
+			}
+		}
+	}
+	return ""
+}
+
+func describePool(namespace, cluster, pool string) string {
+	return fmt.Sprintf("pool %s of GarageCluster %s/%s", pool, namespace, cluster)
+}
+
+// neighbours are the pools and pool Pods of all other GarageClusters.
+type neighbours []neighbour
+
+type neighbour struct {
+	name   string
+	paths  []string
+	runsOn func(*corev1.Node) bool
+}
+
+func readNeighbours(ctx context.Context, reader client.Reader, own *v1beta2.GarageCluster) (neighbours, error) {
+	var (
+		clusters v1beta2.GarageClusterList
+		podList  corev1.PodList
+		found    neighbours
+	)
+	if err := errors.Join(
+		reader.List(ctx, &clusters, client.UnsafeDisableDeepCopy),
+		reader.List(ctx, &podList, client.UnsafeDisableDeepCopy, client.HasLabels{v1beta2.LabelNodeLocalPool}),
+	); err != nil {
+		return nil, fmt.Errorf("listing the pools of other GarageClusters: %w", err)
+	}
+	for i := range clusters.Items {
+		cluster := &clusters.Items[i]
+		if client.ObjectKeyFromObject(cluster) == client.ObjectKeyFromObject(own) {
+			continue
+		}
+		for _, pool := range cluster.Spec.Storage.NodeLocalPools {
+			selector := selectorOf(&pool)
+			found = append(found, neighbour{
+				name: describePool(cluster.Namespace, cluster.Name, pool.Name), paths: hostpath.OfPool(pool).HostPaths(),
+				runsOn: func(host *corev1.Node) bool { return selector.Matches(labels.Set(host.Labels)) },
+			})
+		}
+	}
+	for i := range podList.Items {
+		if pod := &podList.Items[i]; pod.Namespace != own.Namespace || pod.Labels[v1beta2.LabelCluster] != own.Name {
+			found = append(found, neighbour{
+				name: "Pod " + pod.Namespace + "/" + pod.Name, paths: hostpath.OfPod(&pod.Spec).HostPaths(),
+				runsOn: func(host *corev1.Node) bool { return host.Name == slotOfPod(pod).node },
+			})
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,148 @@
+// Package gateprobe tests whether a Kubernetes cluster honours Pod scheduling gates. Without them, two pool Pods could
+// mount the same node key.
+package gateprobe
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilversion "k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/discovery"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+)
+
+// MaxAge is how long a successful probe stays valid, and how long the probe Pod may remain without a verdict.
+const MaxAge = 30 * time.Second
+
+// A Failure is a reason and message for the NodeLocalPoolsReady condition.
+type Failure struct{ Reason, Message string }
+
+// A Probe tests scheduling gates in the namespace of a GarageCluster.
+type Probe struct {
+	// Client writes, and Live reads from the API server.
+	Client  client.Client
+	Live    client.Reader
+	Version discovery.ServerVersionInterface
+	// Image is never pulled, but admission policies may check it.
+	Image string
+}
+
+// Run returns nil if scheduling gates work. It does not wait: call it again if the probe is pending.
+func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time.Time) *Failure {
+	info, err := p.Version.ServerVersion()
+	if err != nil {
+		return inconclusive(err)
+	}
+	version, err := utilversion.ParseGeneric(info.GitVersion)
+	if err != nil {
+		return inconclusive(err)
+	}
+	if !version.AtLeast(utilversion.MajorMinor(1, 27)) {
+		return &Failure{
+			v1beta2.ReasonUnsupportedKubernetesVersion,
+			"Node-local pools need Kubernetes 1.27 or later, but the API server runs " + info.GitVersion + ".",
+		}
+	}
+	pod := p.pod(cluster)
+	set := &appsv1.DaemonSet{ObjectMeta: *pod.ObjectMeta.DeepCopy(), Spec: appsv1.DaemonSetSpec{
+		Selector: &metav1.LabelSelector{MatchLabels: pod.Labels},
+		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels}, Spec: *pod.Spec.DeepCopy()},
+	}}
+	if err := p.Client.Create(ctx, set, client.DryRunAll); err != nil {
+		return inconclusive(err)
+	}
+	if len(set.Spec.Template.Spec.SchedulingGates) == 0 {
+		return unavailable("The API server dropped the scheduling gate from a DaemonSet")
+	}
+	return p.runPod(ctx, cluster, pod, now)
+}
+
+func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod, now time.Time) *Failure {
+	err, expired := p.Client.Create(ctx, pod), false
+	if apierrors.IsAlreadyExists(err) {
+		err = p.Live.Get(ctx, client.ObjectKeyFromObject(pod), pod)
+		expired = now.Sub(pod.CreationTimestamp.Time) > MaxAge
+	}
+	if err != nil {
+		return inconclusive(err)
+	}
+	if !metav1.IsControlledBy(pod, cluster) {
+		return inconclusive(fmt.Errorf("an unrelated Pod is named %s; delete it", pod.Name))
+	}
+	failure := judge(pod)
+	switch {
+	case expired:
+		failure = inconclusive(fmt.Errorf("no verdict on Pod %s within %s; check kube-scheduler", pod.Name, MaxAge))
+	case failure != nil && failure.Reason == v1beta2.ReasonSchedulingGateProbePending:
+		return failure
+	}
+	if err := p.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
+		return inconclusive(err)
+	}
+	return failure
+}
+
+func judge(pod *corev1.Pod) *Failure {
+	if len(pod.Spec.SchedulingGates) == 0 {
+		return unavailable("The scheduling gate was removed from the probe Pod")
+	}
+	for _, c := range pod.Status.Conditions {
+		switch {
+		case c.Type != corev1.PodScheduled:
+		case c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonSchedulingGated:
+			return nil
+		default:
+			return unavailable("The scheduler ignored the scheduling gate of the probe Pod")
+		}
+	}
+	return &Failure{
+		v1beta2.ReasonSchedulingGateProbePending, "Waiting for Pod " + pod.Name + " to be reported as SchedulingGated.",
+	}
+}
+
+func inconclusive(err error) *Failure {
+	return &Failure{v1beta2.ReasonSchedulingGateCapabilityUnknown, "Cannot test scheduling gates: " + err.Error()}
+}
+
+func unavailable(what string) *Failure {
+	return &Failure{
+		v1beta2.ReasonSchedulingGatesUnavailable,
+		what + ". Enable the PodSchedulingReadiness feature gate, and check mutating webhooks.",
+	}
+}
+
+// pod returns a Pod that matches no Node, so it cannot run even if its gate is ignored.
+func (p Probe) pod(cluster *v1beta2.GarageCluster) *corev1.Pod {
+	const nobody = 65534
+	labels := map[string]string{v1beta2.LabelCapabilityProbe: cluster.Name}
+	resources := corev1.ResourceList{ // a ResourceQuota would reject a Pod without them
+		corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
+	}
+	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: cluster.Namespace, Name: cluster.Name + "-gate-probe", Labels: labels,
+			OwnerReferences: []metav1.OwnerReference{*owner},
+		},
+		Spec: corev1.PodSpec{
+			SchedulingGates:              []corev1.PodSchedulingGate{{Name: v1beta2.SchedulingGateCapability}},
+			NodeSelector:                 labels,
+			ServiceAccountName:           cluster.Spec.ServiceAccountName,
+			AutomountServiceAccountToken: new(false),
+			SecurityContext:              podspec.Unprivileged(nobody),
+			Containers: []corev1.Container{{
+				Name: "probe", Image: p.Image, SecurityContext: podspec.Restricted(),
+				Resources: corev1.ResourceRequirements{Requests: resources, Limits: resources},
+			}},
+		},
+	}
+}

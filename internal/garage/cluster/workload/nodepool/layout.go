@@ -1,0 +1,156 @@
+package nodepool
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+)
+
+// newestView returns the response with the newest layout. It prefers nodes with a verified ID, of which a recreated
+// GarageCluster has none at first.
+func newestView(snap observe.Snapshot) (newest observe.Process) {
+	for _, verifiedOnly := range []bool{true, false} {
+		for _, node := range snap.Nodes {
+			process, _ := snap.Processes.Of(node.Name()).Get()
+			if process.Layout.Version > newest.Layout.Version &&
+				(!verifiedOnly || process.ID == observe.Recorded(node.GarageNode)) {
+				newest = process
+			}
+		}
+		if newest.Layout.Version > 0 {
+			break
+		}
+	}
+	return newest
+}
+
+// addRoles adds the committed storage roles that are tagged as members of this cluster's pools.
+func (s *State) addRoles(roles []adminapi.NodeRole) {
+	for _, role := range roles {
+		key := slotKey{tagValue(role, v1beta2.TagNodeLocalPool), tagValue(role, v1beta2.TagKubernetesNode)}
+		if _, stores := role.Capacity.Storage(); stores && key.pool != "" && key.node != "" &&
+			tagValue(role, v1beta2.TagCluster) == s.cluster.Name+"/"+s.cluster.Namespace {
+			slot := s.slot(key)
+			slot.RoleIDs = append(slot.RoleIDs, string(role.ID))
+		}
+	}
+}
+
+func tagValue(role adminapi.NodeRole, prefix string) string {
+	for _, tag := range role.Tags {
+		if value, found := strings.CutPrefix(tag, prefix); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// addProcesses completes the members with their Admin API responses. conflicts is the result of the identity check.
+func (s *State) addProcesses(snap observe.Snapshot, conflicts map[string]string) {
+	names := map[adminapi.NodeID][]string{}
+	idOf := func(node observe.Node) adminapi.NodeID {
+		process, _ := snap.Processes.Of(node.Name()).Get()
+		return cmp.Or(process.ID, observe.Recorded(node.GarageNode))
+	}
+	for _, node := range snap.Nodes {
+		if id := idOf(node); id != "" {
+			names[id] = append(names[id], node.Name())
+		}
+	}
+	for key, node := range s.members {
+		member, response := s.slots[key].Member, snap.Processes.Verified(node)
+		member.ID = node.GarageNode.Status.NodeID // it may have been recorded during this reconcile
+		for _, name := range names[idOf(node)] {
+			if name != member.Name {
+				member.SharesIDWith = name
+			}
+		}
+		switch process, known := response.Get(); {
+		case conflicts[member.Name] != "":
+			member.Problem = conflicts[member.Name]
+		case !known:
+			member.Problem = response.Why()
+		case !node.Ready() || node.Pod.UID != process.PodUID:
+			member.Problem = "its Pod is starting or stopping"
+		case !adminapi.HasRole(process.Layout.Roles, process.ID):
+			member.Problem = "it has no layout role; see condition StorageTopologyReady"
+		default:
+			member.Ready = true
+		}
+	}
+}
+
+func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, plan layout.Plan) membership.Layout {
+	summary := membership.Layout{
+		Known: view.Layout.Version > 0, Factor: int(render.Factor(snap.Cluster)), Draining: snap.Draining(),
+		Roles: s.countRoles(snap, view.Layout), Survivors: layout.StorageNodesExcept(view.Layout.Roles, ""),
+		Busy: busy(snap, view),
+	}
+	if plan.Wanted || !plan.Settled {
+		summary.Unsettled = cmp.Or(summary.Busy, "a change is pending or a node is down; see condition StorageTopologyReady")
+	}
+	for _, node := range snap.Nodes {
+		// A member whose drain the user requested is counted when its own retirement is considered.
+		if !node.GarageNode.InPool() && (node.DrainRequested() || observe.IsSurplus(snap.Cluster, node.GarageNode)) &&
+			adminapi.HasRole(view.Layout.Roles, observe.Recorded(node.GarageNode)) {
+			summary.Survivors--
+		}
+	}
+	return summary
+}
+
+// countRoles counts staged additions and joining nodes, but not staged removals, which may never be applied.
+func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
+	roles := map[string]bool{}
+	for _, role := range current.Roles {
+		if _, stores := role.Capacity.Storage(); stores {
+			roles[string(role.ID)] = true
+		}
+	}
+	for _, change := range current.Staged {
+		role, assigned := change.Role()
+		if _, stores := role.Capacity.Storage(); assigned && stores {
+			roles[string(change.Node())] = true
+		}
+	}
+	for _, name := range snap.DesiredNodes() {
+		roles[name] = true
+	}
+	for _, node := range snap.Nodes {
+		delete(roles, node.Name())
+		roles[cmp.Or(string(observe.Recorded(node.GarageNode)), node.Name())] = true
+	}
+	for key, slot := range s.slots {
+		if slot.Active && slot.Member == nil {
+			roles[cmp.Or(slot.PinnedID, key.pool+"/"+key.node)] = true
+		}
+	}
+	return len(roles)
+}
+
+// busy explains why no new member may start. A node that is down is no reason, because the member may replace it.
+func busy(snap observe.Snapshot, view observe.Process) string {
+	switch {
+	case slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool { return isLost(node.GarageNode) }):
+		return "" // the other operations may be waiting for the replacement
+	case snap.Draining() != "":
+		return snap.Draining() + " is draining"
+	case snap.RolloutJournal() != nil:
+		return "a rollout is in progress"
+	case view.Layout.Version == 0 && ptr.Deref(snap.Cluster.Status.LayoutVersion, 0) > 0:
+		return "no node reports the layout"
+	case !layout.Settled(view.History):
+		return fmt.Sprintf("layout version %d is still syncing", view.Layout.Version)
+	}
+	return ""
+}

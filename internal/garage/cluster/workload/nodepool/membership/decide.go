@@ -1,0 +1,335 @@
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// MaxMembers is how many Nodes the pools of one cluster may select. Garage supports 256 storage roles, and the last one
+// is kept for replacing a member.
+const MaxMembers = 255
+
+// reasons orders the reasons of NodeLocalPoolsReady. Those that need the user's action come first.
+var reasons = []string{
+	v1beta2.ReasonIdentityCollision, v1beta2.ReasonSelectorConflict, v1beta2.ReasonHostPathConflict,
+	v1beta2.ReasonMemberLimitExceeded, v1beta2.ReasonDirectNodeLocalPoolMoveBlocked,
+	v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod, v1beta2.ReasonReplicationUnsafe, v1beta2.ReasonDraining,
+	v1beta2.ReasonWaitingForDrainSafety, v1beta2.ReasonGarageRoleLimitExceeded, v1beta2.ReasonWaitingForReplacement,
+	v1beta2.ReasonWaitingForMembers, v1beta2.ReasonWaitingForLayoutSync,
+}
+
+// maxFindings is how many findings a condition message spells out.
+const maxFindings = 3
+
+// A Plan lists the actions to take now, and gives the reason and message of NodeLocalPoolsReady.
+type Plan struct {
+	Actions         []Action
+	Reason, Message string
+}
+
+type finding struct{ reason, text string }
+
+type decision struct {
+	Layout
+	all    []placement
+	byNode map[string][]placement
+	// selected counts the selected Nodes, and room the new members that the layout can still accept.
+	selected, room int
+	// noRoom is the set of slots that cannot join until another member has left.
+	noRoom map[*Slot]bool
+
+	actions  []Action
+	findings []finding
+}
+
+// Decide returns the next membership changes. It starts the drain of at most one member.
+func Decide(in Input) Plan {
+	d := newDecision(in)
+	for _, p := range d.all {
+		d.planSlot(p)
+	}
+	for _, pool := range in.Pools {
+		d.planObjects(pool)
+	}
+	d.planRetirement()
+	if len(d.findings) == 0 && d.Unsettled != "" {
+		d.report(v1beta2.ReasonWaitingForLayoutSync, "The layout has not settled: %s", d.Unsettled)
+	}
+	return d.plan()
+}
+
+func newDecision(in Input) *decision {
+	d := &decision{Layout: in.Layout, room: MaxMembers - in.Layout.Roles, noRoom: map[*Slot]bool{}}
+	d.all, d.byNode = in.placements()
+	for _, placements := range d.byNode {
+		if slices.ContainsFunc(placements, placement.selected) {
+			d.selected++
+		}
+	}
+	if d.selected > MaxMembers {
+		d.report(v1beta2.ReasonMemberLimitExceeded, "The pools select %d Nodes, but the limit is %d. "+
+			"Narrow the selectors", d.selected, MaxMembers)
+	}
+	if slices.ContainsFunc(d.all, func(p placement) bool { return !p.Selected && p.Member != nil && p.Member.HadRole }) {
+		d.room++
+	}
+	return d
+}
+
+func (d *decision) report(reason, format string, args ...any) {
+	if found := (finding{reason, fmt.Sprintf(format, args...)}); !slices.Contains(d.findings, found) {
+		d.findings = append(d.findings, found)
+	}
+}
+
+func (d *decision) do(p placement, kind Kind, id string) {
+	d.actions = append(d.actions, Action{Kind: kind, Pool: p.pool.Name, Node: p.Node, ID: id})
+}
+
+func (d *decision) plan() Plan {
+	if len(d.findings) == 0 {
+		return Plan{d.actions, v1beta2.ReasonConverged, fmt.Sprintf("All %d selected Nodes are in the layout.", d.selected)}
+	}
+	slices.SortStableFunc(d.findings, func(a, b finding) int {
+		return slices.Index(reasons, a.reason) - slices.Index(reasons, b.reason)
+	})
+	var texts []string
+	for _, found := range d.findings[:min(len(d.findings), maxFindings)] {
+		texts = append(texts, found.text)
+	}
+	if more := len(d.findings) - maxFindings; more > 0 {
+		texts = append(texts, fmt.Sprintf("%d more not shown", more))
+	}
+	return Plan{d.actions, d.findings[0].reason, strings.Join(texts, ". ") + "."}
+}
+
+// other returns another pool's slot on the same Node that satisfies the predicate.
+func (d *decision) other(p placement, is func(placement) bool) (placement, bool) {
+	for _, o := range d.byNode[p.Node] {
+		if o != p && is(o) {
+			return o, true
+		}
+	}
+	return placement{}, false
+}
+
+func (d *decision) planSlot(p placement) {
+	if o, found := d.other(p, placement.selected); found && p.Selected {
+		d.report(v1beta2.ReasonSelectorConflict, "Node %s matches pools %s and %s. Change its labels or the selectors",
+			p.Node, min(p.pool.Name, o.pool.Name), max(p.pool.Name, o.pool.Name))
+		if !p.occupied() {
+			return
+		}
+	}
+	switch {
+	case p.Member != nil:
+		d.planMember(p)
+	case p.stopped() || !p.Selected && !d.mayHaveRole(p):
+		d.planCleanup(p)
+	default:
+		if id, active := d.ensureActive(p); active {
+			d.planEnrollment(p, id)
+		}
+	}
+}
+
+// mayHaveRole reports whether a slot that lost its GarageNode must run, because it can only leave through a drain.
+func (d *decision) mayHaveRole(p placement) bool {
+	return p.Claim != nil && (len(p.RoleIDs) > 0 || p.PinnedID != "" && !d.Known)
+}
+
+func (d *decision) planMember(p placement) {
+	m := p.Member
+	if m.SharesIDWith != "" {
+		d.report(v1beta2.ReasonIdentityCollision, "%s and %s have the same node key. Unselect the Node with the copied "+
+			"metadata directory, and empty that directory", min(m.Name, m.SharesIDWith), max(m.Name, m.SharesIDWith))
+	}
+	switch {
+	case !p.NodeExists:
+		d.report(v1beta2.ReasonWaitingForMembers, "Node %s no longer exists. Restore it, or follow the status of "+
+			"GarageNode %s to remove it as lost", p.Node, m.Name)
+		return
+	case p.hasUnrecordedLoss():
+		d.do(p, Deactivate, "")
+	case p.keepsRunning():
+		if _, active := d.ensureActive(p); active && m.Ready && p.PinnedID == "" {
+			d.do(p, Pin, m.ID)
+		}
+	}
+	if !m.Ready && !m.Retiring {
+		d.report(v1beta2.ReasonWaitingForMembers, "The member on Node %s is not ready: %s", p.Node,
+			cmp.Or(p.podProblem(), m.Problem))
+	}
+}
+
+// hasUnrecordedLoss reports whether a lost member was already inactive, so that nothing has marked its claim.
+func (p placement) hasUnrecordedLoss() bool {
+	return p.Member.Lost && !p.Active && p.Claim != nil && !p.Claim.Lost
+}
+
+// keepsRunning reports whether the operator restores a member's activation. A GarageNode without a recorded ID does not
+// justify that, because a user could have created it.
+func (p placement) keepsRunning() bool {
+	m := p.Member
+	if m.Lost || m.Suspended || p.stopped() && (m.Deleting || p.Claim.Lost) {
+		return false
+	}
+	return p.Selected || m.ID != ""
+}
+
+// ensureActive plans the slot's activation if it is missing and allowed. It returns the node ID that the member must
+// have, if any, and whether the slot is already active and free of conflicts.
+func (d *decision) ensureActive(p placement) (id string, active bool) {
+	ids := p.ids()
+	switch {
+	case len(ids) > 1:
+		d.report(v1beta2.ReasonIdentityCollision, "Node %s has several node IDs on record for pool %s: %.16s. "+
+			"Remove the obsolete layout role or the Node's node-id annotation", p.Node, p.pool.Name, ids)
+		return "", false
+	case p.Conflict != "":
+		d.report(v1beta2.ReasonHostPathConflict, "Pool %s cannot use Node %s: %s", p.pool.Name, p.Node, p.Conflict)
+		return "", false
+	case p.pool.Disks == nil: // reported by planObjects
+		return "", false
+	}
+	id = cmp.Or(ids...)
+	if p.isActivated(id) {
+		return id, true
+	}
+	// Members that already have an identity start together, because the layout cannot settle without them.
+	if d.isVacant(p) && (id != "" || p.Active && p.Claim != nil || d.admitsNew(p)) {
+		d.do(p, Activate, id)
+		d.report(v1beta2.ReasonWaitingForMembers, "Node %s is being activated", p.Node)
+	}
+	return id, false
+}
+
+func (p placement) isActivated(id string) bool {
+	return p.Active && !p.stopped() && p.Claim.Covers(p.pool.Disks) && (p.Member != nil || p.PinnedID == id)
+}
+
+// isVacant reports whether no other pool uses the Node. Different host paths could be the same physical directory.
+func (d *decision) isVacant(p placement) bool {
+	o, found := d.other(p, placement.occupied)
+	switch {
+	case !found:
+	case o.Member != nil:
+		d.report(v1beta2.ReasonDirectNodeLocalPoolMoveBlocked, "Node %s cannot join pool %s while it is a member of "+
+			"pool %s. Unselect it from both, and wait until GarageNode %s is deleted",
+			p.Node, p.pool.Name, o.pool.Name, o.Member.Name)
+	default:
+		d.report(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod,
+			"Node %s joins pool %s once the Pod of pool %s is gone", p.Node, p.pool.Name, o.pool.Name)
+	}
+	return !found
+}
+
+// admitsNew reports whether the cluster can accept one more member now, and reserves a role for it.
+func (d *decision) admitsNew(p placement) bool {
+	switch {
+	case d.selected > MaxMembers, p.pool.Rejected != "": // reported once for all Nodes
+	case d.room <= 0:
+		d.noRoom[p.Slot] = true
+		d.report(v1beta2.ReasonGarageRoleLimitExceeded, "Node %s cannot join: Garage supports 256 storage nodes, "+
+			"and the last is reserved for replacements. Drain another node first", p.Node)
+	case d.Busy != "":
+		d.report(v1beta2.ReasonWaitingForLayoutSync, "Node %s is waiting to join: %s", p.Node, d.Busy)
+	default:
+		d.room--
+		return true
+	}
+	return false
+}
+
+// planEnrollment creates the GarageNode only for a scheduled Pod, so that an unschedulable Node gets no role.
+func (d *decision) planEnrollment(p placement, id string) {
+	if slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Current && pod.Scheduled && !pod.Terminating }) {
+		d.do(p, Enroll, id)
+	}
+	d.report(v1beta2.ReasonWaitingForMembers, "%s", msgfmt.Because("Node "+p.Node+" is joining", p.podProblem()))
+}
+
+func (p placement) podProblem() string {
+	switch {
+	case len(p.Pods) > 1:
+		return "its new Pod starts once the previous Pod is gone"
+	case len(p.Pods) == 1:
+		return p.Pods[0].Problem
+	case !p.Active:
+		return ""
+	}
+	return cmp.Or(p.pool.CreateFailure, "it has no Pod; check that the pool tolerates the Node's taints")
+}
+
+// planCleanup withdraws from a Node that has no GarageNode.
+func (d *decision) planCleanup(p placement) {
+	switch {
+	case p.Active:
+		d.do(p, Deactivate, "")
+		d.report(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod, "Node %s is being deactivated", p.Node)
+	case len(p.Pods) > 0:
+		d.reportPreviousPod(p.Node, p.Pods[0])
+	case p.Claim != nil && p.Claim.Lost && slices.ContainsFunc(d.byNode[p.Node], placement.selected):
+		d.report(v1beta2.ReasonWaitingForMembers, "The member on Node %s was lost, and its old data would bring "+
+			"deleted objects back. Unselect the Node, empty %s, and select it again", p.Node, msgfmt.Names(p.Claim.HostPaths))
+	case p.Claim != nil || p.PinnedID != "":
+		d.do(p, Release, "")
+		d.report(v1beta2.ReasonWaitingForMembers, "Node %s is being released", p.Node)
+	case len(p.RoleIDs) > 0:
+		d.report(v1beta2.ReasonWaitingForMembers, "The layout has role %.16s for Node %s, which pool %s does not select. "+
+			"Select the Node, or remove the role if its disks are lost", p.RoleIDs[0], p.Node, p.pool.Name)
+	}
+}
+
+func (d *decision) reportPreviousPod(node string, pod Pod) {
+	d.report(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod,
+		"Pod %s has not terminated. Force-delete it only if Node %s is powered off", pod.Name, node)
+}
+
+// planObjects publishes or deletes a pool's DaemonSet and ConfigMaps.
+func (d *decision) planObjects(pool *Pool) {
+	if pool.Rejected != "" {
+		d.report(v1beta2.ReasonHostPathConflict, "The disks of pool %s are rejected: %s. Resolve this, or remove the "+
+			"pool and wait until it is drained", pool.Name, pool.Rejected)
+	}
+	if pool.isEmpty() {
+		d.report(v1beta2.ReasonWaitingForMembers, "The selector of pool %s matches no Node", pool.Name)
+	}
+	switch {
+	case pool.isUnused():
+		if pool.HasObjects {
+			d.actions = append(d.actions, Action{Kind: DeletePool, Pool: pool.Name})
+			d.report(v1beta2.ReasonDraining, "The DaemonSet of pool %s is being deleted", pool.Name)
+		}
+	case pool.Disks == nil:
+		d.report(v1beta2.ReasonWaitingForMembers, "Pool %s has members but no DaemonSet. Restore its previous entry in "+
+			"spec.storage.nodeLocalPools", pool.Name)
+	case !pool.Published && (pool.HasDaemonSet || !d.awaitsRetiredPods(pool)):
+		d.actions = append(d.actions, Action{Kind: Publish, Pool: pool.Name})
+	}
+}
+
+// isEmpty reports whether a declared pool selects no Node, which is more likely a mistake than a request to drain it.
+func (p *Pool) isEmpty() bool { return p.Declared && !slices.ContainsFunc(p.Slots, (*Slot).selected) }
+
+func (p *Pool) isUnused() bool {
+	return (!p.Declared || p.Rejected != "") && !slices.ContainsFunc(p.Slots, (*Slot).occupied)
+}
+
+// awaitsRetiredPods reports whether Pods of the pool's deleted DaemonSet still exist.
+func (d *decision) awaitsRetiredPods(pool *Pool) (waits bool) {
+	for _, slot := range pool.Slots {
+		for _, pod := range slot.Pods {
+			if pod.Retired {
+				d.reportPreviousPod(slot.Node, pod)
+				waits = true
+			}
+		}
+	}
+	return waits
+}

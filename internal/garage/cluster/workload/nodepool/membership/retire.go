@@ -1,0 +1,77 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+)
+
+// planRetirement requests or cancels the removal of members. Package drain carries it out.
+func (d *decision) planRetirement() {
+	var unselected []placement
+	leaving := false
+	for _, p := range d.all {
+		switch m := p.Member; {
+		case m == nil, m.Lost: // the user removes a lost member
+		case m.Retiring:
+			d.planLeaving(p)
+			leaving = leaving || m.HadRole
+		case p.Selected:
+		case !m.HadRole: // it stores no data, so it need not wait
+			d.do(p, Retire, "")
+		case p.NodeExists:
+			unselected = append(unselected, p)
+		}
+	}
+	if leaving {
+		return
+	}
+	if i := slices.IndexFunc(unselected, d.mayRetire); i >= 0 {
+		d.do(unselected[i], Retire, "")
+		d.planLeaving(unselected[i])
+	}
+}
+
+func (d *decision) planLeaving(p placement) {
+	switch m := p.Member; {
+	case !m.Deleting && (p.Selected || m.HadRole && p.pool.isEmpty()):
+		d.do(p, Reinstate, "")
+		d.report(v1beta2.ReasonWaitingForMembers, "The drain of Node %s is being cancelled", p.Node)
+	case m.Name == d.Draining || !m.HadRole:
+		d.report(v1beta2.ReasonDraining, "Node %s is leaving pool %s. See condition StorageDrainReady", p.Node, p.pool.Name)
+	default:
+		d.report(v1beta2.ReasonWaitingForDrainSafety,
+			"The drain of Node %s has not started. See condition StorageDrainReady", p.Node)
+	}
+}
+
+// mayRetire reports whether the drain of an unselected member may be requested now.
+func (d *decision) mayRetire(p placement) bool {
+	_, moved := d.other(p, placement.selected)
+	replacement := slices.IndexFunc(p.pool.Slots, func(s *Slot) bool { return s.Selected && !s.ready() && !d.noRoom[s] })
+	joining := slices.IndexFunc(d.all, d.isJoining)
+	switch {
+	case moved: // reported by isVacant
+	case p.pool.isEmpty():
+		d.report(v1beta2.ReasonWaitingForReplacement, "Pool %s keeps its members because it selects no Node. "+
+			"Select replacements, or remove the pool to drain it", p.pool.Name)
+	case replacement >= 0:
+		d.report(v1beta2.ReasonWaitingForReplacement, "The unselected members of pool %s stay until Node %s is ready",
+			p.pool.Name, p.pool.Slots[replacement].Node)
+	case joining >= 0:
+		d.report(v1beta2.ReasonWaitingForLayoutSync, "Unselected members stay until Node %s is ready", d.all[joining].Node)
+	case d.Unsettled != "":
+		d.report(v1beta2.ReasonWaitingForLayoutSync, "Unselected members stay until the layout settles: %s", d.Unsettled)
+	case d.Survivors <= d.Factor:
+		d.report(v1beta2.ReasonReplicationUnsafe, "Draining Node %s would leave %d nodes, fewer than the replication "+
+			"factor of %d. Add a node, or select this one again", p.Node, d.Survivors-1, d.Factor)
+	default:
+		return true
+	}
+	return false
+}
+
+// isJoining reports whether a slot could get its role at any moment.
+func (d *decision) isJoining(p placement) bool {
+	return p.Selected && !p.ready() && (p.Active || slices.Contains(d.actions, p.action(Activate)))
+}

@@ -1,0 +1,226 @@
+package nodepool
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/discovery"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/gateprobe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// Used reports whether the cluster declares a pool, or has not finished removing one.
+func Used(cluster *v1beta2.GarageCluster, nodes observe.Nodes) bool {
+	return len(cluster.Spec.Storage.NodeLocalPools) > 0 || hasCondition(cluster) || HasMembers(cluster, nodes)
+}
+
+func hasCondition(cluster *v1beta2.GarageCluster) bool {
+	return meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionNodeLocalPoolsReady) != nil
+}
+
+// HasMembers reports whether any of the nodes is a member of one of the cluster's pools.
+func HasMembers(cluster *v1beta2.GarageCluster, nodes observe.Nodes) bool {
+	return slices.ContainsFunc(nodes, func(node observe.Node) bool {
+		return render.IsPoolMember(cluster, node.GarageNode)
+	})
+}
+
+// Read returns the cached state of the cluster's pools, or nil if it has none.
+func Read(ctx context.Context, env step.Env, snap observe.Snapshot) (*State, error) {
+	if !Used(snap.Cluster, snap.Nodes) {
+		return nil, nil
+	}
+	return readCached(ctx, env, snap)
+}
+
+// AdmitPods removes the scheduling gates of the Pods that may start. It needs neither a valid spec nor Garage, and
+// must run even while the cluster is suspended or blocked: an evicted Pod would otherwise never return.
+func (s *State) AdmitPods(ctx context.Context, env step.Env) step.Result {
+	if s == nil {
+		return step.Result{}
+	}
+	planned := membership.AdmitPods(s.input())
+	if len(planned) == 0 {
+		return step.Result{}
+	}
+	live, err := readLive(ctx, env, s.cluster)
+	if err == nil {
+		err = actor{State: live, env: env}.takeAll(ctx, confirmed(planned, membership.AdmitPods(live.input())))
+	}
+	if err != nil { // the other steps can still run
+		return step.Result{Incomplete: true, Failure: step.Fail(s.cluster, err).Failure}
+	}
+	return step.Result{Incomplete: true}
+}
+
+func confirmed(planned, live []membership.Action) []membership.Action {
+	return slices.DeleteFunc(live, func(action membership.Action) bool { return !slices.Contains(planned, action) })
+}
+
+// Memory remembers a successful probe of scheduling gates. Losing it only repeats the probe.
+type Memory struct{ probedAt time.Time }
+
+// Step is the reconcile step that changes the membership of pools.
+type Step struct {
+	Env     step.Env
+	Version discovery.ServerVersionInterface
+	Memory  *Memory
+	// Layout is the layout plan, and Conflicts are the failures of the identity check by GarageNode name.
+	Layout    layout.Plan
+	Conflicts map[string]string
+}
+
+// Run takes the next membership actions and returns the NodeLocalPoolsReady condition. The condition is the zero value
+// if nothing of any pool remains, and nil if it could not be evaluated.
+func (s Step) Run(ctx context.Context, snap observe.Snapshot, state *State) (*metav1.Condition, step.Result) {
+	if state == nil || len(state.pools) == 0 {
+		return &metav1.Condition{}, step.Result{}
+	}
+	state.explain(ctx, s.Env)
+	plan, err := s.decide(snap, state)
+	if err == nil {
+		err = state.updateMembers(ctx, s.Env.Applier, snap.Plan)
+	}
+	if err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	ready := condition(plan.Reason, plan.Message)
+	if len(plan.Actions) == 0 {
+		return ready, step.Result{}
+	}
+	if !hasCondition(snap.Cluster) { // without it, a pool that is removed again at once would never be cleaned up
+		return ready, step.Requeue(step.WhenActed, "the first node-local pool was added")
+	}
+	if failure := s.probe(ctx, snap, plan.Actions); failure != nil {
+		ready, plan.Actions = condition(failure.Reason, failure.Message), slices.DeleteFunc(plan.Actions, needsGates)
+		if len(plan.Actions) == 0 {
+			return ready, step.Result{Incomplete: failure.Reason == v1beta2.ReasonSchedulingGateProbePending}
+		}
+	}
+	if err := s.act(ctx, snap, plan.Actions); err != nil {
+		return ready, step.Fail(snap.Cluster, err)
+	}
+	return ready, step.Requeue(step.WhenActed, "a node-local pool changed")
+}
+
+func condition(reason, message string) *metav1.Condition {
+	status := metav1.ConditionFalse
+	if reason == v1beta2.ReasonConverged {
+		status = metav1.ConditionTrue
+	}
+	return &metav1.Condition{Type: v1beta2.ConditionNodeLocalPoolsReady, Status: status, Reason: reason, Message: message}
+}
+
+// decide completes the state with the rendering and Garage's responses. Call it once per State.
+func (s Step) decide(snap observe.Snapshot, state *State) (membership.Plan, error) {
+	for name, pool := range state.pools {
+		desired, rendered := snap.Plan.Pool(name)
+		if !rendered || pool.set == nil {
+			continue
+		}
+		i := slices.IndexFunc(pool.configs, func(c corev1.ConfigMap) bool { return c.Name == desired.ConfigMap.Name })
+		if i < 0 {
+			continue
+		}
+		set, setErr := s.Env.Applier.Matches(snap.Cluster, desired.DaemonSet, pool.set)
+		config, configErr := s.Env.Applier.Matches(snap.Cluster, desired.ConfigMap, &pool.configs[i])
+		if err := errors.Join(setErr, configErr); err != nil {
+			return membership.Plan{}, err
+		}
+		pool.Published = set && config
+	}
+	view := newestView(snap)
+	state.addRoles(view.Layout.Roles)
+	state.addProcesses(snap, s.Conflicts)
+	in := state.input()
+	in.Layout = state.summarizeLayout(snap, view, s.Layout)
+	return membership.Decide(in), nil
+}
+
+func (s Step) act(ctx context.Context, snap observe.Snapshot, planned []membership.Action) error {
+	live, err := readLive(ctx, s.Env, snap.Cluster)
+	if err != nil {
+		return err
+	}
+	if !equality.Semantic.DeepEqual(live.Summary().Specs, snap.Pools.Specs) || !s.Env.Unchanged(ctx, snap.Cluster) {
+		return nil // the rendering is stale
+	}
+	plan, err := s.decide(snap, live)
+	if err != nil {
+		return err
+	}
+	return actor{State: live, env: s.Env, plan: snap.Plan}.takeAll(ctx, confirmed(planned, plan.Actions))
+}
+
+func needsGates(action membership.Action) bool {
+	return action.Kind == membership.Activate || action.Kind == membership.Publish
+}
+
+// probe tests scheduling gates only if an action depends on them, so that a steady state writes nothing.
+func (s Step) probe(ctx context.Context, snap observe.Snapshot, actions []membership.Action) *gateprobe.Failure {
+	i, now := slices.IndexFunc(actions, needsGates), s.Env.Clock.Now()
+	if i < 0 || now.Sub(s.Memory.probedAt) < gateprobe.MaxAge {
+		return nil
+	}
+	desired, _ := snap.Plan.Pool(actions[i].Pool)
+	failure := gateprobe.Probe{
+		Client: s.Env.Client, Live: s.Env.Live, Version: s.Version,
+		Image: render.Image(desired.DaemonSet.Spec.Template.Spec),
+	}.Run(ctx, snap.Cluster, now)
+	if failure == nil {
+		s.Memory.probedAt = now
+	}
+	return failure
+}
+
+// explain adds the causes that Kubernetes reports only as events, such as a Pod Security violation or a missing marker
+// file. It explains one Pod per pool, which bounds the number of requests.
+func (s *State) explain(ctx context.Context, env step.Env) {
+	lacksPod := func(slot *membership.Slot) bool { return slot.Active && len(slot.Pods) == 0 }
+	isPending := func(slot *membership.Slot) bool {
+		return len(slot.Pods) == 1 && slot.Pods[0].Scheduled && s.pods[slot.Pods[0].Name].Status.Phase == corev1.PodPending
+	}
+	for _, pool := range s.pools {
+		if pool.set != nil && slices.ContainsFunc(pool.Slots, lacksPod) {
+			pool.CreateFailure = pods.CreateFailure(ctx, env.Live, pool.set)
+		}
+		if i := slices.IndexFunc(pool.Slots, isPending); i >= 0 {
+			pod := &pool.Slots[i].Pods[0]
+			pod.Problem = pods.Explain(ctx, env.Live, s.pods[pod.Name])
+		}
+	}
+}
+
+// TearDown stops the pools of a GarageCluster that is being deleted, and removes its labels and annotations from all
+// Nodes. It returns what it is waiting for, or "" when it has finished.
+func TearDown(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (waitingFor string, err error) {
+	live, err := readLive(ctx, env, cluster)
+	if err != nil {
+		return "", err
+	}
+	const stopping = "its node-local pools are stopping"
+	actions, remaining := membership.TearDown(live.input())
+	switch {
+	case len(actions) > 0 && !env.Unchanged(ctx, cluster): // a successor with the same name would share the claims
+		return stopping, nil
+	case len(actions) > 0:
+		return stopping, actor{State: live, env: env}.takeAll(ctx, actions)
+	case len(remaining) > 0:
+		return "pool Pods are terminating: " + msgfmt.Names(remaining), nil
+	}
+	return "", nil
+}

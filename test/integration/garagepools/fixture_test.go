@@ -1,0 +1,309 @@
+//go:build integration
+
+package garagepools
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/rest"
+	clientevents "k8s.io/client-go/tools/events"
+	clocktesting "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi/garagefake"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+)
+
+func TestMain(m *testing.M) { env.Main(m) }
+
+const (
+	clusterName = "garage"
+	poolName    = "a"
+	hostCount   = 5
+	maxRounds   = 250
+)
+
+// A fixture has its own namespace and Nodes. Each Node has the disks of one fake Garage node.
+type fixture struct {
+	*testing.T
+	*gomega.WithT
+	env       *env.Env
+	client    client.Client
+	namespace string
+	hosts     []string
+	clock     *clocktesting.FakeClock
+	garage    *garagefake.Cluster
+	cluster   *v1beta2.GarageCluster
+
+	user      *rest.Config
+	requests  env.Requests
+	operator  *controller.Reconciler
+	lastError error
+	// crashes, if set, crashes the operator, and victim intercepts the calls of its current instance.
+	crashes *crashinject.Injector
+	victim  *crashinject.Victim
+
+	// unschedulable names a Node on which no Pod starts.
+	unschedulable string
+	// terminating counts the rounds since each Pod was deleted.
+	terminating map[string]int
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	t.Parallel()
+	f := &fixture{
+		T: t, WithT: env.NewGomega(t, time.Minute), env: env.Start(t),
+		clock: clocktesting.NewFakeClock(time.Now()), terminating: map[string]int{},
+	}
+	f.client, f.namespace = f.env.Client, f.env.PrivilegedNamespace(t)
+	var err error
+	f.garage, err = garagefake.New(garagefake.Options{Version: "2.4.1", Nodes: hostCount, Clock: f.clock})
+	f.must(err)
+	for i := range hostCount {
+		f.garage.Stop(i)
+		f.hosts = append(f.hosts, fmt.Sprintf("%s-%d", f.namespace, i))
+		f.must(f.client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+			Name: f.hosts[i], Labels: map[string]string{"rack": fmt.Sprint("r", i)}, Annotations: map[string]string{"a": "b"},
+		}}))
+	}
+	f.must(f.client.Create(t.Context(), &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: "token"},
+		StringData: map[string]string{render.KeyAdminToken: garagefake.Token},
+	}))
+	f.user = f.env.UserWithRole(t, &rbacv1.ClusterRole{Rules: f.shippedRules()})
+	f.user.Wrap(f.requests.Through)
+	f.restartOperator()
+	f.Eventually(func() error { return f.operator.Live.List(t.Context(), &corev1.NodeList{}) }).Should(gomega.Succeed())
+	return f
+}
+
+func (f *fixture) must(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *fixture) shippedRules() []rbacv1.PolicyRule {
+	content, err := os.ReadFile("../../../charts/holdfast-garage/files/rules/optional/node-local-pools.yaml")
+	f.must(err)
+	var pools []rbacv1.PolicyRule
+	f.must(yaml.UnmarshalStrict(content, &pools))
+	namespaced, clusterWide := env.ShippedRules(f.T, "holdfast-garage")
+	return slices.Concat(pools, namespaced, clusterWide)
+}
+
+// restartOperator replaces the reconciler, which loses its in-memory state.
+func (f *fixture) restartOperator() {
+	config, admin := rest.CopyConfig(f.user), http.RoundTripper(f.garage)
+	if f.crashes != nil {
+		f.victim = f.crashes.Victim()
+		config.Wrap(f.victim.Through)
+		admin = f.victim.WrapServerTransport(admin, func(r *http.Request) string { return r.URL.Path })
+	}
+	c, err := client.New(config, client.Options{
+		Scheme: f.env.Scheme, Mapper: f.client.RESTMapper(), FieldOwner: controller.Owner,
+	})
+	f.must(err)
+	f.operator = &controller.Reconciler{
+		Client: c, Live: c, Transport: admin, Clock: f.clock, Pools: discovery.NewDiscoveryClientForConfigOrDie(config),
+		Events:       events.Recorder{Events: &clientevents.FakeRecorder{}},
+		Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+		DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "operator",
+	}
+}
+
+// pool returns a pool that selects the Nodes passed to selectHosts with the same name.
+func (f *fixture) pool(name string) v1beta2.NodeLocalPoolSpec {
+	return v1beta2.NodeLocalPoolSpec{
+		Name: name, Capacity: new(resource.MustParse("1Gi")),
+		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{f.namespace + "-" + name: "true"}},
+		Metadata: v1beta2.HostPathVolume{HostPath: "/mnt/" + name + "/metadata"},
+		Data:     v1beta2.HostPathVolume{HostPath: "/mnt/" + name + "/data"},
+	}
+}
+
+func (f *fixture) selectHosts(pool string, selected bool, hosts ...int) {
+	for _, i := range hosts {
+		edit(f, f.host(i), func(n *corev1.Node) { n.Labels[f.namespace+"-"+pool] = fmt.Sprint(selected) })
+	}
+}
+
+func edit[T client.Object](f *fixture, object T, change func(T)) {
+	f.Helper()
+	_, err := apply.Patch(f.Context(), f.client, object, change)
+	f.must(err)
+}
+
+func (f *fixture) editPools(pools ...v1beta2.NodeLocalPoolSpec) {
+	f.Helper()
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Storage.NodeLocalPools = pools })
+}
+
+// create creates a pool-only GarageCluster.
+func (f *fixture) create(pools ...v1beta2.NodeLocalPoolSpec) {
+	f.cluster = &v1beta2.GarageCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.namespace, Name: clusterName},
+		Spec: v1beta2.GarageClusterSpec{
+			Storage:  v1beta2.StorageSpec{Replicas: new(int32(0)), NodeLocalPools: pools},
+			ZoneFrom: v1beta2.ZoneSource{NodeLabel: "rack"},
+			Admin:    &v1beta2.AdminSpec{AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}},
+		},
+	}
+	f.must(f.client.Create(f.Context(), f.cluster))
+}
+
+// bootstrap creates a ready cluster on the first three Nodes, and stores some objects.
+func (f *fixture) bootstrap() {
+	f.Helper()
+	f.selectHosts(poolName, true, 0, 1, 2)
+	f.create(f.pool(poolName))
+	f.untilReady()
+	f.must(f.garage.Store(4))
+}
+
+// round runs Kubernetes, Garage and the operator once each.
+func (f *fixture) round() {
+	f.Helper()
+	f.runKubernetes()
+	if f.clock.Step(4 * time.Second); f.cluster.Status.StorageDrain.GarageNodeName != "" {
+		f.clock.Step(2 * time.Minute)
+	}
+	key := client.ObjectKey{Namespace: f.namespace, Name: clusterName}
+	_, f.lastError = f.operator.ByName().Reconcile(f.Context(), reconcile.Request{NamespacedName: key})
+	if f.victim != nil && f.victim.IsDead() {
+		f.restartOperator()
+	}
+	f.cluster = &v1beta2.GarageCluster{}
+	f.must(client.IgnoreNotFound(f.client.Get(f.Context(), key, f.cluster)))
+	f.checkExclusiveMounts()
+}
+
+func (f *fixture) rounds(n int) {
+	f.Helper()
+	for range n {
+		f.round()
+	}
+}
+
+func (f *fixture) until(what string, done func() bool) {
+	f.Helper()
+	for range maxRounds {
+		if f.round(); done() {
+			return
+		}
+	}
+	for _, c := range f.cluster.Status.Conditions {
+		f.Logf("%s=%s %s: %s", c.Type, c.Status, c.Reason, c.Message)
+	}
+	f.Fatalf("gave up waiting for %s; last error: %v", what, f.lastError)
+}
+
+// untilReady waits for two consecutive complete reconciles that report Ready.
+func (f *fixture) untilReady() {
+	f.Helper()
+	streak := 0
+	f.until("Ready", func() bool {
+		if streak++; f.lastError != nil || !steadystate.GarageReached(f.cluster) {
+			streak = 0
+		}
+		return streak == 2
+	})
+}
+
+// untilReason waits until NodeLocalPoolsReady has the reason and a message that contains text.
+func (f *fixture) untilReason(reason, text string) {
+	f.Helper()
+	f.until(reason+": "+text, func() bool {
+		c := meta.FindStatusCondition(f.cluster.Status.Conditions, v1beta2.ConditionNodeLocalPoolsReady)
+		return c != nil && c.Reason == reason && strings.Contains(c.Message, text)
+	})
+	f.Expect(meta.IsStatusConditionFalse(f.cluster.Status.Conditions, v1beta2.ConditionReady)).To(gomega.BeTrue())
+}
+
+func (f *fixture) deleteCluster() {
+	f.Helper()
+	f.must(f.client.Delete(f.Context(), f.cluster))
+	f.until("deletion", func() bool { return f.cluster.UID == "" })
+}
+
+func (f *fixture) host(i int) *corev1.Node {
+	var node corev1.Node
+	f.must(f.client.Get(f.Context(), client.ObjectKey{Name: f.hosts[i]}, &node))
+	return &node
+}
+
+// marks lists the kinds of label and annotation that the operator has set on a Node.
+func (f *fixture) marks(i int) string {
+	var marks []string
+	node := f.host(i)
+	for key := range node.Labels {
+		if strings.HasPrefix(key, v1beta2.NodeKeyPrefix) {
+			marks = append(marks, "active")
+		}
+	}
+	for key := range node.Annotations {
+		if hostpath.IsClaim(key) {
+			marks = append(marks, "claim")
+		} else if strings.HasPrefix(key, v1beta2.NodeKeyPrefix) {
+			marks = append(marks, "id")
+		}
+	}
+	f.Expect(node.Annotations).To(gomega.HaveKey("a"), "an unrelated annotation was removed")
+	slices.Sort(marks)
+	return strings.Join(marks, " ")
+}
+
+// members returns the GarageNodes by the index of their Node.
+func (f *fixture) members() map[int]v1beta1.GarageNode {
+	var list v1beta1.GarageNodeList
+	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	found := map[int]v1beta1.GarageNode{}
+	for _, node := range list.Items {
+		found[slices.Index(f.hosts, node.Spec.KubernetesNodeName)] = node
+	}
+	return found
+}
+
+// expectMembers checks that exactly these Nodes are members, and that no other Node is marked.
+func (f *fixture) expectMembers(hosts ...int) {
+	f.Helper()
+	members := f.members()
+	f.Expect(members).To(gomega.HaveLen(len(hosts)))
+	for i := range hostCount {
+		want := ""
+		if slices.Contains(hosts, i) {
+			want = "active claim id"
+			f.Expect(members[i].Status.NodeID).To(gomega.Equal(f.garage.ID(i)))
+			f.Expect(members[i].Status.InLayout).To(gomega.HaveValue(gomega.BeTrue()))
+		}
+		f.Expect(f.marks(i)).To(gomega.Equal(want), "Node %d", i)
+	}
+}

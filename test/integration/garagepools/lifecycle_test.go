@@ -1,0 +1,202 @@
+//go:build integration
+
+package garagepools
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func TestPoolBootstrapsAndIsDeleted(t *testing.T) {
+	f := newFixture(t)
+	pool := f.pool(poolName)
+	pool.Network.RPCPublicAddrTemplate = "{nodeName}.example.com:3901"
+	f.selectHosts(poolName, true, 0, 1, 2, 3)
+	f.unschedulable = f.hosts[3]
+	f.create(pool)
+	f.until("three members", func() bool { return len(f.members()) == 3 })
+	f.rounds(4)
+	f.Expect(f.members()).NotTo(gomega.HaveKey(3), "an unscheduled Pod must have no GarageNode")
+	f.Expect(f.cluster.Status.LayoutVersion).To(gomega.BeNil(), "the first layout must wait for every selected Node")
+
+	f.unschedulable = ""
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) {
+		c.Spec.Storage.LayoutPolicy = v1beta2.LayoutPolicyManual // pool members stay with the operator
+		c.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MaxUnavailable: new(intstr.FromString("25%"))}
+	})
+	f.untilReady()
+	f.expectMembers(0, 1, 2, 3)
+	f.Expect(f.cluster.Status.LayoutVersion).To(gomega.HaveValue(gomega.BeEquivalentTo(1)))
+	f.Expect(f.members()[1].Status.Zone).To(gomega.Equal("r1"))
+	f.Expect(f.members()[1].Status.Tags).To(gomega.ContainElements(
+		"node-local-pool:a", "kubernetes-node:"+f.hosts[1], "rpc-address:"+f.hosts[1]+".example.com:3901"))
+	for _, pod := range f.pods() {
+		f.Expect(pod.Labels).To(gomega.HaveKeyWithValue(v1beta2.LabelKubernetesNode, pod.Spec.NodeName))
+		f.Expect(pod.Labels).To(gomega.HaveKey(v1beta2.LabelS3Member))
+	}
+	f.until("a budget that Kubernetes can evaluate for a DaemonSet", func() bool {
+		var budget policyv1.PodDisruptionBudget
+		f.must(f.client.Get(t.Context(), client.ObjectKeyFromObject(f.cluster), &budget))
+		return budget.Spec.MinAvailable.String() == "3"
+	})
+
+	f.round()
+	f.requests.Take()
+	f.restartOperator()
+	f.rounds(2)
+	for request := range f.requests.Take() {
+		f.Expect(request.Writes()).To(gomega.BeFalse(), "%v in steady state", request)
+	}
+	f.deleteCluster()
+	f.expectMembers()
+	f.Expect(f.daemonSets()).To(gomega.BeEmpty())
+}
+
+func TestReplacementJoinsBeforeMemberDrains(t *testing.T) {
+	f := newFixture(t)
+	f.bootstrap()
+	f.selectHosts(poolName, false, 0, 1, 2)
+	f.untilReason(v1beta2.ReasonWaitingForReplacement, "selects no Node")
+	f.selectHosts(poolName, true, 1, 2)
+	f.untilReason(v1beta2.ReasonReplicationUnsafe, f.hosts[0])
+
+	f.unschedulable = f.hosts[3]
+	f.selectHosts(poolName, true, 3)
+	f.rounds(3)
+	f.untilReason(v1beta2.ReasonWaitingForReplacement, f.hosts[3])
+	f.Expect(f.members()[0].Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationDrain))
+
+	f.unschedulable = ""
+	f.untilReason(v1beta2.ReasonDraining, f.hosts[0])
+	f.Expect(f.members()[3].Status.InLayout).To(gomega.HaveValue(gomega.BeTrue()))
+	f.untilReady()
+	f.expectMembers(1, 2, 3)
+	f.Expect([]int{f.garage.Blocks(0), f.garage.Blocks(3)}).To(gomega.Equal([]int{0, 4}))
+}
+
+func TestRemovedPoolDrainsOneMemberAtATime(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.selectHosts(poolName, true, 0, 1, 2)
+	f.selectHosts("b", true, 3, 4)
+	f.create(f.pool(poolName), f.pool("b"))
+	f.untilReady()
+	f.must(f.garage.Store(5))
+
+	t.Log("restoring the pool cancels its drain")
+	f.editPools(f.pool(poolName))
+	f.until("the role's removal", func() bool { return !*f.members()[3].Status.InLayout })
+	f.editPools(f.pool(poolName), f.pool("b"))
+	f.untilReady()
+	f.expectMembers(0, 1, 2, 3, 4)
+
+	f.editPools(f.pool(poolName))
+	f.until("the DaemonSet's deletion", func() bool {
+		members := f.members()
+		f.Expect(members[3].Annotations[v1beta2.AnnotationDrain] + members[4].Annotations[v1beta2.AnnotationDrain]).
+			NotTo(gomega.Equal("truetrue"))
+		return len(f.daemonSets()) == 1
+	})
+	f.untilReady()
+	f.expectMembers(0, 1, 2)
+	f.Expect(f.garage.Blocks(3) + f.garage.Blocks(4)).To(gomega.BeZero())
+
+	t.Log("a drained Node can join another pool")
+	f.selectHosts(poolName, true, 3)
+	f.untilReady()
+	f.expectMembers(0, 1, 2, 3)
+}
+
+func TestAddedDiskRollsOutBeforeCapacityGrows(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.bootstrap()
+	pool := f.pool(poolName)
+	pool.DataPaths = []v1beta2.NodeLocalDataPath{
+		{Path: "/data/data", HostPathVolume: pool.Data, Capacity: pool.Capacity},
+		{Path: "/data/new", HostPathVolume: v1beta2.HostPathVolume{HostPath: "/mnt/new"}, Capacity: pool.Capacity},
+	}
+	pool.Data, pool.Capacity = v1beta2.HostPathVolume{}, new(resource.MustParse("2Gi"))
+	f.editPools(pool)
+	f.until("the new capacity", func() bool { return f.members()[0].Spec.Capacity.Equal(*pool.Capacity) })
+	for _, pod := range f.pods() {
+		f.Expect(hostpath.OfPod(&pod.Spec).HostPaths()).To(gomega.ContainElement("/mnt/new"))
+	}
+	f.untilReady()
+	f.expectMembers(0, 1, 2)
+	f.Expect(f.cluster.Status.LayoutVersion).To(gomega.HaveValue(gomega.BeEquivalentTo(2)))
+	var configs corev1.ConfigMapList
+	f.must(f.client.List(t.Context(), &configs, client.InNamespace(f.namespace)))
+	f.Expect(configs.Items).To(gomega.HaveLen(1))
+}
+
+func TestPodsReturnWhileSuspendedAndAfterDaemonSetLoss(t *testing.T) {
+	f := newFixture(t)
+	f.bootstrap()
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = new(true) })
+	before := f.members()[0].Status.ObservedPodUID
+	f.must(f.client.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(f.namespace)))
+	f.until("a new Pod", func() bool { return f.members()[0].Status.ObservedPodUID != before })
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = new(false) })
+
+	f.must(f.client.Delete(t.Context(), &f.daemonSets()[0]))
+	f.untilReason(v1beta2.ReasonWaitingForPreviousNodeLocalPoolPod, "has not terminated")
+	f.Expect(f.daemonSets()).To(gomega.BeEmpty())
+
+	t.Log("the ConfigMap's record still prevents a remapping")
+	f.editPools()
+	f.round()
+	swapped := f.pool(poolName)
+	swapped.Metadata, swapped.Data = swapped.Data, swapped.Metadata
+	f.editPools(swapped)
+	f.rounds(terminationRounds + 1)
+	f.untilReason(v1beta2.ReasonHostPathConflict, "/data/metadata cannot move from hostPath /mnt/a/metadata")
+	f.Expect(f.daemonSets()).To(gomega.BeEmpty())
+
+	f.editPools()
+	f.round()
+	f.editPools(f.pool(poolName))
+	f.untilReady()
+	f.expectMembers(0, 1, 2)
+	f.Expect(f.cluster.Status.LayoutVersion).To(gomega.HaveValue(gomega.BeEquivalentTo(1)))
+}
+
+func TestRecreatedClusterRecoversItsIdentities(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.bootstrap()
+	f.deleteCluster()
+	f.collectGarbage()
+	f.create(f.pool(poolName))
+	f.untilReady()
+	f.expectMembers(0, 1, 2)
+
+	t.Log("a forced deletion leaves the node IDs on the Nodes, and they expose a replaced disk")
+	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Finalizers = nil })
+	f.deleteCluster()
+	f.collectGarbage()
+	for _, member := range f.members() {
+		f.must(f.client.Delete(t.Context(), &member))
+	}
+	f.until("the end of the old Pods", func() bool { return len(f.pods())+len(f.members()) == 0 })
+	lost := f.garage.ID(2)
+	f.garage.Wipe(2)
+	f.create(f.pool(poolName))
+	f.untilReason(v1beta2.ReasonWaitingForMembers, "last ran "+lost[:16])
+	f.rounds(3)
+	members := f.members()
+	f.Expect(members[0].Status.NodeID).To(gomega.Equal(f.garage.ID(0)))
+	f.Expect(members[2].Status.NodeID).To(gomega.BeEmpty())
+	f.Expect(strings.Join(members[0].Status.Tags, " ")).To(gomega.ContainSubstring("node-local-pool:a"))
+}
