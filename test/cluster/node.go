@@ -48,6 +48,15 @@ func (c *Cluster) JoinNode(ctx context.Context, node string) error {
 	return c.callHub(ctx, "Join", node, &initd.None{})
 }
 
+// VarLib returns the host directory that a node sees as /var/lib.
+func (c *Cluster) VarLib(node string) (string, error) {
+	n, err := c.state.Node(node)
+	if err != nil {
+		return "", err
+	}
+	return n.Dir("var-lib"), nil
+}
+
 // SwapVolume replaces a volume with an empty directory, simulating a disk replacement. A second call restores the
 // original. Stop the node first, because open files are unaffected.
 func (c *Cluster) SwapVolume(node, volume string) error {

@@ -28,7 +28,7 @@ func (f *Test) Pods() map[string]corev1.Pod {
 	f.Must(err)
 	found := map[string]corev1.Pod{}
 	for _, pod := range pods {
-		if node := pod.Labels[v1beta2.LabelNode]; pod.Name == node+"-0" {
+		if node := pod.Labels[v1beta2.LabelNode]; node != "" {
 			found[node] = pod
 		}
 	}

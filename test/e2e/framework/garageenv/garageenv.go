@@ -129,7 +129,15 @@ func (e Env) bucket(ctx context.Context, namespace string) (key, error) {
 
 // callAdmin calls the Admin API with the garage CLI in the node's Pod.
 func (e Env) callAdmin(ctx context.Context, namespace, node, endpoint, body string, into any) error {
-	reported, err := e.Kubectl(ctx, "exec", "-n", namespace, node+"-0", "--", "/garage", "json-api", endpoint, body)
+	pods, err := e.PodsWith(ctx, namespace, v1beta2.LabelNode, node)
+	if err != nil {
+		return err
+	}
+	pod := node + "-0"
+	for name := range pods { // the Pod of a pool member has a generated name
+		pod = name
+	}
+	reported, err := e.Kubectl(ctx, "exec", "-n", namespace, pod, "--", "/garage", "json-api", endpoint, body)
 	if err != nil {
 		return err
 	}
