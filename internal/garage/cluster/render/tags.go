@@ -11,7 +11,7 @@ import (
 // reservedTagPrefixes start the tags by which the operator recognizes its roles.
 var reservedTagPrefixes = []string{
 	v1beta2.TagCluster, v1beta2.TagClusterUID, v1beta2.TagTier, v1beta2.TagRPCAddress,
-	"node-local-pool:", "kubernetes-node:",
+	v1beta2.TagNodeLocalPool, v1beta2.TagKubernetesNode,
 }
 
 func isReservedTag(tag string) bool {
