@@ -23,6 +23,7 @@ const (
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion,
 		&NatsConnection{}, &NatsConnectionList{},
+		&NatsAccountTrust{}, &NatsAccountTrustList{},
 		&NatsOperatorTrust{}, &NatsOperatorTrustList{},
 		&NatsReferenceGrant{}, &NatsReferenceGrantList{},
 	)

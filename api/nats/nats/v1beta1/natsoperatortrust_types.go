@@ -37,8 +37,7 @@ type NatsOperatorTrustList struct {
 // +kubebuilder:validation:XValidation:rule="has(self.operatorJWT) == has(self.systemAccountJWT)",message="operatorJWT and systemAccountJWT must be set together"
 // +kubebuilder:validation:XValidation:rule="has(self.operatorRef) != has(self.operatorJWT)",message="set either operatorRef, or operatorJWT and systemAccountJWT"
 type NatsOperatorTrustSpec struct {
-	// operatorRef names a NatsOperator whose controller writes both JWTs to status. This release does not include that
-	// controller, so set operatorJWT and systemAccountJWT instead. Mutable.
+	// operatorRef names a NatsOperator. The auth controller writes both JWTs to status. Mutable.
 	// +optional
 	OperatorRef ObjectReference `json:"operatorRef,omitzero"`
 	// operatorJWT is the NATS operator's JWT. A change restarts the servers of every NatsCluster that trusts it, one at a
@@ -51,7 +50,7 @@ type NatsOperatorTrustSpec struct {
 	// servers accept it as a JWT claims update, and new servers read it from their configuration.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=65536
+	// +kubebuilder:validation:MaxLength=786432
 	SystemAccountJWT string `json:"systemAccountJWT,omitempty"`
 }
 
@@ -76,6 +75,6 @@ type NatsOperatorTrustStatus struct {
 	// systemAccountJWT is the system account's JWT.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=65536
+	// +kubebuilder:validation:MaxLength=786432
 	SystemAccountJWT string `json:"systemAccountJWT,omitempty"`
 }

@@ -60,9 +60,8 @@ spec:
                 minLength: 1
                 type: string
               operatorRef:
-                description: |-
-                  operatorRef names a NatsOperator whose controller writes both JWTs to status. This release does not include that
-                  controller, so set operatorJWT and systemAccountJWT instead. Mutable.
+                description: operatorRef names a NatsOperator. The auth controller
+                  writes both JWTs to status. Mutable.
                 properties:
                   name:
                     description: name is the object's name.
@@ -83,7 +82,7 @@ spec:
                 description: |-
                   systemAccountJWT is the system account's JWT, signed by the NATS operator. Changing it causes no restart: running
                   servers accept it as a JWT claims update, and new servers read it from their configuration.
-                maxLength: 65536
+                maxLength: 786432
                 minLength: 1
                 type: string
             type: object
@@ -171,7 +170,7 @@ spec:
                 type: string
               systemAccountJWT:
                 description: systemAccountJWT is the system account's JWT.
-                maxLength: 65536
+                maxLength: 786432
                 minLength: 1
                 type: string
             type: object

@@ -1,0 +1,156 @@
+package v1beta1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+)
+
+// AccountSpec contains the fields that NatsAccount and NatsSystemAccount share.
+// +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || !has(self.keys) || !has(self.keys.identity)",message="publicKey and keys.identity are mutually exclusive"
+// +kubebuilder:validation:XValidation:rule="!has(self.publicKey) || (has(self.keys) && has(self.keys.signing) && size(self.keys.signing) > 0)",message="publicKey requires at least one key in keys.signing"
+type AccountSpec struct {
+	// operatorRef names the NatsOperator that signs the account. Immutable.
+	// +required
+	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="operatorRef is immutable"
+	OperatorRef natsv1beta1.ObjectReference `json:"operatorRef,omitzero"`
+	// keys selects existing seeds. By default, the controller generates an identity and one signing key.
+	// +optional
+	Keys *Keys `json:"keys,omitempty"`
+	// publicKey is the identity of an account whose identity seed stays offline. It cannot change after status.publicKey
+	// records it.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=56
+	// +kubebuilder:validation:Pattern=`^A[A-Z2-7]{55}$`
+	PublicKey string `json:"publicKey,omitempty"`
+	// takeover controls the adoption of an account that already exists on the servers. Mutable.
+	// +optional
+	Takeover Takeover `json:"takeover,omitzero"`
+}
+
+// Takeover controls the adoption of an existing account.
+type Takeover struct {
+	// droppedClaims applies if the servers' JWT has claims that the spec lacks. Block, which also applies without
+	// takeover, lists them in status.droppedClaims and leaves the servers unchanged. Accept discards them.
+	// +required
+	DroppedClaims DroppedClaimsPolicy `json:"droppedClaims,omitempty"`
+}
+
+// DroppedClaimsPolicy determines whether adoption may discard claims.
+// +kubebuilder:validation:Enum=Block;Accept
+type DroppedClaimsPolicy string
+
+// Values of DroppedClaimsPolicy.
+const (
+	DroppedClaimsBlock  DroppedClaimsPolicy = "Block"
+	DroppedClaimsAccept DroppedClaimsPolicy = "Accept"
+)
+
+// AccountStatus contains the status fields that NatsAccount and NatsSystemAccount share.
+type AccountStatus struct {
+	// conditions include Ready, ReferencesResolved, Distributed, RetiringKeysInUse and RevocationsUnrecovered.
+	// +optional
+	// +listType=map
+	// +listMapKey=type
+	// +kubebuilder:validation:MaxItems=16
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// observedGeneration is the metadata.generation that this status describes, or -1 before the first reconcile.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// publicKey is the account's identity.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=56
+	PublicKey string `json:"publicKey,omitempty"`
+	// signingKeys lists the public signing keys in the JWT.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=56
+	SigningKeys []string `json:"signingKeys,omitempty"`
+	// seedSecrets names the generated Secrets. Back them up.
+	// +optional
+	SeedSecrets SeedSecrets `json:"seedSecrets,omitzero"`
+	// jwtHash identifies the current JWT.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	JWTHash string `json:"jwtHash,omitempty"`
+	// distribution reports which servers have the current JWT. It is unset until a server has the account.
+	// +optional
+	Distribution *Distribution `json:"distribution,omitempty"`
+	// revocations lists the revoked user keys. Rotating the signing key clears it.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=4096
+	Revocations []Revocation `json:"revocations,omitempty"`
+	// droppedClaims lists up to 256 claims that block adoption. See spec.takeover.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=512
+	DroppedClaims []string `json:"droppedClaims,omitempty"`
+}
+
+// Distribution is the last observed state of an account JWT on the servers.
+type Distribution struct {
+	// servers is the number of known servers.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Servers *int32 `json:"servers,omitempty"`
+	// current is the number of servers that have the current JWT.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Current *int32 `json:"current,omitempty"`
+	// behind names up to 64 servers that have not confirmed the current JWT.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=256
+	Behind []string `json:"behind,omitempty"`
+	// lastPushTime is when a server last acknowledged an update.
+	// +optional
+	LastPushTime *metav1.Time `json:"lastPushTime,omitempty"`
+}
+
+// RevokedKey invalidates the JWTs of one user key.
+type RevokedKey struct {
+	// publicKey is the user key, or * for all users.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=56
+	PublicKey string `json:"publicKey,omitempty"`
+	// at is the revocation time. JWTs issued in or before that second are invalid.
+	// +required
+	At metav1.Time `json:"at,omitzero"`
+}
+
+// Revocation is a revoked key in the account JWT.
+type Revocation struct {
+	RevokedKey `json:",inline"`
+	// issuers lists the account keys that may have signed a revoked JWT. The revocation is removed when the account has
+	// none of them left.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=56
+	Issuers []string `json:"issuers,omitempty"`
+}
+
+// AccountReference names a NatsAccount or a NatsSystemAccount.
+type AccountReference struct {
+	// kind is NatsAccount or NatsSystemAccount.
+	// +required
+	Kind                        AccountKind `json:"kind,omitempty"`
+	natsv1beta1.ObjectReference `json:",inline"`
+}
+
+// AccountKind is the kind of an account.
+// +kubebuilder:validation:Enum=NatsAccount;NatsSystemAccount
+type AccountKind string

@@ -1,0 +1,97 @@
+package v1beta1
+
+// Condition types.
+const (
+	// ConditionReady is True when the current spec is signed.
+	ConditionReady = "Ready"
+	// ConditionReferencesResolved is False when a reference is denied or its target is missing.
+	ConditionReferencesResolved = "ReferencesResolved"
+	// ConditionDistributed is True when every known server has the current account JWT.
+	ConditionDistributed = "Distributed"
+	// ConditionRetiringKeysInUse is True while a managed JWT depends on a retiring key.
+	ConditionRetiringKeysInUse = "RetiringKeysInUse"
+	// ConditionRevocationsUnrecovered is True while a signed JWT has not been compared with the servers' JWTs.
+	ConditionRevocationsUnrecovered = "RevocationsUnrecovered"
+)
+
+// Reasons of Ready.
+const (
+	// ReasonSigned means that the JWT matches the spec.
+	ReasonSigned = "Signed"
+	// ReasonDistributed means that the JWT matches the spec and every server has it.
+	ReasonDistributed = "Distributed"
+	// ReasonMirrored means that a trust object contains the current JWTs.
+	ReasonMirrored = "Mirrored"
+	// ReasonPending means that a JWT has not been signed yet.
+	ReasonPending = "Pending"
+	// ReasonKeysPending means that a required seed is not available.
+	ReasonKeysPending = "KeysPending"
+	// ReasonInvalidKeys means that a key is malformed, has the wrong type or would change the identity.
+	ReasonInvalidKeys = "InvalidKeys"
+	// ReasonInvalidJWT means that a supplied JWT, or the claims built from the spec, are invalid.
+	ReasonInvalidJWT = "InvalidJWT"
+	// ReasonSeedLost means that the Secret of a generated identity is missing.
+	ReasonSeedLost = "SeedLost"
+	// ReasonSecretConflict means that a Secret exists but belongs to something else.
+	ReasonSecretConflict = "SecretConflict"
+	// ReasonPublicKeyInUse means that another object has the same key.
+	ReasonPublicKeyInUse = "PublicKeyInUse"
+	// ReasonReferenceNotFound means that a referenced object does not exist.
+	ReasonReferenceNotFound = "ReferenceNotFound"
+	// ReasonReferenceNotPermitted means that no NatsReferenceGrant allows a reference.
+	ReasonReferenceNotPermitted = "ReferenceNotPermitted"
+	// ReasonOperatorMismatch means that the system account references a different NatsOperator.
+	ReasonOperatorMismatch = "OperatorMismatch"
+	// ReasonNotReferenced means that the NatsOperator references a different system account.
+	ReasonNotReferenced = "NotReferenced"
+	// ReasonAccountNotAdmitted means that the user's account may not reference its NatsOperator.
+	ReasonAccountNotAdmitted = "AccountNotAdmitted"
+	// ReasonImportsUnresolved means that the account was signed without some of its imports.
+	ReasonImportsUnresolved = "ImportsUnresolved"
+	// ReasonRecoveringRevocations means that the status lost its revocations and a server has not responded.
+	ReasonRecoveringRevocations = "RecoveringRevocations"
+	// ReasonTakeoverDropsClaims means that adoption would discard the claims in status.droppedClaims.
+	ReasonTakeoverDropsClaims = "TakeoverDropsClaims"
+	// ReasonRevoking means that the account JWT does not revoke a deleted user yet.
+	ReasonRevoking = "Revoking"
+	// ReasonDistributing means that a server does not have the revocation yet.
+	ReasonDistributing = "Distributing"
+	// ReasonKicking means that a deleted user may still have connections.
+	ReasonKicking = "Kicking"
+	// ReasonReconcileError means that a request failed and will be retried.
+	ReasonReconcileError = "ReconcileError"
+)
+
+// Reasons of ReferencesResolved.
+const (
+	// ReasonResolved means that the referenced object exists and the reference is allowed.
+	ReasonResolved = "Resolved"
+	// ReasonAllImportsResolved means that the NatsOperator and every import are resolved.
+	ReasonAllImportsResolved = "AllImportsResolved"
+	// ReasonNoGrant means that a reference needs a NatsReferenceGrant.
+	ReasonNoGrant = "NoGrant"
+)
+
+// Reasons of Distributed and RevocationsUnrecovered.
+const (
+	// ReasonAllServersCurrent means that every known server has the JWT.
+	ReasonAllServersCurrent = "AllServersCurrent"
+	// ReasonServersBehind means that a server has not confirmed the JWT.
+	ReasonServersBehind = "ServersBehind"
+	// ReasonUnreachable means that servers cannot be queried.
+	ReasonUnreachable = "Unreachable"
+	// ReasonNoSystemConnection means that no connection to the NATS operator's servers is configured.
+	ReasonNoSystemConnection = "NoSystemConnection"
+	// ReasonUntrustedSigner means that a server has not confirmed that it trusts the NATS operator's signing key.
+	ReasonUntrustedSigner = "UntrustedSigner"
+	// ReasonUnobserved means that the JWT has not been compared with the servers yet.
+	ReasonUnobserved = "Unobserved"
+)
+
+// Reasons of RetiringKeysInUse.
+const (
+	// ReasonInUse means that removing the retiring keys would invalidate a managed JWT.
+	ReasonInUse = "InUse"
+	// ReasonNoneInUse means that no managed JWT depends on a retiring key.
+	ReasonNoneInUse = "NoneInUse"
+)

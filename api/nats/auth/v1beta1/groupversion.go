@@ -1,0 +1,42 @@
+// Package v1beta1 defines the auth.nats.mikluko.io API group: NATS operators, accounts and users.
+// +kubebuilder:object:generate=true
+// +groupName=auth.nats.mikluko.io
+package v1beta1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// GroupVersion is the group and version of every kind in this package.
+var GroupVersion = schema.GroupVersion{Group: "auth.nats.mikluko.io", Version: "v1beta1"}
+
+// Kind names used in references and grants.
+const (
+	KindNatsOperator      = "NatsOperator"
+	KindNatsSystemAccount = "NatsSystemAccount"
+	KindNatsAccount       = "NatsAccount"
+	KindNatsUser          = "NatsUser"
+)
+
+const (
+	// AnnotationGeneratedFor marks a generated seed Secret with its object, for example account/orders.
+	AnnotationGeneratedFor = "auth.nats.mikluko.io/generated-for"
+	// FinalizerDelete keeps a NatsAccount until its NatsOperator records the deletion.
+	FinalizerDelete = "auth.nats.mikluko.io/delete"
+	// FinalizerRevoke keeps a NatsUser until its keys are revoked and its clients are disconnected.
+	FinalizerRevoke = "auth.nats.mikluko.io/revoke"
+)
+
+// AddToScheme registers the kinds of this package with scheme.
+func AddToScheme(scheme *runtime.Scheme) error {
+	scheme.AddKnownTypes(GroupVersion,
+		&NatsOperator{}, &NatsOperatorList{},
+		&NatsSystemAccount{}, &NatsSystemAccountList{},
+		&NatsAccount{}, &NatsAccountList{},
+		&NatsUser{}, &NatsUserList{},
+	)
+	metav1.AddToGroupVersion(scheme, GroupVersion)
+	return nil
+}

@@ -1,0 +1,277 @@
+package v1beta1
+
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// NatsAccount is an isolated subject namespace with its own users and limits. Deleting it removes the account from the
+// servers and disconnects its clients.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:path=natsaccounts,singular=natsaccount,scope=Namespaced,categories=holdfast;nats
+// +kubebuilder:printcolumn:name="Operator",type=string,JSONPath=`.spec.operatorRef.name`
+// +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Current",type=integer,JSONPath=`.status.distribution.current`
+// +kubebuilder:printcolumn:name="Servers",type=integer,JSONPath=`.status.distribution.servers`
+// +kubebuilder:printcolumn:name="Public Key",type=string,JSONPath=`.status.publicKey`,priority=1
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+type NatsAccount struct {
+	metav1.TypeMeta `json:",inline"`
+	// metadata is the standard object metadata.
+	// +optional
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	// spec defines the claims of the account JWT.
+	// +required
+	Spec NatsAccountSpec `json:"spec,omitzero"`
+	// status is the observed state.
+	// +optional
+	// +kubebuilder:default={"observedGeneration":-1}
+	Status NatsAccountStatus `json:"status,omitzero"`
+}
+
+// NatsAccountList is a list of NatsAccounts.
+// +kubebuilder:object:root=true
+type NatsAccountList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []NatsAccount `json:"items"`
+}
+
+// NatsAccountSpec configures an account. Changes reach the servers without a restart.
+type NatsAccountSpec struct {
+	AccountSpec `json:",inline"`
+	// jwtTTL is the lifetime of the account JWT, as a Go duration of at least 5s. The controller renews the JWT after half
+	// of it. With 0s, the JWT never expires. Defaults to 48h. Mutable.
+	// +optional
+	// +kubebuilder:default="48h"
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:XValidation:rule="duration(self) == duration('0s') || duration(self) >= duration('5s')",message="jwtTTL must be 0s or at least 5s"
+	JWTTTL string `json:"jwtTTL,omitempty"`
+	// limits restricts the account. By default, JetStream is disabled and everything else is unlimited. Mutable.
+	// +optional
+	Limits *AccountLimits `json:"limits,omitempty"`
+	// exports lists the subjects that other accounts can import. Mutable.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	Exports []Export `json:"exports,omitempty"`
+	// imports lists the exports of other accounts that this account uses. Mutable.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	Imports []Import `json:"imports,omitempty"`
+}
+
+// AccountLimits restricts an account. A limit that is omitted or -1 is unlimited.
+type AccountLimits struct {
+	// connections is the maximum number of client connections.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	Connections *int64 `json:"connections,omitempty"`
+	// subscriptions is the maximum number of subscriptions per connection.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	Subscriptions *int64 `json:"subscriptions,omitempty"`
+	// payload is the maximum message size, in bytes.
+	// +optional
+	Payload *resource.Quantity `json:"payload,omitempty"`
+	// jetstream enables JetStream. An empty object enables it without limits.
+	// +optional
+	JetStream *AccountJetStream `json:"jetstream,omitempty"`
+}
+
+// AccountJetStream sets JetStream limits either for the account or per replication factor.
+// +kubebuilder:validation:XValidation:rule="!has(self.tiers) || !(has(self.memoryStorage) || has(self.diskStorage) || has(self.streams) || has(self.consumers) || has(self.maxAckPending) || has(self.memoryMaxStreamBytes) || has(self.diskMaxStreamBytes) || has(self.maxBytesRequired))",message="tiers and account-wide JetStream limits are mutually exclusive"
+type AccountJetStream struct {
+	JetStreamLimits `json:",inline"`
+	// tiers sets limits per replication factor. Streams can use only the listed replication factors.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=5
+	// +kubebuilder:validation:MinItems=1
+	Tiers []JetStreamTier `json:"tiers,omitempty"`
+}
+
+// JetStreamTier limits the streams of one replication factor.
+type JetStreamTier struct {
+	// name is the replication factor, R1 to R5.
+	// +required
+	Name            TierName `json:"name,omitempty"`
+	JetStreamLimits `json:",inline"`
+}
+
+// TierName identifies a replication factor.
+// +kubebuilder:validation:Enum=R1;R2;R3;R4;R5
+type TierName string
+
+// JetStreamLimits restricts JetStream resources. A limit that is omitted or -1 is unlimited.
+type JetStreamLimits struct {
+	// memoryStorage is the total size of memory streams, in bytes. 0 disables them.
+	// +optional
+	MemoryStorage *resource.Quantity `json:"memoryStorage,omitempty"`
+	// diskStorage is the total size of file streams, in bytes. 0 disables them.
+	// +optional
+	DiskStorage *resource.Quantity `json:"diskStorage,omitempty"`
+	// streams is the maximum number of streams.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	Streams *int64 `json:"streams,omitempty"`
+	// consumers is the maximum number of consumers per stream.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	Consumers *int64 `json:"consumers,omitempty"`
+	// maxAckPending is the maximum number of unacknowledged messages per consumer.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	MaxAckPending *int64 `json:"maxAckPending,omitempty"`
+	// memoryMaxStreamBytes is the highest maxBytes of a memory stream.
+	// +optional
+	MemoryMaxStreamBytes *resource.Quantity `json:"memoryMaxStreamBytes,omitempty"`
+	// diskMaxStreamBytes is the highest maxBytes of a file stream.
+	// +optional
+	DiskMaxStreamBytes *resource.Quantity `json:"diskMaxStreamBytes,omitempty"`
+	// maxBytesRequired rejects streams that do not set maxBytes. Defaults to false.
+	// +optional
+	MaxBytesRequired *bool `json:"maxBytesRequired,omitempty"`
+}
+
+// Export makes a subject available to other accounts.
+// +kubebuilder:validation:MinProperties=1
+// +kubebuilder:validation:XValidation:rule="has(self.preset) ? !(has(self.name) || has(self.type) || has(self.subject) || has(self.access)) : (has(self.name) && has(self.type) && has(self.subject))",message="set either preset alone, or name, type and subject"
+// +kubebuilder:validation:XValidation:rule="!has(self.responseType) || (has(self.type) && self.type == 'Service')",message="responseType requires type Service"
+// +kubebuilder:validation:XValidation:rule="!has(self.importers) || (has(self.access) && self.access == 'Private')",message="importers requires access Private"
+type Export struct {
+	// preset selects predefined exports. jetstream-stepdown lets the system account move the leaders of this account's
+	// streams and consumers.
+	// +optional
+	Preset ExportPreset `json:"preset,omitempty"`
+	// name identifies the export in imports. It must be unique in the account.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=128
+	Name string `json:"name,omitempty"`
+	// type is Stream for published messages or Service for requests.
+	// +optional
+	Type ExportType `json:"type,omitempty"`
+	// subject is the exported subject. It can contain wildcards.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	Subject string `json:"subject,omitempty"`
+	// responseType is Singleton for one response per request, or Stream or Chunked for several. Defaults to Singleton.
+	// +optional
+	ResponseType ResponseType `json:"responseType,omitempty"`
+	// access is Public, or Private to admit only the listed importers. Defaults to Public.
+	// +optional
+	Access ExportAccess `json:"access,omitempty"`
+	// importers lists the accounts that receive an activation token.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=256
+	Importers []AccountReference `json:"importers,omitempty"`
+}
+
+// ExportPreset names predefined exports.
+// +kubebuilder:validation:Enum=jetstream-stepdown
+type ExportPreset string
+
+// Values of ExportPreset.
+const (
+	ExportPresetJetStreamStepdown ExportPreset = "jetstream-stepdown"
+)
+
+// ExportType is the messaging pattern of an export.
+// +kubebuilder:validation:Enum=Stream;Service
+type ExportType string
+
+// Values of ExportType.
+const (
+	ExportStream  ExportType = "Stream"
+	ExportService ExportType = "Service"
+)
+
+// ResponseType describes the responses of a service.
+// +kubebuilder:validation:Enum=Singleton;Stream;Chunked
+type ResponseType string
+
+// ExportAccess determines which accounts can import an export.
+// +kubebuilder:validation:Enum=Public;Private
+type ExportAccess string
+
+// Values of ExportAccess.
+const (
+	AccessPublic  ExportAccess = "Public"
+	AccessPrivate ExportAccess = "Private"
+)
+
+// Import uses an export of another account of the same NatsOperator.
+type Import struct {
+	// accountRef names the exporting account.
+	// +required
+	AccountRef AccountReference `json:"accountRef,omitzero"`
+	// export is the export's name.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=128
+	Export string `json:"export,omitempty"`
+	// localSubject is the subject in this account. Defaults to the exported subject.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	LocalSubject string `json:"localSubject,omitempty"`
+}
+
+// NatsAccountStatus is the observed state of an account.
+// +kubebuilder:validation:MinProperties=1
+type NatsAccountStatus struct {
+	AccountStatus `json:",inline"`
+	// jwt is the current account JWT.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=786432
+	JWT string `json:"jwt,omitempty"`
+	// imports lists the imports in the JWT.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	Imports []ImportStatus `json:"imports,omitempty"`
+}
+
+// ImportStatus describes a resolved import.
+type ImportStatus struct {
+	// export is account/export, or namespace/account/export for an account in another namespace.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	Export string `json:"export,omitempty"`
+	// subject is the exported subject.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	Subject string `json:"subject,omitempty"`
+	// localSubject is the subject in this account.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	LocalSubject string `json:"localSubject,omitempty"`
+	// type is Stream or Service.
+	// +required
+	Type ExportType `json:"type,omitempty"`
+	// activation is Signed if the import has an activation token for a private export.
+	// +optional
+	Activation Activation `json:"activation,omitempty"`
+}
+
+// Activation is the state of an activation token.
+// +kubebuilder:validation:Enum=Signed
+type Activation string
+
+// Values of Activation.
+const (
+	ActivationSigned Activation = "Signed"
+)

@@ -1,0 +1,338 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: natsoperators.auth.nats.mikluko.io
+spec:
+  group: auth.nats.mikluko.io
+  names:
+    categories:
+    - holdfast
+    - nats
+    kind: NatsOperator
+    listKind: NatsOperatorList
+    plural: natsoperators
+    singular: natsoperator
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .status.publicKey
+      name: Public Key
+      priority: 1
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1beta1
+    schema:
+      openAPIV3Schema:
+        description: NatsOperator is the root of trust for NATS JWT authentication.
+          It signs accounts.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec selects the keys and the system account.
+            properties:
+              jwt:
+                description: |-
+                  jwt is a NATS operator JWT that was signed elsewhere, which keeps the identity seed offline. It must list every key
+                  in keys.signing. Mutable.
+                maxLength: 65536
+                minLength: 1
+                type: string
+              keys:
+                description: keys selects existing seeds. By default, the controller
+                  generates an identity and one signing key.
+                properties:
+                  identity:
+                    description: |-
+                      identity is the key that identifies the NATS operator or account. The seed can move to another Secret, but the key
+                      cannot change.
+                    properties:
+                      secretKeyRef:
+                        description: secretKeyRef selects the seed.
+                        properties:
+                          key:
+                            description: key is the key in the Secret. Generated Secrets
+                              use the key seed.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                    required:
+                    - secretKeyRef
+                    type: object
+                  signing:
+                    description: signing lists the keys that sign JWTs. Removing a
+                      key invalidates every JWT that it signed. Mutable.
+                    items:
+                      description: SigningKey selects the seed of a signing key.
+                      properties:
+                        name:
+                          description: name identifies the key in this list.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        retiring:
+                          description: |-
+                            retiring keeps the key valid while the controller re-signs its JWTs with another key. Remove the key when the
+                            condition RetiringKeysInUse is False. Defaults to false.
+                          type: boolean
+                        secretKeyRef:
+                          description: secretKeyRef selects the seed.
+                          properties:
+                            key:
+                              description: key is the key in the Secret. Generated
+                                Secrets use the key seed.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            name:
+                              description: name is the Secret's name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - key
+                          - name
+                          type: object
+                      required:
+                      - name
+                      - secretKeyRef
+                      type: object
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                    x-kubernetes-validations:
+                    - message: at least one signing key must not be retiring
+                      rule: size(self) == 0 || self.exists(k, !has(k.retiring) ||
+                        !k.retiring)
+                type: object
+              systemAccountRef:
+                description: |-
+                  systemAccountRef names the NatsSystemAccount to sign. It is mutable, but an existing NatsCluster cannot change its
+                  system account.
+                properties:
+                  name:
+                    description: name is the object's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace is the object's namespace. Defaults to the namespace of the referring object. Any other namespace must
+                      allow the reference with a NatsReferenceGrant.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+            required:
+            - systemAccountRef
+            type: object
+            x-kubernetes-validations:
+            - message: jwt and keys.identity are mutually exclusive
+              rule: '!has(self.jwt) || !has(self.keys) || !has(self.keys.identity)'
+            - message: jwt requires at least one key in keys.signing
+              rule: '!has(self.jwt) || (has(self.keys) && has(self.keys.signing) &&
+                size(self.keys.signing) > 0)'
+          status:
+            default:
+              observedGeneration: -1
+            description: status is the observed state.
+            minProperties: 1
+            properties:
+              conditions:
+                description: conditions include Ready, ReferencesResolved, RetiringKeysInUse
+                  and RevocationsUnrecovered.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              deletedAccounts:
+                description: deletedAccounts lists the accounts that the controller
+                  deletes from every server that joins.
+                items:
+                  description: DeletedAccount is a deleted account whose last JWT
+                    is still valid.
+                  properties:
+                    expires:
+                      description: expires is when the last JWT expires and this entry
+                        is removed. If it is unset, the entry is permanent.
+                      format: date-time
+                      type: string
+                    publicKey:
+                      description: publicKey is the account's identity.
+                      maxLength: 56
+                      minLength: 1
+                      type: string
+                  required:
+                  - publicKey
+                  type: object
+                maxItems: 8192
+                type: array
+                x-kubernetes-list-type: atomic
+              jwt:
+                description: jwt is the NATS operator JWT.
+                maxLength: 65536
+                minLength: 1
+                type: string
+              observedGeneration:
+                description: observedGeneration is the metadata.generation that this
+                  status describes, or -1 before the first reconcile.
+                format: int64
+                minimum: -1
+                type: integer
+              publicKey:
+                description: publicKey is the NATS operator's identity.
+                maxLength: 56
+                minLength: 1
+                type: string
+              seedSecrets:
+                description: seedSecrets names the generated Secrets. Back them up.
+                minProperties: 1
+                properties:
+                  identity:
+                    description: identity is the Secret with the identity seed.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  signing:
+                    description: signing lists the Secrets with signing seeds.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+              signingKeys:
+                description: signingKeys lists the public signing keys in the JWT.
+                items:
+                  maxLength: 56
+                  minLength: 1
+                  type: string
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
+              systemAccount:
+                description: systemAccount is the current system account.
+                properties:
+                  jwt:
+                    description: jwt is the account JWT. It never expires.
+                    maxLength: 786432
+                    minLength: 1
+                    type: string
+                  name:
+                    description: name is the NatsSystemAccount's name.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  publicKey:
+                    description: publicKey is the account's identity.
+                    maxLength: 56
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                - publicKey
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

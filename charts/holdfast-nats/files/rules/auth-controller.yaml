@@ -1,0 +1,28 @@
+# RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsoperators, natssystemaccounts, natsaccounts, natsusers]
+  verbs: [get, list, watch]
+# Adds and removes finalizers.
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsaccounts, natsusers]
+  verbs: [patch]
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsoperators/status, natssystemaccounts/status, natsaccounts/status, natsusers/status]
+  verbs: [update]
+# Required to set blockOwnerDeletion when the OwnerReferencesPermissionEnforcement admission plugin is enabled.
+- apiGroups: [auth.nats.mikluko.io]
+  resources: [natsusers/finalizers]
+  verbs: [update]
+- apiGroups: [nats.mikluko.io]
+  resources: [natsoperatortrusts, natsaccounttrusts, natsreferencegrants, natsconnections]
+  verbs: [list, watch]
+- apiGroups: [nats.mikluko.io]
+  resources: [natsoperatortrusts/status, natsaccounttrusts/status]
+  verbs: [update]
+# No list or watch. The controller reads seeds by name, and writes only generated seeds and user credentials.
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get, create, patch, delete]
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]

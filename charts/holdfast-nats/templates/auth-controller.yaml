@@ -1,0 +1,12 @@
+{{- if .Values.auth.enabled }}
+{{- $args := list }}
+{{- with .Values.auth.systemConnection }}
+{{- if and $.Values.watchNamespaces (not (has (dir .) $.Values.watchNamespaces)) }}
+{{- fail "watchNamespaces must include the namespace of auth.systemConnection" }}
+{{- end }}
+{{- $args = list (printf "--system-connection=%s" .) }}
+{{- end }}
+{{- include "holdfast.controller" (dict
+  "root" $ "values" .Values.auth "program" "nats-auth-controller" "suffix" "auth-controller" "lease" "auth.nats.mikluko.io" "args" $args
+) }}
+{{- end }}

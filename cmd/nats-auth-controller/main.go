@@ -1,0 +1,69 @@
+// Command nats-auth-controller reconciles NATS operators, accounts and users.
+//
+//	nats-auth-controller [flags]     run the controller
+//	nats-auth-controller check URL   request URL once and exit 0 if it returns HTTP 200
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a server may have a public certificate
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
+)
+
+func main() { manager.Main("nats-auth-controller", run) }
+
+func run(ctx context.Context, args []string) error {
+	options, connection, err := parse(args)
+	if err != nil {
+		return err
+	}
+	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
+		return controller.Setup(ctx, mgr, options.Controller(), controller.Options{
+			SystemConnection: connection, Registry: metrics.Registry, Log: mgr.GetLogger(), ResyncPeriod: options.ResyncPeriod,
+		})
+	})
+}
+
+func parse(args []string) (options manager.Options, connection client.ObjectKey, err error) {
+	options = manager.Options{
+		Scheme: runtime.NewScheme(), FieldOwner: controller.Owner, Cached: controller.Cached(),
+		AccessProbe: v1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
+	}
+	flags := flag.NewFlagSet("nats-auth-controller", flag.ContinueOnError)
+	options.Bind(flags, v1beta1.GroupVersion.Group)
+	flags.Func("system-connection",
+		"namespace/name of the NatsConnection to the system account (default: sign JWTs without pushing them)",
+		func(value string) error {
+			connection.Namespace, connection.Name, _ = strings.Cut(value, "/")
+			if connection.Namespace == "" || connection.Name == "" {
+				return errors.New("expected namespace/name")
+			}
+			return nil
+		})
+	if err := flags.Parse(args); err != nil {
+		return options, connection, err
+	}
+	if flags.NArg() > 0 {
+		return options, connection, fmt.Errorf("unknown argument %q", flags.Arg(0))
+	}
+	if watched := options.WatchNamespaces; connection.Name != "" && len(watched) > 0 && !slices.Contains(watched, connection.Namespace) {
+		return options, connection, errors.New("--watch-namespaces must include the namespace of --system-connection")
+	}
+	return options, connection, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
+		v1beta1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme))
+}

@@ -1,0 +1,93 @@
+// Package claims builds, validates and compares the JWT claims of NATS operators, accounts and users. It does no I/O.
+package claims
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+)
+
+// Validate returns a blocked.Error if nats-server would reject the claims. It ignores expiry.
+func Validate(claims jwt.Claims) error {
+	var results jwt.ValidationResults
+	claims.Validate(&results)
+	var problems []string
+	for _, err := range results.Errors() {
+		problems = append(problems, err.Error())
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	slices.Sort(problems)
+	return blocked.Errorf(v1beta1.ReasonInvalidJWT, "The spec is invalid: %s.", msgfmt.Reasons(problems))
+}
+
+// Sign returns a JWT for wanted. It returns current if that JWT has the same issuer and content, ignoring the times of
+// issue and expiry.
+func Sign(wanted jwt.Claims, signer keys.Key, current string) (string, error) {
+	token, err := wanted.Encode(signer.Pair)
+	if err != nil {
+		return "", fmt.Errorf("signing the JWT: %w", err)
+	}
+	if existing, err := jwt.Decode(current); err == nil && content(existing) == content(wanted) {
+		return current, nil
+	}
+	return token, nil
+}
+
+func content(claims jwt.Claims) string {
+	data := claims.Claims()
+	return digest.Of([]any{data.Issuer, data.Subject, data.Name, claims.Payload()})
+}
+
+// Header returns the standard claims of a JWT, or the zero value if the JWT is invalid.
+func Header(token string) jwt.ClaimsData {
+	decoded, err := jwt.Decode(token)
+	if err != nil {
+		return jwt.ClaimsData{}
+	}
+	return *decoded.Claims()
+}
+
+// Operator returns the claims of a NATS operator.
+func Operator(name, publicKey, systemAccount string, signingKeys []string) *jwt.OperatorClaims {
+	claims := jwt.NewOperatorClaims(publicKey)
+	claims.Name, claims.SystemAccount, claims.SigningKeys = name, systemAccount, signingKeys
+	return claims
+}
+
+// DecodeOfflineOperator decodes the JWT in a NatsOperator's spec. The JWT must be signed by its own identity and must
+// not have expired.
+func DecodeOfflineOperator(token string, now time.Time) (*jwt.OperatorClaims, error) {
+	claims, err := jwt.DecodeOperatorClaims(token)
+	switch {
+	case err != nil || claims.Issuer != claims.Subject:
+		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "spec.jwt is not a self-signed NATS operator JWT.")
+	case claims.Expires != 0 && claims.Expires <= now.Unix():
+		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "spec.jwt has expired. Sign a new JWT.")
+	}
+	return claims, Validate(claims)
+}
+
+// CheckOfflineOperator returns a blocked.Error unless the claims allow the system account and every signing key.
+func CheckOfflineOperator(claims *jwt.OperatorClaims, systemAccount string, signingKeys []string) error {
+	if claims.SystemAccount != "" && claims.SystemAccount != systemAccount {
+		return blocked.Errorf(v1beta1.ReasonInvalidJWT,
+			"spec.jwt has the system account %s, but spec.systemAccountRef has the key %s.", claims.SystemAccount, systemAccount)
+	}
+	for _, key := range signingKeys {
+		if !claims.SigningKeys.Contains(key) {
+			return blocked.Errorf(v1beta1.ReasonInvalidJWT,
+				"spec.jwt does not list the signing key %s. Add the key and sign the JWT again.", key)
+		}
+	}
+	return nil
+}

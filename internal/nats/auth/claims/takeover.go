@@ -1,0 +1,91 @@
+package claims
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/util/sets"
+)
+
+// Dropped returns the sorted paths of the claims that existing sets and wanted leaves at their defaults. It returns
+// nothing for a JWT that the controller signed.
+//
+// The comparison uses the JSON encoding, so it covers every claim that the JWT library knows.
+func Dropped(existing, wanted *jwt.AccountClaims) []string {
+	if existing.Tags.Contains(managedTag) {
+		return nil
+	}
+	before, after, defaults := flatten(existing), flatten(wanted), flatten(jwt.NewAccountClaims(existing.Subject))
+	var dropped []string
+	// A zero limit is omitted from the encoding, so its path appears only in the defaults.
+	for _, path := range sets.List(sets.KeySet(before).Union(sets.KeySet(defaults))) {
+		if before[path] == defaults[path] || after[path] != defaults[path] {
+			continue
+		}
+		// Unlimited storage enables JetStream. Any other unlimited value is equivalent to the default.
+		if before[path] != "-1" || strings.HasSuffix(path, "_storage") {
+			dropped = append(dropped, path)
+		}
+	}
+	return dropped
+}
+
+// paths maps the path of each claim to its JSON value.
+type paths map[string]string
+
+func flatten(claims *jwt.AccountClaims) paths {
+	found := paths{}
+	for _, export := range claims.Exports {
+		if export == nil {
+			continue
+		}
+		other := *export
+		other.Name, other.Subject, other.Type = "", "", jwt.Unknown
+		if other.ResponseType == jwt.ResponseTypeSingleton {
+			other.ResponseType = ""
+		}
+		found.addEntry(fmt.Sprintf("exports[%s %s]", export.Type, export.Subject), &other)
+	}
+	for _, imported := range claims.Imports {
+		if imported == nil {
+			continue
+		}
+		other := *imported
+		other.Name, other.Subject, other.Type, other.Account, other.Token = "", "", jwt.Unknown, "", ""
+		found.addEntry(fmt.Sprintf("imports[%s %s from %s]", imported.Type, imported.Subject, imported.Account), &other)
+	}
+	for key, scope := range claims.SigningKeys {
+		found.addEntry("signing_keys["+key+"]", map[string]bool{"scope": scope != nil})
+	}
+	for _, tag := range claims.Tags {
+		found.addEntry("tags["+tag+"]", nil)
+	}
+	other := claims.Account
+	other.Exports, other.Imports, other.SigningKeys, other.GenericFields = nil, nil, nil, jwt.GenericFields{}
+	other.Revocations = nil // always preserved
+	found.add("", &other)
+	return found
+}
+
+// addEntry adds a list entry and its fields.
+func (p paths) addEntry(path string, fields any) {
+	p[path] = "true"
+	p.add(path, fields)
+}
+
+func (p paths) add(path string, value any) {
+	encoded, err := json.Marshal(value)
+	if err != nil {
+		p[path] = err.Error()
+		return
+	}
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(encoded, &fields) != nil && string(encoded) != "false" {
+		p[path] = string(encoded)
+	}
+	for name, field := range fields {
+		p.add(strings.TrimPrefix(path+"."+name, "."), field)
+	}
+}

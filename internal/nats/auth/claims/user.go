@@ -1,0 +1,65 @@
+package claims
+
+import (
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+)
+
+// presetSubjects lists the subjects that each preset can publish to.
+var presetSubjects = map[v1beta1.UserPreset][]string{
+	v1beta1.PresetClusterController: {
+		"$SYS.REQ.SERVER.PING.STATSZ", "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.GATEWAYZ",
+		"$SYS.REQ.SERVER.PING.LEAFZ", "$SYS.REQ.SERVER.PING.HEALTHZ", "$SYS.REQ.SERVER.*.VARZ", "$SYS.REQ.SERVER.*.RELOAD",
+		"$JS.API.SERVER.EVACUATE", "$JS.API.SERVER.REMOVE", "$JS.API.META.LEADER.STEPDOWN",
+	},
+	v1beta1.PresetAuthController: {
+		"$SYS.REQ.CLAIMS.UPDATE", "$SYS.REQ.CLAIMS.DELETE", "$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP",
+		"$SYS.REQ.SERVER.PING.STATSZ", "$SYS.REQ.SERVER.PING.CONNZ", "$SYS.REQ.SERVER.*.KICK",
+	},
+	v1beta1.PresetJetStreamController: {
+		"$SYS.REQ.SERVER.PING.STATSZ", "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.*.JSZ",
+		"$JS.API.ACCOUNT.STREAM.MOVE.*.*", "$JS.API.ACCOUNT.STREAM.CANCEL_MOVE.*.*",
+		"acc.*." + streamStepdown, "acc.*." + consumerStepdown,
+	},
+	v1beta1.PresetReadonly: {
+		"$JS.API.INFO", "$JS.API.STREAM.NAMES", "$JS.API.STREAM.LIST", "$JS.API.STREAM.INFO.*",
+		"$JS.API.CONSUMER.NAMES.*", "$JS.API.CONSUMER.LIST.*", "$JS.API.CONSUMER.INFO.*.*",
+	},
+}
+
+// inbox returns the reply prefix that a client with the preset must use.
+func inbox(preset v1beta1.UserPreset) string { return "_INBOX." + string(preset) }
+
+// User returns the validated claims of a user of the given account.
+func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.UserClaims, error) {
+	if !nkeys.IsValidPublicUserKey(publicKey) {
+		return nil, blocked.Errorf(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.")
+	}
+	claims := jwt.NewUserClaims(publicKey)
+	claims.Name, claims.IssuerAccount = name, account
+	switch subjects, known := presetSubjects[spec.Preset]; {
+	case known:
+		claims.Pub.Allow.Add(subjects...)
+		claims.Sub.Allow.Add(inbox(spec.Preset) + ".>")
+	case spec.Preset == v1beta1.PresetLeafnode:
+		claims.AllowedConnectionTypes.Add(jwt.ConnectionTypeLeafnode)
+	case spec.Preset != "":
+		return nil, blocked.Errorf(v1beta1.ReasonInvalidJWT, "Preset %s is unknown. Upgrade the controller.", spec.Preset)
+	case spec.Permissions != nil:
+		claims.Pub, claims.Sub = permission(spec.Permissions.Publish), permission(spec.Permissions.Subscribe)
+	}
+	for _, connectionType := range spec.ConnectionTypes {
+		claims.AllowedConnectionTypes.Add(string(connectionType))
+	}
+	return claims, Validate(claims)
+}
+
+func permission(spec *v1beta1.SubjectPermission) jwt.Permission {
+	if spec == nil {
+		return jwt.Permission{}
+	}
+	return jwt.Permission{Allow: spec.Allow, Deny: spec.Deny}
+}

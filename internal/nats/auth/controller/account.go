@@ -1,0 +1,254 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/nats-io/jwt/v2"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
+)
+
+// An accountRun is one reconcile of a NatsAccount or a NatsSystemAccount.
+type accountRun struct {
+	*reconciler
+	report
+	// account is the object at the start of the reconcile, and next is the status to write.
+	account  accountView
+	next     *v1beta1.NatsAccountStatus
+	operator v1beta1.NatsOperator
+	// users share memory with the cache.
+	users v1beta1.NatsUserList
+	// token is the account's JWT. current contains its claims, or is nil if the account is not signed.
+	token   string
+	current *jwt.AccountClaims
+}
+
+func (r *reconciler) reconcileAccount(ctx context.Context, object client.Object) (reconcile.Result, error) {
+	view := viewAccount(object)
+	a := &accountRun{reconciler: r, report: newReport(view.status.Conditions), account: view, next: view.status.DeepCopy()}
+	if isDeleting(object) && !controllerutil.ContainsFinalizer(object, v1beta1.FinalizerDelete) {
+		return reconcile.Result{}, nil
+	}
+	// An account that lost its status is reconciled once more, to find out which key to delete.
+	if isDeleting(object) && !hasEmptyStatus(object) {
+		if err := a.finalize(ctx); err != nil {
+			return r.finish(ctx, &a.report, err, a.write)
+		}
+		return reconcile.Result{}, nil
+	}
+	a.waiting = isDeleting(object)
+	err := a.sync(ctx)
+	r.expiry.set(idOf(object), claims.Header(a.next.JWT).Expires)
+	return r.finish(ctx, &a.report, err, a.write)
+}
+
+func (a *accountRun) write(ctx context.Context) error {
+	next := a.next.DeepCopy()
+	switch o := a.account.object.(type) {
+	case *v1beta1.NatsAccount:
+		return writeStatus(ctx, a.reconciler, o, &a.report, &o.Status, next,
+			func(s *v1beta1.NatsAccountStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+	case *v1beta1.NatsSystemAccount:
+		return writeStatus(ctx, a.reconciler, o, &a.report, &o.Status.AccountStatus, &next.AccountStatus,
+			func(s *v1beta1.AccountStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+	}
+	return fmt.Errorf("%T is not an account", a.account.object)
+}
+
+func (a *accountRun) listUsers(ctx context.Context) error {
+	if err := a.client.List(ctx, &a.users, referencing(idOf(a.account.object)), client.UnsafeDisableDeepCopy); err != nil {
+		return fmt.Errorf("listing NatsUsers: %w", err)
+	}
+	return nil
+}
+
+func (a *accountRun) sync(ctx context.Context) error {
+if err := a.listUsers(ctx); err != nil {
+return err
+}
+	err := a.resolveOperator(ctx)
+	if err == nil {
+		err = a.issue(ctx)
+	}
+	if isRejection(blocked.Reason(err)) && a.current == nil {
+		// Users can be deleted in the meantime. They must stay revoked if the account is signed again.
+		a.next.Revocations = revocation.Merge(a.revocationSources(nil, nil))
+	}
+	return err
+}
+
+// isRejection reports whether a reason of Ready means that no NatsOperator accepts the account.
+func isRejection(reason string) bool {
+	return slices.Contains([]string{
+		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonReferenceNotFound, v1beta1.ReasonNotReferenced,
+		v1beta1.ReasonPublicKeyInUse,
+	}, reason)
+}
+
+func (a *accountRun) resolveOperator(ctx context.Context) error {
+	self, id := a.account.object, a.account.operatorID()
+	err := a.resolve(ctx, self, id, &a.operator)
+	a.setReferences(err)
+	switch {
+	case isDenied(err) && a.next.JWT != "":
+		return cmp.Or(a.withdraw(ctx), err)
+	case err != nil:
+		return err
+	case !a.account.isSystem && a.operator.Status.JWT == "":
+		return notSigned(id) // the system account's key is not known yet, so no key can be claimed
+	case !a.account.isSystem:
+		return nil
+	case systemAccountOf(&a.operator) != idOf(self):
+		a.clearJWT()
+		return blocked.Errorf(v1beta1.ReasonNotReferenced, "%s uses %s.", id, systemAccountOf(&a.operator))
+	}
+	return a.authorize(ctx, a.client, &a.operator, idOf(self))
+}
+
+// issue signs and distributes the account. If the spec or the keys become unusable, it keeps the last valid claims, so
+// that a mistake neither lets the account expire nor prevents revocations.
+func (a *accountRun) issue(ctx context.Context) error {
+	set, invalid := a.keys.Ensure(ctx, a.account.owner())
+	key := cmp.Or(set.Identity.Public, a.next.PublicKey)
+	if key == "" {
+		return invalid
+	}
+	if err := a.claimKey(ctx, key); err != nil {
+		return err
+	}
+	a.token = a.account.token(&a.operator)
+	a.current = claims.DecodeAccount(a.token, key)
+	imports, unresolved := a.resolveImports(ctx)
+	if err := blocked.Ignore(unresolved); err != nil {
+		return err
+	}
+	var wanted *jwt.AccountClaims
+	if invalid == nil {
+		a.next.SeedSecrets = a.account.owner().Generated()
+		wanted, invalid = claims.Account(a.account.object.GetName(), a.account.spec, set, imports)
+	}
+	if invalid != nil {
+		if a.current == nil {
+			return invalid
+		}
+		wanted = new(*a.current)
+		wanted.Imports = claims.RetainImports(a.current.Imports, imports)
+	} else if err := a.reportRetiring(ctx, set.Signers); err != nil {
+		return err
+	}
+	problem := cmp.Or(invalid, unresolved)
+	a.reportReady(problem, v1beta1.ReasonSigned, "The account is signed.")
+	if err := a.publish(ctx, wanted); err != nil {
+		return err
+	}
+	if meta.IsStatusConditionTrue(a.conditions, v1beta1.ConditionDistributed) {
+		a.reportReady(problem, v1beta1.ReasonDistributed, "The account is signed and every server has its JWT.")
+	}
+	return problem
+}
+
+func (a *accountRun) reportReady(problem error, reason, message string) {
+	if problem != nil {
+		a.setFalse(v1beta1.ConditionReady, problem)
+		return
+	}
+	a.set(v1beta1.ConditionReady, metav1.ConditionTrue, reason, message)
+}
+
+// claimKey records the account's public key, unless another account of the NATS operator has it.
+func (a *accountRun) claimKey(ctx context.Context, key string) error {
+	if a.account.isSystem {
+		a.next.PublicKey = key
+		if a.operator.Status.SystemAccount.PublicKey != key {
+			return notSigned(idOf(&a.operator))
+		}
+		return nil
+	}
+	defer lock(a.claiming, key)()
+	if err := a.checkKey(ctx, key); err != nil {
+		if blocked.Reason(err) != "" {
+			a.next.PublicKey = ""
+			a.clearJWT()
+		}
+		return err
+	}
+	if err := a.setFinalizer(ctx, a.account.object, v1beta1.FinalizerDelete, true); err != nil {
+		return err
+	}
+	contestable := a.next.PublicKey == "" && a.account.owner().IsAdopted() && !isDeleting(a.account.object)
+	a.next.PublicKey = key
+	if contestable {
+		return a.write(ctx)
+	}
+	return nil
+}
+
+// checkKey returns a blocked.Error if key belongs to another account. Servers would replace that account, or even the
+// system account, with this one.
+func (a *accountRun) checkKey(ctx context.Context, key string) error {
+	if key == a.operator.Status.SystemAccount.PublicKey {
+		return keyInUse(key, systemAccountOf(&a.operator))
+	}
+	// Servers keep a previous system account until they restart.
+	var systems v1beta1.NatsSystemAccountList
+	if err := a.client.List(ctx, &systems, withKey(key)); err != nil {
+		return fmt.Errorf("listing NatsSystemAccounts: %w", err)
+	}
+	holders, err := a.listAccounts(ctx, withKey(key))
+	for i := range systems.Items {
+		holders = append(holders, viewAccount(&systems.Items[i]))
+	}
+	for _, holder := range holders {
+		if holder.operatorID() == a.account.operatorID() && outranks(holder.object, a.account.object, a.next.PublicKey == key) {
+			return keyInUse(key, idOf(holder.object))
+		}
+	}
+	return err
+}
+
+// clearJWT removes everything that describes a JWT from the status. The revocations stay.
+func (a *accountRun) clearJWT() {
+	a.next.JWT, a.next.JWTHash, a.next.SigningKeys, a.next.Imports, a.next.Distribution = "", "", nil, nil, nil
+	a.remove(v1beta1.ConditionDistributed, v1beta1.ConditionRevocationsUnrecovered, v1beta1.ConditionRetiringKeysInUse)
+}
+
+// reportRetiring finds the user JWTs and activation tokens that a retiring key signed.
+func (a *accountRun) reportRetiring(ctx context.Context, signers keys.Signers) error {
+	retiring := sets.New(signers.Public()...).Delete(signers.Active().Public()...)
+	if retiring.Len() == 0 {
+		a.setRetiring(nil)
+		return nil
+	}
+	var dependents []string
+	for i := range a.users.Items {
+		if user := &a.users.Items[i]; retiring.Has(user.Status.Issuer) {
+			dependents = append(dependents, idOf(user).String())
+		}
+	}
+	importers, err := a.listAccounts(ctx, referencing(idOf(a.account.object)))
+	if err != nil {
+		return err
+	}
+	usesRetiring := func(imported *jwt.Import) bool { return retiring.Has(claims.Header(imported.Token).Issuer) }
+	for _, importer := range importers {
+		signed := claims.DecodeAccount(importer.status.JWT, importer.status.PublicKey)
+		if signed != nil && slices.ContainsFunc(signed.Imports, usesRetiring) {
+			dependents = append(dependents, idOf(importer.object).String())
+		}
+	}
+	a.setRetiring(dependents)
+	return nil
+}

@@ -1,0 +1,170 @@
+// Package controller reconciles NATS operators, accounts, users and the trust objects that reference them.
+//
+// The reconcilers communicate through status, which contains only public keys and JWTs. Signing never requires a
+// running server, because servers need the signed system account to start. See package revocation for the crash-safety
+// argument, and docs/concepts/nats-auth.md for an overview.
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/nats-io/nats.go"
+	"github.com/prometheus/client_golang/prometheus"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/keymutex"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
+)
+
+// Owner is the controller's field owner and the source of its events.
+const Owner = "auth-controller"
+
+const (
+	defaultRetryPeriod = 5 * time.Second
+	defaultPollPeriod  = 2 * time.Second
+	defaultServerGrace = 30 * time.Second
+	keyLocks           = 64
+)
+
+// Options configure the auth controller.
+type Options struct {
+	// SystemConnection names the NatsConnection to the system account. Without it, JWTs are signed but not pushed.
+	SystemConnection client.ObjectKey
+	// Registry receives the metrics.
+	Registry prometheus.Registerer
+	// Log receives one line per event.
+	Log logr.Logger
+	// ResyncPeriod is the interval between reconciles of a ready object. It bounds the time to notice a changed Secret.
+	ResyncPeriod time.Duration
+	// RetryPeriod is the interval between reconciles of a waiting object. It defaults to 5s.
+	RetryPeriod time.Duration
+	// PollPeriod is the interval between polls of the server roster. It defaults to 2s.
+	PollPeriod time.Duration
+	// ServerGrace is how long the controller waits for a server that has left its cluster. It defaults to 30s.
+	ServerGrace time.Duration
+}
+
+// reconciler contains the dependencies that all kinds share.
+type reconciler struct {
+	options Options
+	client  client.Client
+	live    client.Reader
+	events  events.Recorder
+	metrics *metrics.Recorder
+	expiry  *expiryCollector
+	keys    *keys.Store
+	pool    *connect.Pool
+	roster  *resolver.Roster
+	// rosterWatchers has one channel per kind that depends on the server roster.
+	rosterWatchers []chan event.GenericEvent
+	// claiming serializes the objects that are about to record the same public key.
+	claiming keymutex.KeyMutex
+	// deletions serializes the use of each NatsOperator's status.deletedAccounts, so that a delete request cannot
+	// overtake the push of a recreated account.
+	deletions keymutex.KeyMutex
+}
+
+// Cached returns the manager's cache options for the kinds that the controller watches.
+func Cached() map[client.Object]cache.ByObject {
+	cached := map[client.Object]cache.ByObject{}
+	for _, kind := range []client.Object{
+		&v1beta1.NatsOperator{}, &v1beta1.NatsSystemAccount{}, &v1beta1.NatsAccount{}, &v1beta1.NatsUser{},
+		&natsv1beta1.NatsOperatorTrust{}, &natsv1beta1.NatsAccountTrust{},
+		&natsv1beta1.NatsReferenceGrant{}, &natsv1beta1.NatsConnection{},
+	} {
+		cached[kind] = cache.ByObject{Transform: cache.TransformStripManagedFields()}
+	}
+	return cached
+}
+
+// Setup adds the auth controller to the manager. workers applies to each kind.
+func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Options, options Options) error {
+	options.RetryPeriod = cmp.Or(options.RetryPeriod, defaultRetryPeriod)
+	r := &reconciler{
+		options:   options,
+		client:    mgr.GetClient(),
+		live:      mgr.GetAPIReader(),
+		events:    events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
+		metrics:   metrics.New(options.Registry, "nats_operator"),
+		expiry:    &expiryCollector{times: map[objectID]int64{}},
+		keys:      keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
+		pool:      &connect.Pool{Preset: string(v1beta1.PresetAuthController), Secrets: mgr.GetAPIReader()},
+		claiming:  keymutex.NewHashed(keyLocks),
+		deletions: keymutex.NewHashed(keyLocks),
+	}
+	r.roster = resolver.NewRoster(resolver.Options{
+		Connect: r.connect, OnChange: r.notifyRosterWatchers,
+		Period: cmp.Or(options.PollPeriod, defaultPollPeriod), Grace: cmp.Or(options.ServerGrace, defaultServerGrace),
+	})
+	for kind := range Cached() {
+		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, indexName, indexValues); err != nil {
+			return fmt.Errorf("indexing %T: %w", kind, err)
+		}
+	}
+	return errors.Join(
+		options.Registry.Register(r.expiry),
+		r.addControllers(mgr, workers),
+		mgr.Add(ctrlmanager.RunnableFunc(func(ctx context.Context) error {
+			defer r.pool.Close()
+			return r.roster.Start(ctx)
+		})),
+	)
+}
+
+// connect returns the system connection. It keeps an open connection when the Secret changes, because the servers may
+// need a push before they accept the new credentials. They close the connection when the old ones become invalid.
+func (r *reconciler) connect(ctx context.Context) (*nats.Conn, error) {
+	name := r.options.SystemConnection
+	if name.Name == "" {
+		return nil, fmt.Errorf("%w: set the chart value auth.systemConnection", resolver.ErrNotConfigured)
+	}
+	var connection natsv1beta1.NatsConnection
+	if err := r.client.Get(ctx, name, &connection); apierrors.IsNotFound(err) {
+		r.pool.Forget(name)
+		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
+	} else if err != nil {
+		return nil, fmt.Errorf("reading NatsConnection %s: %w", name, err)
+	}
+	if conn, err := r.pool.Current(&connection); err == nil {
+		return conn, nil
+	}
+	return r.pool.Get(ctx, &connection)
+}
+
+// setFinalizer adds or removes a finalizer, unless the object is already in that state.
+func (r *reconciler) setFinalizer(ctx context.Context, object client.Object, finalizer string, present bool) error {
+	if controllerutil.ContainsFinalizer(object, finalizer) == present {
+		return nil
+	}
+	return apply.Edit(ctx, r.client, object, func(next client.Object) {
+		if present {
+			controllerutil.AddFinalizer(next, finalizer)
+		} else {
+			controllerutil.RemoveFinalizer(next, finalizer)
+		}
+	})
+}
+
+// lock locks key and returns the function that unlocks it.
+func lock(locks keymutex.KeyMutex, key string) (unlock func()) {
+	locks.LockKey(key)
+	return func() { _ = locks.UnlockKey(key) } // never fails
+}

@@ -1,0 +1,42 @@
+package controller
+
+import (
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+var expiryMetric = prometheus.NewDesc("nats_operator_account_jwt_expiry_seconds",
+	"Seconds until the account's current JWT expires. Absent if it never expires.",
+	[]string{"kind", "namespace", "name"}, nil)
+
+// An expiryCollector computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
+type expiryCollector struct {
+	mu    sync.Mutex
+	times map[objectID]int64
+}
+
+// set records an expiry in Unix seconds. Zero removes the series.
+func (c *expiryCollector) set(id objectID, expires int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if expires == 0 {
+		delete(c.times, id)
+		return
+	}
+	c.times[id] = expires
+}
+
+// Describe implements prometheus.Collector.
+func (c *expiryCollector) Describe(descriptions chan<- *prometheus.Desc) { descriptions <- expiryMetric }
+
+// Collect implements prometheus.Collector.
+func (c *expiryCollector) Collect(found chan<- prometheus.Metric) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, expires := range c.times {
+		remaining := time.Until(time.Unix(expires, 0)).Seconds()
+		found <- prometheus.MustNewConstMetric(expiryMetric, prometheus.GaugeValue, remaining, id.kind, id.Namespace, id.Name)
+	}
+}

@@ -1,0 +1,204 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+)
+
+// An operatorRun is one reconcile of a NatsOperator. The account reconcilers write status.systemAccount.jwt and edit
+// status.deletedAccounts.
+type operatorRun struct {
+	*reconciler
+	report
+	operator *v1beta1.NatsOperator
+	next     *v1beta1.NatsOperatorStatus
+	system   v1beta1.NatsSystemAccount
+}
+
+func (r *reconciler) reconcileOperator(ctx context.Context, operator *v1beta1.NatsOperator) (reconcile.Result, error) {
+	run := &operatorRun{
+		reconciler: r, report: newReport(operator.Status.Conditions), operator: operator, next: operator.Status.DeepCopy(),
+	}
+	run.next.DeletedAccounts = slices.DeleteFunc(run.next.DeletedAccounts, func(deleted v1beta1.DeletedAccount) bool {
+		return deleted.Expires != nil && time.Now().Unix() > deleted.Expires.Unix()
+	})
+	// Deletes are sent even if the spec is invalid.
+	err := cmp.Or(run.sign(ctx), run.sendDeletes(ctx))
+	return r.finish(ctx, &run.report, err, func(ctx context.Context) error {
+		return writeStatus(ctx, r, operator, &run.report, &operator.Status, run.next,
+			func(s *v1beta1.NatsOperatorStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+	})
+}
+
+func operatorOwner(operator *v1beta1.NatsOperator) keys.Owner {
+	return keys.Owner{
+		Object: operator, Role: keys.Operator, Keys: ptr.Deref(operator.Spec.Keys, v1beta1.Keys{}),
+		Recorded: operator.Status.PublicKey,
+	}
+}
+
+// operatorSigners returns the signing keys that have a seed and are listed in the NATS operator's JWT.
+func (r *reconciler) operatorSigners(ctx context.Context, operator *v1beta1.NatsOperator) (keys.Signers, error) {
+	return r.listedSigners(ctx, operatorOwner(operator), operator.Status.SigningKeys)
+}
+
+func (r *reconciler) listedSigners(ctx context.Context, owner keys.Owner, listed []string) (keys.Signers, error) {
+	signers, err := r.keys.Signers(ctx, owner)
+	if signers = signers.Only(listed...); err == nil && len(signers) == 0 {
+		err = blocked.Errorf(v1beta1.ReasonKeysPending,
+			"%s has no usable signing key. Check its Ready condition.", idOf(owner.Object))
+	}
+	return signers, err
+}
+
+func (o *operatorRun) sign(ctx context.Context) (err error) {
+	owner, token := operatorOwner(o.operator), strings.TrimSpace(o.operator.Spec.JWT)
+	var signed *jwt.OperatorClaims
+	if o.operator.Spec.JWT != "" {
+		if signed, err = claims.DecodeOfflineOperator(token, time.Now()); err != nil {
+			return err
+		}
+		owner.Offline = signed.Subject
+	}
+	set, err := o.keys.Ensure(ctx, owner)
+	if err != nil {
+		return err
+	}
+	o.next.PublicKey, o.next.SeedSecrets = set.Identity.Public, owner.Generated()
+	if err := o.resolveSystemAccount(ctx); err != nil {
+		return err
+	}
+	systemKey := o.system.Status.PublicKey
+	if signed != nil {
+		err = claims.CheckOfflineOperator(signed, systemKey, set.Signers.Public())
+	} else {
+		signed = claims.Operator(o.operator.Name, set.Identity.Public, systemKey, o.signingKeys(set.Signers))
+		token, err = claims.Sign(signed, set.Identity, o.next.JWT)
+	}
+	if err != nil {
+		return err
+	}
+	o.next.JWT, o.next.SigningKeys = token, signed.SigningKeys
+	if o.next.SystemAccount.PublicKey != systemKey {
+		o.next.SystemAccount = v1beta1.SystemAccount{PublicKey: systemKey}
+	}
+	o.next.SystemAccount.Name = o.system.Name
+	if o.next.SystemAccount.JWT == "" {
+		return o.systemAccountPending()
+	}
+	o.set(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonSigned,
+		"The NATS operator and its system account are signed.")
+	return o.reportRetiring(ctx, set.Signers)
+}
+
+// signingKeys returns the keys to list in the JWT. A removed key stays until the system account is re-signed.
+// Otherwise, replacing the only key in one step would make restarted servers reject every account.
+func (o *operatorRun) signingKeys(signers keys.Signers) []string {
+	listed := sets.New(signers.Public()...)
+	if issuer := claims.Header(o.next.SystemAccount.JWT).Issuer; slices.Contains(o.next.SigningKeys, issuer) {
+		listed.Insert(issuer)
+	}
+	return sets.List(listed)
+}
+
+func (o *operatorRun) resolveSystemAccount(ctx context.Context) error {
+	err := o.resolve(ctx, o.operator, systemAccountOf(o.operator), &o.system)
+	o.setReferences(err)
+	if err != nil {
+		return err
+	}
+	if other := viewAccount(&o.system).operatorID(); other != idOf(o.operator) {
+		return blocked.Errorf(v1beta1.ReasonOperatorMismatch,
+			"%s belongs to %s. Correct spec.systemAccountRef.", idOf(&o.system), other)
+	}
+	if found := findCondition(o.system.Status.Conditions, v1beta1.ConditionRevocationsUnrecovered); found.Type != "" {
+		o.set(found.Type, found.Status, found.Reason, found.Message)
+	} else {
+		o.remove(v1beta1.ConditionRevocationsUnrecovered)
+	}
+	if o.system.Status.PublicKey == "" {
+		return o.systemAccountPending()
+	}
+	return nil
+}
+
+// systemAccountPending repeats the reason why the system account is not signed.
+func (o *operatorRun) systemAccountPending() error {
+	ready := findCondition(o.system.Status.Conditions, v1beta1.ConditionReady)
+	if ready.Status != metav1.ConditionFalse || ready.Reason == v1beta1.ReasonPending {
+		return notSigned(idOf(&o.system))
+	}
+	return blocked.Errorf(ready.Reason, "%s: %s", idOf(&o.system), ready.Message)
+}
+
+func (o *operatorRun) reportRetiring(ctx context.Context, signers keys.Signers) error {
+	active := signers.Active().Public()
+	if len(active) == len(signers) && slices.Contains(active, claims.Header(o.next.SystemAccount.JWT).Issuer) {
+		o.setRetiring(nil)
+		return nil
+	}
+	accounts, err := o.listAccounts(ctx, referencing(idOf(o.operator)))
+	if err != nil {
+		return err
+	}
+	var dependents []string
+	for _, view := range append(accounts, viewAccount(&o.system)) {
+		token := view.token(o.operator)
+		if token != "" && (!slices.Contains(active, claims.Header(token).Issuer) || !view.isInEffect(token)) {
+			dependents = append(dependents, idOf(view.object).String())
+		}
+	}
+	o.setRetiring(dependents)
+	return nil
+}
+
+// sendDeletes removes the deleted accounts from every server. It repeats the request on each reconcile, because a
+// server that was away still has them and copies them back to its peers.
+func (o *operatorRun) sendDeletes(ctx context.Context) error {
+	if len(o.next.DeletedAccounts) == 0 {
+		return nil
+	}
+	signers, err := o.operatorSigners(ctx, o.operator)
+	if err != nil {
+		return err
+	}
+	link := o.openLink(ctx, signers, true)
+	if link.err != nil {
+		o.waiting = true
+		return nil //nolint:nilerr // the system account reports the connection in its Distributed condition
+	}
+	defer lock(o.deletions, idOf(o.operator).String())()
+	var live v1beta1.NatsOperator
+	if err := o.live.Get(ctx, client.ObjectKeyFromObject(o.operator), &live); err != nil {
+		return err
+	}
+	accounts := []string{}
+	for _, deleted := range live.Status.DeletedAccounts {
+		if deleted.PublicKey != live.Status.SystemAccount.PublicKey { // servers would reject the whole request
+			accounts = append(accounts, deleted.PublicKey)
+		}
+	}
+	signer := signers.Choose(claims.Header(live.Status.SystemAccount.JWT).Issuer, link.accepted)
+	if failed, err := link.servers.Delete(ctx, signer, accounts); err != nil || len(failed) > 0 {
+		o.waiting = true
+		o.events.Warning(o.operator, nil, "DeletePending", "Delete",
+			fmt.Sprintf("Some servers may still have deleted accounts (%s). The controller retries.", failed))
+	}
+	return nil
+}

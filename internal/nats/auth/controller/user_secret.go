@@ -1,0 +1,137 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
+)
+
+// credentials are a user's key and current JWT. Both can be empty.
+type credentials struct {
+	key    keys.Key
+	token  string
+	header jwt.ClaimsData
+	// secret is nil if the user has no Secret.
+	secret *corev1.Secret
+}
+
+// secretRef returns where the spec stores the credentials. The name is empty if the client keeps its own seed.
+func (u *userRun) secretRef() (name, key string) {
+	if u.user.Spec.PublicKey != "" {
+		return "", ""
+	}
+	ref := u.user.Spec.Credentials.SecretKeyRef
+	return cmp.Or(ref.Name, u.user.Name+"-creds"), cmp.Or(ref.Key, "user.creds")
+}
+
+// readSecret returns nil if the Secret does not exist, and a blocked.Error if the user does not control it.
+func (u *userRun) readSecret(ctx context.Context, name string) (*corev1.Secret, error) {
+	// An invalid name must not block deletion, and a user without the finalizer has never created a Secret.
+	if len(validation.IsDNS1123Subdomain(name)) > 0 || !controllerutil.ContainsFinalizer(u.user, v1beta1.FinalizerRevoke) {
+		return nil, nil
+	}
+	var secret corev1.Secret
+	if err := u.live.Get(ctx, client.ObjectKey{Namespace: u.user.Namespace, Name: name}, &secret); err != nil {
+		return nil, client.IgnoreNotFound(err)
+	}
+	if !metav1.IsControlledBy(&secret, u.user) {
+		return nil, blocked.Errorf(v1beta1.ReasonSecretConflict,
+			"Secret %s does not belong to this NatsUser. Delete it, or set another name in spec.credentials.", name)
+	}
+	return &secret, nil
+}
+
+func (u *userRun) readCredentials(ctx context.Context) (credentials, error) {
+	name, dataKey := u.secretRef()
+	secret, err := u.readSecret(ctx, name)
+	if secret == nil {
+		return credentials{}, err
+	}
+	// Malformed content counts as absent and is replaced.
+	key, _ := keys.Parse(secret.Data[dataKey], nkeys.PrefixByteUser)
+	token, _ := jwt.ParseDecoratedJWT(secret.Data[dataKey])
+	return credentials{key: key, token: token, header: claims.Header(token), secret: secret}, nil
+}
+
+// storeCredentials writes the Secret if the JWT changed, and deletes a Secret that the spec no longer names.
+func (u *userRun) storeCredentials(ctx context.Context, creds credentials, token string) error {
+	name, _ := u.secretRef()
+	if name != "" && token != creds.token {
+		if err := u.writeSecret(ctx, creds, token); err != nil {
+			return fmt.Errorf("writing Secret %s: %w", name, err)
+		}
+	}
+	if u.next.SecretName != name {
+		if err := u.deleteSecret(ctx, u.next.SecretName); err != nil {
+			return err
+		}
+	}
+	u.next.SecretName = name
+	return nil
+}
+
+// writeSecret creates or updates the Secret. Either fails if the Secret changed after it was read, so a key that a
+// concurrent writer issued is never lost.
+func (u *userRun) writeSecret(ctx context.Context, creds credentials, token string) error {
+	seed, err := creds.key.Pair.Seed()
+	if err != nil {
+		return err
+	}
+	content, err := jwt.FormatUserConfig(token, seed)
+	if err != nil {
+		return err
+	}
+	name, dataKey := u.secretRef()
+	data := map[string][]byte{dataKey: content}
+	if creds.secret != nil {
+		return apply.Edit(ctx, u.client, creds.secret, func(next *corev1.Secret) { next.Data = data })
+	}
+	owner := metav1.NewControllerRef(u.user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
+	return u.client.Create(ctx, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: u.user.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{*owner},
+		},
+		Data: data,
+	})
+}
+
+// deleteSecrets deletes the Secrets named in the spec and in the status.
+func (u *userRun) deleteSecrets(ctx context.Context) error {
+	wanted, _ := u.secretRef()
+	for name := range sets.New(wanted, u.next.SecretName) {
+		if err := u.deleteSecret(ctx, name); err != nil {
+			return err
+		}
+	}
+	u.next.SecretName = ""
+	return nil
+}
+
+func (u *userRun) deleteSecret(ctx context.Context, name string) error {
+	secret, err := u.readSecret(ctx, name)
+	if secret == nil {
+		return blocked.Ignore(err)
+	}
+	fence := client.Preconditions{UID: &secret.UID, ResourceVersion: &secret.ResourceVersion}
+	if err := u.client.Delete(ctx, secret, fence); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("deleting Secret %s: %w", name, err)
+	}
+	log.FromContext(ctx).Info("Deleted the credentials Secret", "secret", name)
+	return nil
+}

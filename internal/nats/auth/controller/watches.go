@@ -1,0 +1,212 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+)
+
+// addControllers registers one controller per kind. Watches cover the changes that need a prompt reaction. The retry
+// and resync periods cover the rest, including Secrets, which are never watched.
+func (r *reconciler) addControllers(mgr ctrlmanager.Manager, workers controller.Options) error {
+	var (
+		operators, users         = &v1beta1.NatsOperatorList{}, &v1beta1.NatsUserList{}
+		accounts, systemAccounts = &v1beta1.NatsAccountList{}, &v1beta1.NatsSystemAccountList{}
+		operatorTrusts           = &natsv1beta1.NatsOperatorTrustList{}
+		accountTrusts            = &natsv1beta1.NatsAccountTrustList{}
+	)
+	control := func(kind client.Object, list client.ObjectList, filters ...predicate.Predicate) *builder.Builder {
+		byGrant := func(ctx context.Context, grant client.Object) []reconcile.Request {
+			return r.requests(ctx, list, needingGrantIn(grant.GetNamespace()))
+		}
+		return builder.ControllerManagedBy(mgr).WithOptions(workers).For(kind, builder.WithPredicates(filters...)).
+			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
+	}
+	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(hasEmptyStatus))
+	controlAccount := func(kind client.Object, list client.ObjectList) *builder.Builder {
+		return control(kind, list, external).
+			Watches(&v1beta1.NatsOperator{}, r.referrers(list), onChange(operatorSummary)).
+			Watches(&v1beta1.NatsUser{}, revokingAccount(idOf(kind).kind), onChange(pendingRevocations)).
+			WatchesRawSource(r.watchRoster(list))
+	}
+	userController := control(&v1beta1.NatsUser{}, users, external)
+	for _, kind := range []client.Object{&v1beta1.NatsAccount{}, &v1beta1.NatsSystemAccount{}} {
+		userController = userController.Watches(kind, r.referrers(users), onChange(accountSummary)).
+			Watches(kind, handler.EnqueueRequestsFromMapFunc(r.waitingUsers))
+	}
+	return errors.Join(
+		control(&v1beta1.NatsOperator{}, operators).
+			Watches(&v1beta1.NatsSystemAccount{}, r.referrers(operators)).
+			WatchesRawSource(r.watchRoster(operators)).
+			Complete(byName(r, r.reconcileOperator)),
+		controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
+			Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.stepdownImporters), onChange(accountSummary)).
+			Complete(byName(r, func(ctx context.Context, o *v1beta1.NatsSystemAccount) (reconcile.Result, error) {
+				return r.reconcileAccount(ctx, o)
+			})),
+		controlAccount(&v1beta1.NatsAccount{}, accounts).
+			Watches(&v1beta1.NatsAccount{}, r.referrers(accounts), onChange(accountSummary)).
+			Complete(byName(r, func(ctx context.Context, o *v1beta1.NatsAccount) (reconcile.Result, error) {
+				return r.reconcileAccount(ctx, o)
+			})),
+		userController.Complete(byName(r, r.reconcileUser)),
+		control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
+			Watches(&v1beta1.NatsOperator{}, r.referrers(operatorTrusts)).
+			Complete(byName(r, r.reconcileOperatorTrust)),
+		control(&natsv1beta1.NatsAccountTrust{}, accountTrusts).
+			Watches(&v1beta1.NatsAccount{}, r.referrers(accountTrusts)).
+			Complete(byName(r, r.reconcileAccountTrust)),
+	)
+}
+
+type reconcileFunc[P client.Object] func(context.Context, P) (reconcile.Result, error)
+
+// Reconcile implements reconcile.ObjectReconciler.
+func (f reconcileFunc[P]) Reconcile(ctx context.Context, object P) (reconcile.Result, error) {
+	return f(ctx, object)
+}
+
+// byName calls f with the requested object, or removes its metrics if it was deleted.
+func byName[T any, P interface {
+	*T
+	client.Object
+}](r *reconciler, f reconcileFunc[P]) reconcile.Reconciler {
+	kind := idOf(P(new(T))).kind
+	return manager.ByName[T, P](r.client, f, func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
+		r.metrics.Forget(kind, request.NamespacedName)
+		r.expiry.set(objectID{kind, request.NamespacedName}, 0)
+		return reconcile.Result{}, nil
+	})
+}
+
+// onChange drops the updates that leave an object's summary unchanged.
+func onChange[P client.Object](summary func(P) any) builder.Predicates {
+	return builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		before, _ := e.ObjectOld.(P)
+		after, _ := e.ObjectNew.(P)
+		return !reflect.DeepEqual(summary(before), summary(after))
+	}})
+}
+
+func operatorSummary(operator *v1beta1.NatsOperator) any {
+	system := operator.Status.SystemAccount
+	return []any{operator.Generation, operator.Status.JWT, system.PublicKey, system.JWT == ""}
+}
+
+// accountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one
+// revocation does not reconcile all of them.
+func accountSummary(object client.Object) any {
+	view := viewAccount(object)
+	rotating := meta.IsStatusConditionTrue(view.status.Conditions, v1beta1.ConditionRetiringKeysInUse)
+	return []any{
+		object.GetGeneration(), view.status.PublicKey, view.status.SigningKeys,
+		view.lacksSystemConnection(), rotating && view.isDistributed(),
+	}
+}
+
+func pendingRevocations(user *v1beta1.NatsUser) any { return user.Status.ReplacedKeys }
+
+func hasEmptyStatus(object client.Object) bool {
+	if user, ok := object.(*v1beta1.NatsUser); ok {
+		return len(user.Status.Conditions) == 0
+	}
+	return len(viewAccount(object).status.Conditions) == 0
+}
+
+// requests returns a request for each matching object. kind is an empty list and is not modified.
+func (r *reconciler) requests(ctx context.Context, kind client.ObjectList, options ...client.ListOption) []reconcile.Request {
+	list, _ := kind.DeepCopyObject().(client.ObjectList)
+	r.listForWatch(ctx, list, options...)
+	var found []reconcile.Request
+	_ = meta.EachListItem(list, func(item runtime.Object) error { // fails only if the callback does
+		if object, ok := item.(client.Object); ok {
+			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)})
+		}
+		return nil
+	})
+	return found
+}
+
+// listForWatch reads the cache without waiting for pending writes, which would block the delivery of events.
+func (r *reconciler) listForWatch(ctx context.Context, list client.ObjectList, options ...client.ListOption) {
+	options = append(options, client.UnsafeDisableDeepCopy, client.DisableReadYourWritesConsistency)
+	if err := r.client.List(ctx, list, options...); err != nil && ctx.Err() == nil {
+		log.FromContext(ctx).Error(err, "Cannot list the affected objects; waiting for the next resync")
+	}
+}
+
+// referrers enqueues the objects of one kind that reference the changed object.
+func (r *reconciler) referrers(kind client.ObjectList) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
+		return r.requests(ctx, kind, referencing(idOf(object)))
+	})
+}
+
+// revokingAccount enqueues the account of a user that has keys to revoke.
+func revokingAccount(kind string) handler.EventHandler {
+	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
+		user, ok := object.(*v1beta1.NatsUser)
+		if !ok || len(user.Status.ReplacedKeys) == 0 || string(user.Spec.AccountRef.Kind) != kind {
+			return nil
+		}
+		return []reconcile.Request{{NamespacedName: accountTarget(user, user.Spec.AccountRef).ObjectKey}}
+	})
+}
+
+// waitingUsers returns the users that wait for a change in their account's status.
+func (r *reconciler) waitingUsers(ctx context.Context, object client.Object) []reconcile.Request {
+	var users v1beta1.NatsUserList
+	r.listForWatch(ctx, &users, referencing(idOf(object)))
+	signingKeys := viewAccount(object).status.SigningKeys
+	var found []reconcile.Request
+	for i := range users.Items {
+		user := &users.Items[i]
+		if isDeleting(user) || len(user.Status.ReplacedKeys) > 0 || !slices.Contains(signingKeys, user.Status.Issuer) {
+			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(user)})
+		}
+	}
+	return found
+}
+
+func (r *reconciler) stepdownImporters(ctx context.Context, object client.Object) []reconcile.Request {
+	view := viewAccount(object)
+	if !view.exportsStepdown() {
+		return nil
+	}
+	return r.requests(ctx, &v1beta1.NatsSystemAccountList{}, referencing(view.operatorID()))
+}
+
+// watchRoster enqueues every object of one kind when the server roster changes.
+func (r *reconciler) watchRoster(kind client.ObjectList) source.Source {
+	changes := make(chan event.GenericEvent, 1)
+	r.rosterWatchers = append(r.rosterWatchers, changes)
+	all := func(ctx context.Context, _ client.Object) []reconcile.Request { return r.requests(ctx, kind) }
+	return source.Channel(changes, handler.EnqueueRequestsFromMapFunc(all))
+}
+
+func (r *reconciler) notifyRosterWatchers() {
+	for _, watcher := range r.rosterWatchers {
+		select {
+		case watcher <- event.GenericEvent{Object: &natsv1beta1.NatsConnection{}}:
+		default: // a notification is already pending
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nkeys"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
+)
+
+const (
+	// seedKey is the data key of a generated Secret.
+	seedKey = "seed"
+	// Signing keys are cached so that signing many users does not read the same Secret for each of them.
+	cacheSize = 4096
+	cacheTTL  = 2 * time.Minute
+)
+
+// A Role is the kind of a key's owner, as it appears in the names of generated Secrets.
+type Role string
+
+// Values of Role.
+const (
+	Operator      Role = "operator"
+	SystemAccount Role = "systemaccount"
+	Account       Role = "account"
+)
+
+// An Owner is an object that has an identity and signing keys.
+type Owner struct {
+	client.Object
+	Role Role
+	Keys v1beta1.Keys
+	// Offline is the public key of an identity whose seed is not in Kubernetes.
+	Offline string
+	// Recorded is the identity in the object's status, if any.
+	Recorded string
+}
+
+// IsAdopted reports whether the user supplied the identity.
+func (o Owner) IsAdopted() bool { return o.Offline != "" || o.Keys.Identity.SecretKeyRef.Name != "" }
+
+// Generated returns the names of the Secrets for the keys that the spec omits.
+func (o Owner) Generated() v1beta1.SeedSecrets {
+	var names v1beta1.SeedSecrets
+	prefix := o.GetName() + "-" + string(o.Role)
+	if !o.IsAdopted() {
+		names.Identity = prefix + "-identity"
+	}
+	if len(o.Keys.Signing) == 0 {
+		names.Signing = []string{prefix + "-signing-1"}
+	}
+	return names
+}
+
+func (o Owner) marker() string { return string(o.Role) + "/" + o.GetName() }
+
+func (o Owner) cacheKey() string { return fmt.Sprintf("%s/%d", o.GetUID(), o.GetGeneration()) }
+
+func (o Owner) prefix() nkeys.PrefixByte {
+	if o.Role == Operator {
+		return nkeys.PrefixByteOperator
+	}
+	return nkeys.PrefixByteAccount
+}
+
+// A Set contains all keys of an Owner.
+type Set struct {
+	Identity Key
+	Signers  Signers
+}
+
+// A Store reads and creates seed Secrets. It is safe for concurrent use.
+type Store struct {
+	reader  client.Reader
+	writer  client.Writer
+	signers *utilcache.LRUExpireCache
+}
+
+// NewStore returns a Store. reader must not be cached.
+func NewStore(reader client.Reader, writer client.Writer) *Store {
+	return &Store{reader: reader, writer: writer, signers: utilcache.NewLRUExpireCache(cacheSize)}
+}
+
+// Ensure reads the owner's keys and generates those that the spec omits. It never replaces a recorded identity.
+func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
+	identity, err := s.identity(ctx, owner)
+	if err != nil {
+		return Set{}, err
+	}
+	if owner.Recorded != "" && owner.Recorded != identity.Public {
+		return Set{}, blocked.Errorf(v1beta1.ReasonInvalidKeys,
+			"The identity cannot change from %s to %s. Restore the previous key, or create a new object.",
+			owner.Recorded, identity.Public)
+	}
+	signers, err := s.signing(ctx, owner, true)
+	if err != nil {
+		return Set{}, err
+	}
+	s.signers.Add(owner.cacheKey(), signers, cacheTTL)
+	return Set{Identity: identity, Signers: signers}, nil
+}
+
+// Signers returns the signing keys of another object, possibly from the cache. It skips unusable keys, which the
+// owner reports itself, and generates nothing.
+func (s *Store) Signers(ctx context.Context, owner Owner) (Signers, error) {
+	cached, _ := s.signers.Get(owner.cacheKey())
+	if signers, ok := cached.(Signers); ok {
+		return signers, nil
+	}
+	signers, err := s.signing(ctx, owner, false)
+	if err == nil {
+		s.signers.Add(owner.cacheKey(), signers, cacheTTL)
+	}
+	return signers, blocked.Ignore(err)
+}
+
+func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
+	if owner.Offline != "" {
+		if nkeys.Prefix(owner.Offline) != owner.prefix() {
+			return Key{}, blocked.Errorf(v1beta1.ReasonInvalidKeys, "The public key is not a valid %s key.", owner.prefix())
+		}
+		return Key{Public: owner.Offline}, nil
+	}
+	if owner.IsAdopted() {
+		return s.read(ctx, owner, owner.Keys.Identity.SecretKeyRef, "")
+	}
+	name := owner.Generated().Identity
+	key, err := s.generated(ctx, owner, name, owner.Recorded == "")
+	if blocked.Reason(err) == v1beta1.ReasonKeysPending {
+		return Key{}, blocked.Errorf(v1beta1.ReasonSeedLost,
+			"Secret %s, which contained the seed of %s, is missing. Restore it from a backup.", name, owner.Recorded)
+	}
+	return key, err
+}
+
+// signing returns the usable signing keys, and the first problem with the others.
+func (s *Store) signing(ctx context.Context, owner Owner, create bool) (signers Signers, problem error) {
+	if len(owner.Keys.Signing) == 0 {
+		key, err := s.generated(ctx, owner, owner.Generated().Signing[0], create)
+		if err != nil {
+			return nil, err
+		}
+		return Signers{key}, nil
+	}
+	for _, spec := range owner.Keys.Signing {
+		key, err := s.read(ctx, owner, spec.SecretKeyRef, "")
+		if blocked.Ignore(err) != nil {
+			return nil, err
+		}
+		if err != nil {
+			problem = cmp.Or(problem, err)
+			continue
+		}
+		key.Retiring = ptr.Deref(spec.Retiring, false)
+		signers = append(signers, key)
+	}
+	return signers, problem
+}
+
+// generated reads a generated seed. If create is true, it creates a missing Secret.
+func (s *Store) generated(ctx context.Context, owner Owner, name string, create bool) (Key, error) {
+	key, err := s.read(ctx, owner, v1beta1.SeedSecretKeySelector{Name: name, Key: seedKey}, owner.marker())
+	if !create || blocked.Reason(err) != v1beta1.ReasonKeysPending {
+		return key, err
+	}
+	if key, err = Generate(owner.prefix()); err != nil {
+		return Key{}, err
+	}
+	seed, err := key.Pair.Seed()
+	if err != nil {
+		return Key{}, err
+	}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: owner.GetNamespace(), Name: name,
+			Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: owner.marker()},
+		},
+		Data: map[string][]byte{seedKey: seed},
+	}
+	if err := s.writer.Create(ctx, secret); err != nil {
+		return Key{}, fmt.Errorf("creating Secret %s: %w", name, err)
+	}
+	log.FromContext(ctx).Info("Generated a key", "secret", name, "publicKey", key.Public)
+	return key, nil
+}
+
+// read returns the key in a Secret. If marker is not empty, the Secret must be annotated with it.
+func (s *Store) read(ctx context.Context, owner Owner, ref v1beta1.SeedSecretKeySelector, marker string) (Key, error) {
+	var secret corev1.Secret
+	err := s.reader.Get(ctx, client.ObjectKey{Namespace: owner.GetNamespace(), Name: ref.Name}, &secret)
+	switch {
+	case apierrors.IsNotFound(err):
+		return Key{}, blocked.Errorf(v1beta1.ReasonKeysPending,
+			"Secret %s does not exist. Create it, or correct spec.keys.", ref.Name)
+	case err != nil:
+		return Key{}, fmt.Errorf("reading Secret %s: %w", ref.Name, err)
+	case marker != "" && secret.Annotations[v1beta1.AnnotationGeneratedFor] != marker:
+		return Key{}, blocked.Errorf(v1beta1.ReasonSecretConflict,
+			"Secret %s was not generated for %s. Reference it in spec.keys, or use another name for this object.",
+			ref.Name, marker)
+	}
+	key, ok := Parse(secret.Data[ref.Key], owner.prefix())
+	if !ok {
+		return Key{}, blocked.Errorf(v1beta1.ReasonInvalidKeys,
+			"Key %s of Secret %s does not contain an %s seed.", ref.Key, ref.Name, owner.prefix())
+	}
+	return key, nil
+}

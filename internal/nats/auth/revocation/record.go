@@ -1,0 +1,121 @@
+package revocation
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+)
+
+// Limit is the maximum number of revocations per account. It keeps the status within the size limit of etcd.
+const Limit = 4096
+
+// A Request is a key that a NatsUser has journalled for revocation.
+type Request struct {
+	v1beta1.RevokedKey
+	// External is true if the client supplied the key, which may therefore have JWTs that were issued elsewhere.
+	External bool
+}
+
+// Sources are the inputs of an account's revocation list.
+type Sources struct {
+	// Recorded is the list in the account's status.
+	Recorded []v1beta1.Revocation
+	// JWTs are the account's current JWT and the JWTs on the servers.
+	JWTs     []*jwt.AccountClaims
+	Requests []Request
+	// Identity is the account's public key. Adopted is true if it may have signed users elsewhere.
+	Identity string
+	Adopted  bool
+	// SigningKeys are the keys of the JWT to be signed. If there are none, Merge removes nothing.
+	SigningKeys []string
+}
+
+// Merge returns the account's revocations, sorted by key. Times only move forward. A revocation is removed only when
+// the account has none of its issuers left. Requests that exceed Limit stay pending.
+func Merge(in Sources) []v1beta1.Revocation {
+	merged := record{}
+	for _, entry := range in.Recorded {
+		merged.add(entry.RevokedKey, entry.Issuers)
+	}
+	for _, token := range in.JWTs {
+		issuers := in.issuers(token.SigningKeys.Keys(), true)
+		for key, at := range token.Revocations {
+			merged.add(v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)}, issuers)
+		}
+	}
+	if len(in.SigningKeys) > 0 {
+		in.prune(merged)
+	}
+	for _, request := range in.Requests {
+		if _, exists := merged[request.PublicKey]; exists || len(merged) < Limit {
+			merged.add(request.RevokedKey, in.issuers(in.SigningKeys, request.External))
+		}
+	}
+	return slices.SortedFunc(maps.Values(merged), func(a, b v1beta1.Revocation) int {
+		return cmp.Compare(a.PublicKey, b.PublicKey)
+	})
+}
+
+func (in Sources) issuers(signingKeys []string, external bool) []string {
+	issuers := sets.New(signingKeys...)
+	if external && in.Adopted && in.Identity != "" {
+		issuers.Insert(in.Identity)
+	}
+	return sets.List(issuers)
+}
+
+// prune removes the revocations that no longer affect a valid JWT.
+func (in Sources) prune(merged record) {
+	valid := sets.New(in.SigningKeys...).Insert(in.Identity)
+	for key, entry := range merged {
+		if len(entry.Issuers) == 0 { // recorded while the keys were unknown
+			entry.Issuers = in.issuers(in.SigningKeys, true)
+			merged[key] = entry
+		}
+		if !valid.HasAny(entry.Issuers...) {
+			delete(merged, key)
+		}
+	}
+}
+
+type record map[string]v1beta1.Revocation
+
+// add records a revocation unless an existing one covers it. Empty issuers mean that any key may be an issuer.
+func (r record) add(key v1beta1.RevokedKey, issuers []string) {
+	existing, exists := r[key.PublicKey]
+	if exists && !key.At.After(existing.At.Time) {
+		return
+	}
+	if len(issuers) > 0 {
+		issuers = sets.List(sets.New(issuers...).Insert(existing.Issuers...))
+	}
+	r[key.PublicKey] = v1beta1.Revocation{RevokedKey: key, Issuers: issuers}
+}
+
+// List converts revocations to their form in an account JWT.
+func List(revocations []v1beta1.Revocation) jwt.RevocationList {
+	list := jwt.RevocationList{}
+	for _, entry := range revocations {
+		list.Revoke(entry.PublicKey, entry.At.Time)
+	}
+	return list
+}
+
+// Journal returns a user's pending revocations with one entry for key, which covers every JWT issued until at.
+func Journal(pending []v1beta1.RevokedKey, key string, at time.Time) []v1beta1.RevokedKey {
+	next := slices.Clone(pending)
+	for i, entry := range next {
+		if entry.PublicKey == key {
+			next[i].At = metav1.Unix(max(entry.At.Unix(), at.Unix()), 0)
+			return next
+		}
+	}
+	return append(next, v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at.Unix(), 0)})
+}

@@ -1,0 +1,197 @@
+//go:build integration
+
+package natsauth
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	authcontroller "github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+func TestMain(m *testing.M) { env.Parallel(m, 4) }
+
+const (
+	timeout = 90 * time.Second
+
+	operatorKind = v1beta1.KindNatsOperator
+	systemKind   = v1beta1.KindNatsSystemAccount
+	accountKind  = v1beta1.KindNatsAccount
+	userKind     = v1beta1.KindNatsUser
+	grantKind    = natsv1beta1.KindNatsReferenceGrant
+)
+
+// A deployment is one controller with its servers.
+type deployment struct {
+	env *env.Env
+	// namespaces are the watched namespaces. The first contains the NatsOperator.
+	namespaces []string
+	config     *rest.Config
+	options    authcontroller.Options
+	registry   *prometheus.Registry
+	requests   env.Requests
+	logFile    string
+	stop       func()
+	servers    []*realnats.Server
+}
+
+// A lab operates on one namespace of a deployment.
+type lab struct {
+	testing.TB
+	*gomega.WithT
+	*deployment
+	namespace string
+}
+
+// newLab prepares the given number of namespaces and servers, and starts nothing.
+func newLab(tb testing.TB, namespaces, servers int) *lab {
+	tb.Helper()
+	d := &deployment{env: env.Start(tb), logFile: filepath.Join(tb.TempDir(), "log")}
+	rules, _ := env.ControllerRules(tb, "holdfast-nats", "auth")
+	var roles []client.Object
+	for i := range namespaces {
+		d.namespaces = append(d.namespaces, d.env.Namespace(tb))
+		roles = append(roles, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: d.namespaces[i]}, Rules: rules})
+	}
+	d.config = d.env.UserWithRole(tb, roles...)
+	l := d.bind(tb, 0)
+	logs, err := os.Create(d.logFile)
+	l.must(err)
+	d.options = authcontroller.Options{
+		SystemConnection: l.key("auth-controller"), Log: logr.FromSlogHandler(slog.NewTextHandler(logs, nil)),
+		ResyncPeriod: time.Hour, RetryPeriod: time.Second, PollPeriod: 300 * time.Millisecond, ServerGrace: time.Hour,
+	}
+	program, err := realnats.Program()
+	l.must(err)
+	d.servers, err = realnats.Make(program, tb.TempDir(), servers, func(dir string) map[string]any {
+		// Disable the servers' own sync, so that only the controller can update a server.
+		return map[string]any{
+			"resolver":      map[string]any{"type": "full", "dir": dir + "/jwt", "allow_delete": true, "interval": "1h"},
+			"authorization": map[string]any{"timeout": 60},
+		}
+	})
+	l.must(err)
+	tb.Cleanup(func() {
+		for _, server := range d.servers {
+			_ = server.Kill()
+		}
+		_ = logs.Close()
+		l.expectNoLeakedSeed()
+	})
+	return l
+}
+
+// runningLab starts the controller and servers for the sample auth-managed.yaml.
+func runningLab(tb testing.TB, namespaces, servers int) *lab {
+	tb.Helper()
+	l := newLab(tb, namespaces, servers)
+	l.start()
+	l.bootstrap()
+	return l
+}
+
+func (d *deployment) bind(tb testing.TB, namespace int) *lab {
+	tb.Helper()
+	g := env.NewGomega(tb, timeout)
+	g.SetDefaultEventuallyPollingInterval(150 * time.Millisecond)
+	return &lab{TB: tb, WithT: g, deployment: d, namespace: d.namespaces[namespace]}
+}
+
+func (l *lab) tenant(namespace int) *lab { return l.bind(l.TB, namespace) }
+
+func (l *lab) must(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+// start runs the controller under the chart's RBAC rules.
+func (l *lab) start(transports ...func(http.RoundTripper) http.RoundTripper) {
+	config := rest.CopyConfig(l.config)
+	for _, transport := range append(transports, l.requests.Through) {
+		config.Wrap(transport)
+	}
+	l.registry = prometheus.NewRegistry()
+	options := l.options
+	options.Registry = l.registry
+	l.stop = env.Run(l.TB, config, manager.Options{
+		FieldOwner: authcontroller.Owner, Cached: authcontroller.Cached(), WatchNamespaces: l.namespaces,
+		AccessProbe: v1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
+	}, func(mgr ctrlmanager.Manager, workers controller.Options) error {
+		workers.Logger = options.Log
+		return authcontroller.Setup(l.Context(), mgr, workers, options)
+	})
+}
+
+// applySample creates the objects in reverse order, so that each precedes its dependencies.
+func (l *lab) applySample(file string) {
+	for _, object := range slices.Backward(env.Samples(l.TB)[file]) {
+		object.SetNamespace(l.namespace)
+		if object.GetKind() == "NatsConnection" {
+			var urls []string
+			for _, server := range l.servers {
+				urls = append(urls, server.Client)
+			}
+			l.must(unstructured.SetNestedStringSlice(object.Object, urls, "spec", "servers"))
+		}
+		l.must(l.env.Client.Create(l.Context(), object))
+	}
+}
+
+func (l *lab) bootstrap() {
+	l.Helper()
+	l.applySample("auth-managed.yaml")
+	l.awaitReady("NatsOperatorTrust", "demo", v1beta1.ReasonMirrored)
+	for _, server := range l.servers {
+		l.restart(server)
+	}
+	l.awaitDistributed("orders")
+	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
+}
+
+var seedPattern = regexp.MustCompile(`\bS[OAU][A-Z2-7]{56}\b`)
+
+// expectNoLeakedSeed scans the logs, events and statuses. It runs at the end of every test.
+func (l *lab) expectNoLeakedSeed() {
+	text, err := os.ReadFile(l.logFile)
+	l.must(err)
+	if l.Failed() {
+		l.Logf("end of the controller's log:\n%s", text[max(0, len(text)-8000):])
+	}
+	kinds := []string{operatorKind, systemKind, accountKind, userKind, "NatsOperatorTrust", "NatsAccountTrust", "Event"}
+	for _, namespace := range l.namespaces {
+		for _, kind := range kinds {
+			list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion(kind), "kind": kind + "List"}}
+			l.must(l.env.Client.List(context.Background(), list, client.InNamespace(namespace)))
+			text = fmt.Append(text, list.Items)
+		}
+	}
+	if seed := seedPattern.Find(text); seed != nil {
+		l.Errorf("the seed %s appears outside a Secret", seed)
+	}
+}

@@ -1,0 +1,166 @@
+//go:build integration
+
+package natsauth
+
+import (
+	"testing"
+
+	"github.com/nats-io/nkeys"
+	"github.com/onsi/gomega"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+)
+
+func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
+	t.Parallel()
+	shared := runningLab(t, 3, 1)
+	t.Run("user", func(t *testing.T) {
+		l, team, stranger := shared.bind(t, 0), shared.bind(t, 1), shared.bind(t, 2)
+		l.grant("users", team, userKind, accountKind)
+		team.create(userKind, "app", l.accountRef("orders"))
+		credentials := team.credentials("app")
+		key, conn := team.user("app").PublicKey, l.connect(0, credentials)
+
+		stranger.create(userKind, "app", l.accountRef("orders"), "publicKey: "+key)
+		stranger.awaitReady(userKind, "app", v1beta1.ReasonReferenceNotPermitted)
+		stranger.await(userKind, "app", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
+		l.Expect(stranger.user("app").JWT).To(gomega.BeEmpty())
+		stranger.removeAndWait(userKind, "app")
+		l.must(conn.Flush())
+
+		l.remove(grantKind, "users")
+		l.awaitLockedOut(conn, credentials)
+		team.awaitGone("Secret", "app-creds")
+		l.grant("users", team, userKind, accountKind)
+		l.connect(0, team.credentials("app"))
+		l.Expect(team.user("app").PublicKey).NotTo(gomega.Equal(key))
+		l.must(l.checkRejected(credentials))
+	})
+	t.Run("account", func(t *testing.T) {
+		l, team := shared.bind(t, 0), shared.bind(t, 1)
+		team.create(accountKind, "team", l.operatorRef())
+		team.awaitReady(accountKind, "team", v1beta1.ReasonReferenceNotPermitted)
+		l.Expect(team.account("team").PublicKey).To(gomega.BeEmpty())
+		l.grant("accounts", team, accountKind, operatorKind)
+		kept, deleted := team.addUser("kept", "team"), team.addUser("deleted", "team")
+		conn := l.connect(0, kept)
+
+		l.remove(grantKind, "accounts")
+		l.awaitLockedOut(conn, kept)
+		team.awaitReady(userKind, "kept", v1beta1.ReasonAccountNotAdmitted)
+		team.removeAndWait(userKind, "deleted")
+		l.Expect(team.account("team").JWT).To(gomega.BeEmpty())
+		l.grant("accounts", team, accountKind, operatorKind)
+		l.connect(0, kept)
+		l.must(l.checkRejected(deleted))
+		l.Expect(l.operator().DeletedAccounts).To(gomega.BeEmpty())
+	})
+	t.Run("import", func(t *testing.T) {
+		l, team := shared.bind(t, 0), shared.bind(t, 2)
+		l.grant("importers", team, accountKind, operatorKind)
+		l.grant("imports", team, accountKind, accountKind)
+		l.addAccount("api", "exports: [{name: api, type: Service, subject: api}]")
+		team.addAccount("caller", "imports: [{export: api, "+l.accountRef("api")+"}]")
+		l.serve(l.connect(0, l.addUser("api", "api")), "api")
+		conn := l.connect(0, team.addUser("caller", "caller"))
+		l.awaitReply(conn, "api", "served")
+		l.remove(grantKind, "imports")
+		team.await(accountKind, "caller", v1beta1.ConditionReferencesResolved, v1beta1.ReasonNoGrant)
+		l.awaitReply(conn, "api", "no responders")
+	})
+	t.Run("trust", func(t *testing.T) {
+		l, team := shared.bind(t, 0), shared.bind(t, 1)
+		l.grant("trusts", team, "NatsOperatorTrust", operatorKind)
+		team.create("NatsOperatorTrust", "demo", l.operatorRef())
+		team.awaitReady("NatsOperatorTrust", "demo", v1beta1.ReasonMirrored)
+		l.remove(grantKind, "trusts")
+		team.awaitReady("NatsOperatorTrust", "demo", v1beta1.ReasonReferenceNotPermitted)
+		l.Expect(get(team, "demo", &natsv1beta1.NatsOperatorTrust{}).Status.OperatorJWT).To(gomega.BeEmpty())
+	})
+}
+
+func TestTenantCannotTakeAnotherAccount(t *testing.T) {
+	t.Parallel()
+	l := runningLab(t, 2, 1)
+	team, orders := l.tenant(1), l.account("orders")
+	l.grant("accounts", team, accountKind, operatorKind)
+	team.addSeed("signer", nkeys.PrefixByteAccount)
+	for _, key := range []string{orders.PublicKey, l.operator().SystemAccount.PublicKey} {
+		team.create(accountKind, "thief", l.operatorRef(), "publicKey: "+key, signingKeys("signer"))
+		team.awaitReady(accountKind, "thief", v1beta1.ReasonPublicKeyInUse)
+		team.removeAndWait(accountKind, "thief")
+	}
+	l.Expect(l.operator().DeletedAccounts).To(gomega.BeEmpty())
+
+	t.Log("The JWTs of a tenant's own NatsOperator never reach the servers.")
+	team.create(operatorKind, "own", "systemAccountRef: {name: sys}")
+	team.create(systemKind, "sys", "operatorRef: {name: own}")
+	team.create(accountKind, "thief", "operatorRef: {name: own}", "publicKey: "+orders.PublicKey, signingKeys("signer"),
+		"exports: [{name: e, type: Stream, subject: e}]")
+	team.await(accountKind, "thief", v1beta1.ConditionDistributed, v1beta1.ReasonNoSystemConnection)
+	l.Expect(storedJWT(l.servers[0], orders.PublicKey)).To(gomega.Equal(orders.JWT))
+	team.create(accountKind, "importer", l.operatorRef(), "imports: [{export: e, "+team.accountRef("thief")+"}]")
+	team.awaitReady(accountKind, "importer", v1beta1.ReasonImportsUnresolved)
+
+	t.Log("A tenant can take an unrecorded key, and sign with a seed in its namespace that it cannot read.")
+	writer, err := client.New(l.env.UserWithRole(t, &rbacv1.Role{
+		ObjectMeta: metav1.ObjectMeta{Namespace: team.namespace},
+		Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{v1beta1.GroupVersion.Group}, Resources: []string{"natsaccounts"}, Verbs: []string{"create"}},
+		},
+	}), client.Options{})
+	l.must(err)
+	unrecorded := "publicKey: " + l.newKey(nkeys.PrefixByteAccount).Public
+	l.Eventually(func() error {
+		return writer.Create(t.Context(), team.build(accountKind, "first", l.operatorRef(), unrecorded, signingKeys("signer")))
+	}).Should(gomega.Succeed())
+	team.awaitDistributed("first")
+
+	t.Log("Seeds in other namespaces are out of reach.")
+	team.create(accountKind, "borrower", l.operatorRef(), signingKeys("orders-account-signing-1"))
+	team.awaitReady(accountKind, "borrower", v1beta1.ReasonKeysPending)
+}
+
+func TestInvalidSpecsAreRejected(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1, 0)
+	const identity = "keys: {identity: {secretKeyRef: {name: a, key: b}}}"
+	account, user := l.newKey(nkeys.PrefixByteAccount).Public, l.newKey(nkeys.PrefixByteUser).Public
+	base := map[string]string{
+		operatorKind: "systemAccountRef: {name: sys}", systemKind: l.operatorRef(), accountKind: l.operatorRef(),
+		userKind: l.accountRef("orders"), "NatsAccountTrust": "accountRef: {name: orders}",
+	}
+	for _, tc := range []struct{ kind, spec, message string }{
+		{operatorKind, "jwt: x, " + identity, "mutually exclusive"},
+		{operatorKind, "jwt: x", "at least one key"},
+		{operatorKind, "keys: {signing: [{name: a, retiring: true, secretKeyRef: {name: a, key: b}}]}", "not be retiring"},
+		{systemKind, "publicKey: " + account, "at least one key"},
+		{accountKind, "publicKey: " + account + ", " + identity, "mutually exclusive"},
+		{accountKind, "jwtTTL: 1s", "at least 5s"},
+		{accountKind, "jwtTTL: 2d", "jwtTTL"},
+		{accountKind, "limits: {jetstream: {streams: 1, tiers: [{name: R1}]}}", "mutually exclusive"},
+		{accountKind, "exports: [{preset: jetstream-stepdown, name: a}]", "preset alone"},
+		{accountKind, "exports: [{name: a, type: Stream, subject: a, responseType: Chunked}]", "requires type Service"},
+		{accountKind, "exports: [{name: a, type: Stream, subject: a, importers: []}]", "requires access Private"},
+		{userKind, "preset: readonly, permissions: {}", "mutually exclusive"},
+		{userKind, "preset: leafnode, connectionTypes: [MQTT]", "mutually exclusive"},
+		{userKind, "preset: auth-controller", "require a NatsSystemAccount"},
+		{userKind, "publicKey: " + user + ", credentials: {secretKeyRef: {name: a}}", "mutually exclusive"},
+		{userKind, "publicKey: " + account, "should match"},
+		{"NatsAccountTrust", "publicKey: " + account, "either accountRef or publicKey"},
+		{"NatsAccountTrust", "jwt: x", "requires publicKey"},
+	} {
+		err := l.env.Client.Create(t.Context(), l.build(tc.kind, "invalid", base[tc.kind], tc.spec))
+		l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring(tc.message)), tc.spec)
+	}
+	l.create("NatsAccountTrust", "literal", "publicKey: "+account, "jwt: x")
+	for kind, field := range map[string]string{accountKind: "operatorRef", userKind: "accountRef"} {
+		l.create(kind, "valid", base[kind])
+		err := l.env.Client.Patch(t.Context(), l.object(kind, "valid"), l.mergePatch("spec: {"+field+": {name: other}}"))
+		l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("immutable")))
+	}
+}
