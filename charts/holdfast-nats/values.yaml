@@ -99,6 +99,48 @@ jetstream:
   # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
   extraArgs: []
 
+# The auth controller Deployment.
+auth:
+  # Reconcile NATS operators, accounts and users.
+  enabled: true
+  # NAMESPACE/NAME of the NatsConnection to the system account, such as default/auth-controller. Without it, accounts
+  # and revocations are signed but do not reach the servers.
+  systemConnection: ""
+  # One replica is the leader, and the others are on standby.
+  replicas: 2
+  image:
+    # Required. No image is published; "make deploy" builds and pushes one.
+    repository: ""
+    # Defaults to the chart's appVersion.
+    tag: ""
+    # Optional digest (sha256:...) that pins the image.
+    digest: ""
+    pullPolicy: IfNotPresent
+  leaderElection:
+    # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
+    leaseDuration: 15s
+    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    renewDeadline: 10s
+    # Time between attempts to acquire or renew the Lease.
+    retryPeriod: 2s
+  # Number of resources of each kind that are reconciled in parallel.
+  maxConcurrentReconciles: 8
+  # Time between checks of each Secret and of the servers' account JWTs. At least 1s.
+  resyncPeriod: 1m
+  # One of debug, info, warn and error.
+  logLevel: info
+  # Memory use grows with the number of resources.
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
+  affinity: {}
+  priorityClassName: ""
+  # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
+  extraArgs: []
+
 metrics:
   # Create a Service for the HTTPS metrics port. Clients need RBAC permission to get /metrics.
   service: true

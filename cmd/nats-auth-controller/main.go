@@ -61,7 +61,8 @@ func parse(args []string) (options manager.Options, connection client.ObjectKey,
 	if flags.NArg() > 0 {
 		return options, connection, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	}
-	if watched := options.WatchNamespaces; connection.Name != "" && len(watched) > 0 && !slices.Contains(watched, connection.Namespace) {
+	if watched := options.WatchNamespaces; connection.Name != "" && len(watched) > 0 &&
+		!slices.Contains(watched, connection.Namespace) {
 		return options, connection, errors.New("--watch-namespaces must include the namespace of --system-connection")
 	}
 	return options, connection, errors.Join(clientgoscheme.AddToScheme(options.Scheme),

@@ -102,3 +102,12 @@ spec:
   servers: ["nats://demo.default.svc:4222"]
   credentials:
     secretKeyRef: {name: orders-admin-creds}
+---
+apiVersion: jetstream.nats.mikluko.io/v1beta1
+kind: NatsStream
+metadata:
+  name: orders
+spec:
+  connectionRef: {name: orders}
+  subjects: ["orders.>"]
+  replicas: 3

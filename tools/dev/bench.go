@@ -38,6 +38,12 @@ var goals = map[string]float64{
 	"JetStream/1000 rss-MiB":                 57, // 60 MB
 	"JetStream/10000 ready/previous-size":    1.5,
 	"JetStream/10000 deleted/previous-size":  1.5,
+	"Auth ready/bare":                        1.5,
+	"Auth pushes/account":                    1,
+	"Auth delete-pushes":                     5,
+	"Auth disconnect-p99-s":                  2,
+	"Auth writes/min":                        0,
+	"Auth peak-MB":                           80,
 	"FirstPut ours-s-worst":                  3,
 	"ImageChange whole/servers":              1.2,
 	"Drain beyond-s":                         180,

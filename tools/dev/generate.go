@@ -20,7 +20,9 @@ const (
 // groupsOfCharts maps each chart to the API groups whose CRDs and policies it installs.
 var groupsOfCharts = map[string][]string{
 	"charts/holdfast-garage": {"garage.rajsingh.info"},
-	"charts/holdfast-nats":   {"cluster.nats.mikluko.io", "jetstream.nats.mikluko.io", "nats.mikluko.io"},
+	"charts/holdfast-nats": {
+		"auth.nats.mikluko.io", "cluster.nats.mikluko.io", "jetstream.nats.mikluko.io", "nats.mikluko.io",
+	},
 }
 
 // sharedTemplates are copied into every chart, so that each chart is self-contained.

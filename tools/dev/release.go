@@ -43,9 +43,11 @@ var operators = []operator{
 		controllers: []controller{
 			{"nats-cluster-controller", "cluster"},
 			{"nats-jetstream-controller", "jetstream"},
+			{"nats-auth-controller", "auth"},
 		},
 		managedCRDs: []string{
 			"natsclusters.cluster.nats.mikluko.io",
+			"natsaccounts.auth.nats.mikluko.io", "natsusers.auth.nats.mikluko.io",
 			"natsstreams.jetstream.nats.mikluko.io", "natsconsumers.jetstream.nats.mikluko.io",
 			"natskeyvalues.jetstream.nats.mikluko.io", "natsobjectstores.jetstream.nats.mikluko.io",
 		},

@@ -68,6 +68,10 @@ func sources() []source {
 			program: "nats-cluster-controller", user: unprivileged, system: NATS,
 		},
 		{
+			ref: "holdfast.dev/nats-auth-controller:dev", module: ".", pkg: "cmd/nats-auth-controller",
+			program: "nats-auth-controller", user: unprivileged, system: NATS,
+		},
+		{
 			ref: "holdfast.dev/nats-jetstream-controller:dev", module: ".", pkg: "cmd/nats-jetstream-controller",
 			program: "nats-jetstream-controller", user: unprivileged, system: NATS,
 		},

@@ -26,6 +26,7 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -107,7 +108,7 @@ func (e *Env) connect() error {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(
 		clientgoscheme.AddToScheme(scheme), v1beta1.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme),
-		natsjetstream.AddToScheme(scheme),
+		natsjetstream.AddToScheme(scheme), natsauth.AddToScheme(scheme),
 		garagev1beta1.AddToScheme(scheme), v1beta2.AddToScheme(scheme),
 	); err != nil {
 		return err

@@ -70,7 +70,7 @@ func NATS() System {
 			return map[string]client.ObjectList{"NatsCluster": &v1beta1.NatsClusterList{}}
 		},
 		version:     client.Object.GetResourceVersion,
-		controllers: map[string]bool{"jetstream": false},
+		controllers: map[string]bool{"jetstream": false, "auth": false},
 	}
 }
 

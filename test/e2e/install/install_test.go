@@ -91,6 +91,7 @@ func TestReleaseImages(t *testing.T) {
 		"DIST="+dist)
 	for binary, system := range map[string]string{
 		"garage-operator": "garage", "nats-cluster-controller": "nats", "nats-jetstream-controller": "nats",
+		"nats-auth-controller": "nats",
 	} {
 		ref := registry.ref(t, binary+":"+version)
 		pushed, err := remote.Head(ref)

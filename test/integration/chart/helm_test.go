@@ -58,7 +58,7 @@ type invalidValue struct {
 	named  string
 }
 
-func charts() []chart { return []chart{natsChart(), jetStreamChart(), garageChart()} }
+func charts() []chart { return []chart{natsChart(), jetStreamChart(), natsAuthChart(), garageChart()} }
 
 func (c chart) folder() string { return filepath.Join("..", "..", "..", "charts", c.name) }
 

@@ -17,8 +17,10 @@ import (
 func natsChart() chart {
 	return chart{
 		name: "holdfast-nats", program: "nats-cluster-controller", valuesKey: "cluster", rules: "cluster",
-		controllers: []string{"cluster", "jetstream"},
-		groups:      []string{"cluster.nats.mikluko.io", "jetstream.nats.mikluko.io", "nats.mikluko.io"},
+		controllers: []string{"cluster", "jetstream", "auth"},
+		groups: []string{
+			"auth.nats.mikluko.io", "cluster.nats.mikluko.io", "jetstream.nats.mikluko.io", "nats.mikluko.io",
+		},
 		invalidValues: map[string]invalidValue{
 			"unknown exporter key":       {within("cluster", "exporter", map[string]any{"images": map[string]any{}}), "images"},
 			"unknown exporter image key": {within("cluster", "exporter", within("image", "x", "y")), "x"},

@@ -40,7 +40,7 @@ var charts = map[string]struct {
 	checkPolicies func(*testing.T, *env.Env)
 }{
 	"garage": {[]string{"operator"}, garage, checkGaragePolicies},
-	"nats":   {[]string{"cluster", "jetstream"}, cluster, checkNATSPolicies},
+	"nats":   {[]string{"cluster", "jetstream", "auth"}, cluster, checkNATSPolicies},
 }
 
 // start returns the shared API server. Under "make compat", the first call installs the charts.

@@ -90,6 +90,14 @@ var defaults = map[string]any{
 	connectionFile + " .spec.credentials.secretKeyRef.key":         "user.creds",
 	connectionFile + " .spec.tls.ca.secretKeyRef.key":              "ca.crt",
 
+	"auth.nats.mikluko.io_natsoperators.yaml .status":      map[string]any{"observedGeneration": float64(-1)},
+	"auth.nats.mikluko.io_natssystemaccounts.yaml .status": map[string]any{"observedGeneration": float64(-1)},
+	"auth.nats.mikluko.io_natsaccounts.yaml .status":       map[string]any{"observedGeneration": float64(-1)},
+	"auth.nats.mikluko.io_natsusers.yaml .status":          map[string]any{"observedGeneration": float64(-1)},
+
+	"auth.nats.mikluko.io_natsaccounts.yaml .spec.jwtTTL":                    "48h",
+	"auth.nats.mikluko.io_natsusers.yaml .spec.credentials.secretKeyRef.key": "user.creds",
+
 	bucketFile + " .spec.deletionPolicy": "Retain",
 	keyFile + " .spec.deletionPolicy":    "Delete",
 	bucketFile + " .status":              map[string]any{"observedGeneration": float64(0)},
@@ -129,6 +137,44 @@ var kinds = map[string]struct {
 }{
 	connectionFile: {12, []string{
 		`Ready .status.conditions[?(@.type=="Ready")].status`, `Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Age .metadata.creationTimestamp",
+	}},
+	"auth.nats.mikluko.io_natsoperators.yaml": {30, []string{
+		`Ready .status.conditions[?(@.type=="Ready")].status`,
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Public Key .status.publicKey (wide)",
+		"Age .metadata.creationTimestamp",
+	}},
+	"auth.nats.mikluko.io_natssystemaccounts.yaml": {35, []string{
+		"Operator .spec.operatorRef.name",
+		`Ready .status.conditions[?(@.type=="Ready")].status`,
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Current .status.distribution.current",
+		"Servers .status.distribution.servers",
+		"Public Key .status.publicKey (wide)",
+		"Age .metadata.creationTimestamp",
+	}},
+	"auth.nats.mikluko.io_natsaccounts.yaml": {80, []string{
+		"Operator .spec.operatorRef.name",
+		`Ready .status.conditions[?(@.type=="Ready")].status`,
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Current .status.distribution.current",
+		"Servers .status.distribution.servers",
+		"Public Key .status.publicKey (wide)",
+		"Age .metadata.creationTimestamp",
+	}},
+	"auth.nats.mikluko.io_natsusers.yaml": {30, []string{
+		"Account .spec.accountRef.name",
+		`Ready .status.conditions[?(@.type=="Ready")].status`,
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Secret .status.secretName",
+		"Public Key .status.publicKey (wide)",
+		"Age .metadata.creationTimestamp",
+	}},
+	"nats.mikluko.io_natsaccounttrusts.yaml": {11, []string{
+		`Ready .status.conditions[?(@.type=="Ready")].status`,
+		`Reason .status.conditions[?(@.type=="Ready")].reason`,
+		"Public Key .status.publicKey (wide)",
 		"Age .metadata.creationTimestamp",
 	}},
 	clusterFile: {75, []string{

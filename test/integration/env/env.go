@@ -29,6 +29,7 @@ import (
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -157,7 +158,7 @@ func start() (*Env, error) {
 func NewScheme() *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), natscluster.AddToScheme(scheme),
-		natsv1beta1.AddToScheme(scheme), natsjetstream.AddToScheme(scheme),
+		natsv1beta1.AddToScheme(scheme), natsjetstream.AddToScheme(scheme), natsauth.AddToScheme(scheme),
 		v1beta2.AddToScheme(scheme), garagev1beta1.AddToScheme(scheme)); err != nil {
 		panic(err) // the same kinds every time
 	}

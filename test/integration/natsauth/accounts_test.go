@@ -47,7 +47,8 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 	l.awaitDistributed("orders")
 	orders := l.account("orders")
 	for _, server := range l.servers {
-		l.Expect(claims.DecodeAccount(storedJWT(server, orders.PublicKey), orders.PublicKey).Limits.Conn).To(gomega.BeEquivalentTo(1000))
+		l.Expect(claims.DecodeAccount(storedJWT(server, orders.PublicKey), orders.PublicKey).Limits.Conn).
+			To(gomega.BeEquivalentTo(1000))
 	}
 	l.must(shop.Flush())
 	l.Expect(l.operator().JWT).To(gomega.Equal(operator.JWT), "a new NATS operator JWT would restart the servers")
@@ -71,7 +72,10 @@ func TestExportsAndImports(t *testing.T) {
 	l.awaitDistributed("core")
 	l.Expect(l.account("core").Imports).To(gomega.Equal([]v1beta1.ImportStatus{
 		{Export: "monitoring/alerts", Subject: "alerts.>", LocalSubject: "alerts.>", Type: "Stream"},
-		{Export: "monitoring/query", Subject: "query", LocalSubject: "monitoring.query", Type: "Service", Activation: "Signed"},
+		{
+			Export: "monitoring/query", Subject: "query", LocalSubject: "monitoring.query", Type: "Service",
+			Activation: "Signed",
+		},
 	}))
 	l.Eventually(func() bool {
 		return get(l, "core", &natsv1beta1.NatsAccountTrust{}).Status.JWT == l.account("core").JWT

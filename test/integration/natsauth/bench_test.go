@@ -114,7 +114,8 @@ func (l *lab) startProxy() *apiProxy {
 func (l *lab) startBinary(server string) (pid int) {
 	dir := l.TempDir()
 	binary, kubeconfig := filepath.Join(dir, "controller"), filepath.Join(dir, "kubeconfig")
-	output, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "../../../cmd/nats-auth-controller").CombinedOutput()
+	output, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, "../../../cmd/nats-auth-controller").
+		CombinedOutput()
 	l.Expect(err).NotTo(gomega.HaveOccurred(), string(output))
 	l.must(os.WriteFile(kubeconfig, fmt.Appendf(nil, `
 clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}]
@@ -151,7 +152,9 @@ func (l *lab) populate(accounts int) (objects []*unstructured.Unstructured) {
 // timeBareClient creates the same objects in an unwatched namespace and makes only the necessary writes: a finalizer,
 // plus one Secret and status update per user, or two of each per account.
 func (l *lab) timeBareClient(server string, accounts int) time.Duration {
-	api, err := client.New(&rest.Config{Host: server, QPS: -1, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, client.Options{})
+	api, err := client.New(&rest.Config{
+		Host: server, QPS: -1, TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+	}, client.Options{})
 	l.must(err)
 	home := l.tenant(0)
 	data := map[string][]byte{"data": home.credentials("shop")}

@@ -42,7 +42,9 @@ func TestKeysWithoutSystemConnection(t *testing.T) {
 		{systemKind, "spare", l.operatorRef(), v1beta1.ReasonNotReferenced},
 		{operatorKind, "second", "systemAccountRef: {name: sys}", v1beta1.ReasonOperatorMismatch},
 		{userKind, "taken", l.accountRef("orders"), v1beta1.ReasonSecretConflict},
-		{userKind, "checksum", l.accountRef("orders") + ", publicKey: U" + strings.Repeat("A", 55), v1beta1.ReasonInvalidKeys},
+		{
+			userKind, "checksum", l.accountRef("orders") + ", publicKey: U" + strings.Repeat("A", 55), v1beta1.ReasonInvalidKeys,
+		},
 		{userKind, "subject", l.accountRef("orders") + ", permissions: {publish: {allow: [a b]}}", v1beta1.ReasonInvalidJWT},
 	} {
 		l.create(tc.kind, tc.name, tc.spec)

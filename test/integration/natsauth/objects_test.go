@@ -35,7 +35,9 @@ func apiVersion(kind string) string {
 	return natsv1beta1.GroupVersion.String()
 }
 
-func (l *lab) key(name string) client.ObjectKey { return client.ObjectKey{Namespace: l.namespace, Name: name} }
+func (l *lab) key(name string) client.ObjectKey {
+	return client.ObjectKey{Namespace: l.namespace, Name: name}
+}
 
 func (l *lab) object(kind, name string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
@@ -56,7 +58,9 @@ func (l *lab) create(kind, name string, fields ...string) {
 	l.must(l.env.Client.Create(l.Context(), l.build(kind, name, fields...), client.FieldValidation("Strict")))
 }
 
-func (l *lab) operatorRef() string { return "operatorRef: {name: demo, namespace: " + l.namespaces[0] + "}" }
+func (l *lab) operatorRef() string {
+	return "operatorRef: {name: demo, namespace: " + l.namespaces[0] + "}"
+}
 
 // accountRef returns a reference to an account in l's namespace.
 func (l *lab) accountRef(name string) string {
@@ -141,11 +145,17 @@ func get[P client.Object](l *lab, name string, object P) P {
 	return object
 }
 
-func (l *lab) operator() v1beta1.NatsOperatorStatus { return get(l, "demo", &v1beta1.NatsOperator{}).Status }
+func (l *lab) operator() v1beta1.NatsOperatorStatus {
+	return get(l, "demo", &v1beta1.NatsOperator{}).Status
+}
 
-func (l *lab) account(name string) v1beta1.NatsAccountStatus { return get(l, name, &v1beta1.NatsAccount{}).Status }
+func (l *lab) account(name string) v1beta1.NatsAccountStatus {
+	return get(l, name, &v1beta1.NatsAccount{}).Status
+}
 
-func (l *lab) user(name string) v1beta1.NatsUserStatus { return get(l, name, &v1beta1.NatsUser{}).Status }
+func (l *lab) user(name string) v1beta1.NatsUserStatus {
+	return get(l, name, &v1beta1.NatsUser{}).Status
+}
 
 // await waits until a condition of the current generation has the given reason.
 func (l *lab) await(kind, name, conditionType, reason string) {
@@ -205,7 +215,8 @@ func (l *lab) addSeed(name string, prefix nkeys.PrefixByte) keys.Key {
 func signingKeys(active string, retiring ...string) string {
 	var list []string
 	for _, name := range append(retiring, active) {
-		list = append(list, fmt.Sprintf("{name: %s, secretKeyRef: {name: %[1]s, key: seed}, retiring: %t}", name, name != active))
+		list = append(list, fmt.Sprintf("{name: %s, secretKeyRef: {name: %[1]s, key: seed}, retiring: %t}", name,
+			name != active))
 	}
 	return "keys: {signing: [" + strings.Join(list, ", ") + "]}"
 }

@@ -230,7 +230,8 @@ func TestKickAndCacheResolver(t *testing.T) {
 	go func() { _ = roster.Start(t.Context()) }()
 	servers, err := roster.Servers(t.Context())
 	l.must(err)
-	l.Eventually(servers.Kick).WithArguments(t.Context(), l.account("orders").PublicKey, l.user("shop").PublicKey).Should(gomega.BeZero())
+	l.Eventually(servers.Kick).WithArguments(t.Context(), l.account("orders").PublicKey, l.user("shop").PublicKey).
+		Should(gomega.BeZero())
 	l.Eventually(kicked.IsClosed).Should(gomega.BeTrue())
 	l.must(other.Flush())
 

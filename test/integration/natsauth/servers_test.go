@@ -39,7 +39,9 @@ func (l *lab) restart(server *realnats.Server) {
 	l.must(errors.Join(server.Kill(), server.Write(server.Config), server.Start()))
 }
 
-func resolverDir(server *realnats.Server) string { return filepath.Join(filepath.Dir(server.Log()), "jwt") }
+func resolverDir(server *realnats.Server) string {
+	return filepath.Join(filepath.Dir(server.Log()), "jwt")
+}
 
 // storedJWT returns the account JWT on a server's disk, or "".
 func storedJWT(server *realnats.Server, account string) string {

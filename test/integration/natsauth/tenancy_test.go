@@ -116,7 +116,8 @@ func TestTenantCannotTakeAnotherAccount(t *testing.T) {
 	l.must(err)
 	unrecorded := "publicKey: " + l.newKey(nkeys.PrefixByteAccount).Public
 	l.Eventually(func() error {
-		return writer.Create(t.Context(), team.build(accountKind, "first", l.operatorRef(), unrecorded, signingKeys("signer")))
+		return writer.Create(t.Context(),
+			team.build(accountKind, "first", l.operatorRef(), unrecorded, signingKeys("signer")))
 	}).Should(gomega.Succeed())
 	team.awaitDistributed("first")
 

@@ -45,8 +45,8 @@ func TestEveryLimitIsSigned(t *testing.T) {
 func TestInvalidAccountsAreBlocked(t *testing.T) {
 	for name, exports := range map[string]string{
 		"duplicate name": "{name: a, type: Stream, subject: a}, {name: a, type: Stream, subject: b}",
-		"overlap": "{name: a, type: Stream, subject: a.b}, {name: b, type: Stream, subject: a.*}",
-		"too large": "{name: a, type: Stream, subject: " + strings.Repeat("a", maxClaimsSize) + "}",
+		"overlap":        "{name: a, type: Stream, subject: a.b}, {name: b, type: Stream, subject: a.*}",
+		"too large":      "{name: a, type: Stream, subject: " + strings.Repeat("a", maxClaimsSize) + "}",
 	} {
 		if _, err := build(t, "exports: ["+exports+"]"); blocked.Reason(err) != v1beta1.ReasonInvalidJWT {
 			t.Errorf("%s: got %v, want InvalidJWT", name, err)
@@ -103,7 +103,9 @@ func TestPresetsMatchTheReference(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/reference/nats-permissions.md")
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	for preset, subjects := range presetSubjects {
-		g.Expect(string(page)).To(gomega.ContainSubstring("| `%s` | `%s` | `%s.>` |", preset, strings.Join(subjects, "`, `"), inbox(preset)))
+		g.Expect(string(page)).To(gomega.ContainSubstring("| `%s` | `%s` | `%s.>` |", preset,
+			strings.Join(subjects, "`, `"), inbox(preset)))
 	}
-	g.Expect(presetSubjects[v1beta1.PresetClusterController]).To(gomega.ContainElements(testjwt.ClusterController().Pub.Allow))
+	g.Expect(presetSubjects[v1beta1.PresetClusterController]).
+		To(gomega.ContainElements(testjwt.ClusterController().Pub.Allow))
 }

@@ -60,10 +60,14 @@ func (a *accountRun) write(ctx context.Context) error {
 	switch o := a.account.object.(type) {
 	case *v1beta1.NatsAccount:
 		return writeStatus(ctx, a.reconciler, o, &a.report, &o.Status, next,
-			func(s *v1beta1.NatsAccountStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+			func(s *v1beta1.NatsAccountStatus) (*[]metav1.Condition, *int64) {
+				return &s.Conditions, &s.ObservedGeneration
+			})
 	case *v1beta1.NatsSystemAccount:
 		return writeStatus(ctx, a.reconciler, o, &a.report, &o.Status.AccountStatus, &next.AccountStatus,
-			func(s *v1beta1.AccountStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+			func(s *v1beta1.AccountStatus) (*[]metav1.Condition, *int64) {
+				return &s.Conditions, &s.ObservedGeneration
+			})
 	}
 	return fmt.Errorf("%T is not an account", a.account.object)
 }
@@ -76,9 +80,9 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 }
 
 func (a *accountRun) sync(ctx context.Context) error {
-if err := a.listUsers(ctx); err != nil {
-return err
-}
+	if err := a.listUsers(ctx); err != nil {
+		return err
+	}
 	err := a.resolveOperator(ctx)
 	if err == nil {
 		err = a.issue(ctx)
@@ -212,7 +216,8 @@ func (a *accountRun) checkKey(ctx context.Context, key string) error {
 		holders = append(holders, viewAccount(&systems.Items[i]))
 	}
 	for _, holder := range holders {
-		if holder.operatorID() == a.account.operatorID() && outranks(holder.object, a.account.object, a.next.PublicKey == key) {
+		if holder.operatorID() == a.account.operatorID() &&
+			outranks(holder.object, a.account.object, a.next.PublicKey == key) {
 			return keyInUse(key, idOf(holder.object))
 		}
 	}

@@ -26,9 +26,9 @@ func (a *accountRun) finalize(ctx context.Context) error {
 	if err := a.recordDeletion(ctx); err != nil {
 		return err
 	}
-if err := a.archiveRevocations(ctx); err != nil {
-return err
-}
+	if err := a.archiveRevocations(ctx); err != nil {
+		return err
+	}
 	return client.IgnoreNotFound(a.setFinalizer(ctx, a.account.object, v1beta1.FinalizerDelete, false))
 }
 
@@ -95,7 +95,9 @@ func (a *accountRun) cancelDeletion(ctx context.Context) error {
 	return a.client.Status().Update(ctx, &a.operator)
 }
 
-func (a *accountRun) isOwnEntry(entry v1beta1.DeletedAccount) bool { return entry.PublicKey == a.next.PublicKey }
+func (a *accountRun) isOwnEntry(entry v1beta1.DeletedAccount) bool {
+	return entry.PublicKey == a.next.PublicKey
+}
 
 // archiveKey is the data key under which a generated seed Secret keeps the revocations of a deleted account.
 const archiveKey = "revocations"
@@ -107,7 +109,8 @@ func (a *accountRun) readArchive(ctx context.Context) (*corev1.Secret, error) {
 		return nil, nil
 	}
 	var secret corev1.Secret
-	if err := a.live.Get(ctx, client.ObjectKey{Namespace: a.account.object.GetNamespace(), Name: name}, &secret); err != nil {
+	if err := a.live.Get(ctx, client.ObjectKey{Namespace: a.account.object.GetNamespace(), Name: name},
+		&secret); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
 	return &secret, nil

@@ -115,7 +115,9 @@ func (a *accountRun) previousImport(name string) jwt.Import {
 
 // activate returns the activation token for a private export. It keeps the previous token if that is still correct or
 // the exporter's seeds are unavailable.
-func (a *accountRun) activate(ctx context.Context, exporter accountView, imported *jwt.Import, previous string) (string, error) {
+func (a *accountRun) activate(
+	ctx context.Context, exporter accountView, imported *jwt.Import, previous string,
+) (string, error) {
 	signers, err := a.keys.Signers(ctx, exporter.owner())
 	// Two accounts that import from each other need tokens before either can be adopted and signed.
 	if exporter.status.JWT != "" {

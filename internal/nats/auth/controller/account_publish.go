@@ -122,7 +122,9 @@ func (a *accountRun) block(cause error) error {
 }
 
 // signWithRevocations returns the JWT for wanted and the revocations from every source, which it also records.
-func (a *accountRun) signWithRevocations(ctx context.Context, wanted *jwt.AccountClaims, signers keys.Signers, seen observation) (string, error) {
+func (a *accountRun) signWithRevocations(
+	ctx context.Context, wanted *jwt.AccountClaims, signers keys.Signers, seen observation,
+) (string, error) {
 	signer, err := a.chooseSigner(signers, seen.link)
 	if err != nil {
 		return "", err

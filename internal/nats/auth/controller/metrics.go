@@ -29,7 +29,9 @@ func (c *expiryCollector) set(id objectID, expires int64) {
 }
 
 // Describe implements prometheus.Collector.
-func (c *expiryCollector) Describe(descriptions chan<- *prometheus.Desc) { descriptions <- expiryMetric }
+func (c *expiryCollector) Describe(descriptions chan<- *prometheus.Desc) {
+	descriptions <- expiryMetric
+}
 
 // Collect implements prometheus.Collector.
 func (c *expiryCollector) Collect(found chan<- prometheus.Metric) {

@@ -42,7 +42,9 @@ func (r *reconciler) reconcileOperator(ctx context.Context, operator *v1beta1.Na
 	err := cmp.Or(run.sign(ctx), run.sendDeletes(ctx))
 	return r.finish(ctx, &run.report, err, func(ctx context.Context) error {
 		return writeStatus(ctx, r, operator, &run.report, &operator.Status, run.next,
-			func(s *v1beta1.NatsOperatorStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+			func(s *v1beta1.NatsOperatorStatus) (*[]metav1.Condition, *int64) {
+				return &s.Conditions, &s.ObservedGeneration
+			})
 	})
 }
 

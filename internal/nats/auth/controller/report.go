@@ -87,7 +87,9 @@ func findCondition(conditions []metav1.Condition, conditionType string) metav1.C
 }
 
 // finish reports err in Ready, writes the status and schedules the next reconcile.
-func (r *reconciler) finish(ctx context.Context, p *report, err error, write func(context.Context) error) (reconcile.Result, error) {
+func (r *reconciler) finish(
+	ctx context.Context, p *report, err error, write func(context.Context) error,
+) (reconcile.Result, error) {
 	switch {
 	case errors.Is(err, errRetry):
 		return reconcile.Result{RequeueAfter: time.Second - time.Duration(time.Now().Nanosecond())}, nil

@@ -12,7 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/blocked"
 )
 
-func (r *reconciler) reconcileOperatorTrust(ctx context.Context, trust *natsv1beta1.NatsOperatorTrust) (reconcile.Result, error) {
+func (r *reconciler) reconcileOperatorTrust(
+	ctx context.Context, trust *natsv1beta1.NatsOperatorTrust,
+) (reconcile.Result, error) {
 	var operator v1beta1.NatsOperator
 	var next natsv1beta1.NatsOperatorTrustStatus
 	p, err := r.mirror(ctx, trust, trust.Spec.OperatorRef, &operator, func() bool {
@@ -29,7 +31,9 @@ func (r *reconciler) reconcileOperatorTrust(ctx context.Context, trust *natsv1be
 	})
 }
 
-func (r *reconciler) reconcileAccountTrust(ctx context.Context, trust *natsv1beta1.NatsAccountTrust) (reconcile.Result, error) {
+func (r *reconciler) reconcileAccountTrust(
+	ctx context.Context, trust *natsv1beta1.NatsAccountTrust,
+) (reconcile.Result, error) {
 	var source v1beta1.NatsAccount
 	var next natsv1beta1.NatsAccountTrustStatus
 	p, err := r.mirror(ctx, trust, trust.Spec.AccountRef, &source, func() bool {

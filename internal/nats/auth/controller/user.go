@@ -58,7 +58,9 @@ func (r *reconciler) reconcileUser(ctx context.Context, user *v1beta1.NatsUser) 
 
 func (u *userRun) write(ctx context.Context) error {
 	return writeStatus(ctx, u.reconciler, u.user, &u.report, &u.user.Status, u.next.DeepCopy(),
-		func(s *v1beta1.NatsUserStatus) (*[]metav1.Condition, *int64) { return &s.Conditions, &s.ObservedGeneration })
+		func(s *v1beta1.NatsUserStatus) (*[]metav1.Condition, *int64) {
+			return &s.Conditions, &s.ObservedGeneration
+		})
 }
 
 func (u *userRun) sync(ctx context.Context) error {

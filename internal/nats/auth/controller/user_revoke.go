@@ -104,7 +104,8 @@ func (u *userRun) revokeAll(ctx context.Context, account userAccount) error {
 		return err
 	}
 	owned := sets.New(u.next.PublicKey)
-	if denial == nil || slices.Contains(account.status.SigningKeys, creds.header.Issuer) && creds.header.Subject == creds.key.Public {
+	if denial == nil || slices.Contains(account.status.SigningKeys, creds.header.Issuer) &&
+		creds.header.Subject == creds.key.Public {
 		owned.Insert(creds.key.Public)
 	}
 	if denial == nil && hasEmptyStatus(u.user) && nkeys.IsValidPublicUserKey(u.user.Spec.PublicKey) {

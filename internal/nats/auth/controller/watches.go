@@ -132,7 +132,9 @@ func hasEmptyStatus(object client.Object) bool {
 }
 
 // requests returns a request for each matching object. kind is an empty list and is not modified.
-func (r *reconciler) requests(ctx context.Context, kind client.ObjectList, options ...client.ListOption) []reconcile.Request {
+func (r *reconciler) requests(
+	ctx context.Context, kind client.ObjectList, options ...client.ListOption,
+) []reconcile.Request {
 	list, _ := kind.DeepCopyObject().(client.ObjectList)
 	r.listForWatch(ctx, list, options...)
 	var found []reconcile.Request

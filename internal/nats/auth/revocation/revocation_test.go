@@ -13,7 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 )
 
-func revoked(key string, at int64) v1beta1.RevokedKey { return v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)} }
+func revoked(key string, at int64) v1beta1.RevokedKey {
+	return v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at, 0)}
+}
 
 func entry(at int64, issuers ...string) []v1beta1.Revocation {
 	return []v1beta1.Revocation{{RevokedKey: revoked("u", at), Issuers: issuers}}
@@ -33,20 +35,20 @@ func TestMerge(t *testing.T) {
 		in   Sources
 		want []v1beta1.Revocation
 	}{
-		"request": {Sources{Requests: request, SigningKeys: a}, entry(7, "a")},
-		"JWT lost": {Sources{Recorded: entry(5, "a"), SigningKeys: a}, entry(5, "a")},
-		"record lost": {Sources{JWTs: signed(5, "a"), SigningKeys: a}, entry(5, "a")},
-		"JWT adds no issuer": {Sources{Recorded: entry(5, "a"), JWTs: signed(5, "a", "b")}, entry(5, "a")},
-		"time never moves back": {Sources{Recorded: entry(9, "a"), JWTs: signed(5, "a"), Requests: request}, entry(9, "a")},
-		"later revocation": {Sources{Recorded: entry(5, "a"), JWTs: signed(6, "b")}, entry(6, "a", "b")},
-		"one issuer left": {Sources{Recorded: entry(5, "a", "b"), SigningKeys: b}, entry(5, "a", "b")},
-		"no issuer left": {Sources{Recorded: entry(5, "a"), JWTs: signed(5, "a", "b"), SigningKeys: b}, nil},
-		"request in rotation": {Sources{Recorded: entry(7, "a"), Requests: request, SigningKeys: b}, entry(7, "b")},
-		"keys unknown": {Sources{Recorded: entry(5, "a"), Requests: request}, entry(7)},
-		"keys known again": {Sources{Recorded: entry(7), SigningKeys: b}, entry(7, "b")},
-		"adopted, recovered": {Sources{Adopted: true, JWTs: signed(5, "a"), SigningKeys: b}, entry(5, "a", "id")},
-		"adopted, external key": {Sources{Adopted: true, Requests: external, SigningKeys: a}, entry(7, "a", "id")},
-		"adopted, generated key": {Sources{Adopted: true, Requests: request, SigningKeys: a}, entry(7, "a")},
+		"request":                 {Sources{Requests: request, SigningKeys: a}, entry(7, "a")},
+		"JWT lost":                {Sources{Recorded: entry(5, "a"), SigningKeys: a}, entry(5, "a")},
+		"record lost":             {Sources{JWTs: signed(5, "a"), SigningKeys: a}, entry(5, "a")},
+		"JWT adds no issuer":      {Sources{Recorded: entry(5, "a"), JWTs: signed(5, "a", "b")}, entry(5, "a")},
+		"time never moves back":   {Sources{Recorded: entry(9, "a"), JWTs: signed(5, "a"), Requests: request}, entry(9, "a")},
+		"later revocation":        {Sources{Recorded: entry(5, "a"), JWTs: signed(6, "b")}, entry(6, "a", "b")},
+		"one issuer left":         {Sources{Recorded: entry(5, "a", "b"), SigningKeys: b}, entry(5, "a", "b")},
+		"no issuer left":          {Sources{Recorded: entry(5, "a"), JWTs: signed(5, "a", "b"), SigningKeys: b}, nil},
+		"request in rotation":     {Sources{Recorded: entry(7, "a"), Requests: request, SigningKeys: b}, entry(7, "b")},
+		"keys unknown":            {Sources{Recorded: entry(5, "a"), Requests: request}, entry(7)},
+		"keys known again":        {Sources{Recorded: entry(7), SigningKeys: b}, entry(7, "b")},
+		"adopted, recovered":      {Sources{Adopted: true, JWTs: signed(5, "a"), SigningKeys: b}, entry(5, "a", "id")},
+		"adopted, external key":   {Sources{Adopted: true, Requests: external, SigningKeys: a}, entry(7, "a", "id")},
+		"adopted, generated key":  {Sources{Adopted: true, Requests: request, SigningKeys: a}, entry(7, "a")},
 		"generated, external key": {Sources{Requests: external, SigningKeys: a}, entry(7, "a")},
 	} {
 		tc.in.Identity = "id"
@@ -83,17 +85,17 @@ func TestDecide(t *testing.T) {
 		account Account
 		want    Phase
 	}{
-		"status lost": {Account{}, Revoking},
-		"only recorded": {Account{Recorded: both, Distributed: true}, Revoking},
-		"one key missing": {Account{Signed: jwt.RevocationList{"u": 5}, Distributed: true}, Revoking},
-		"revoked too early": {Account{Signed: jwt.RevocationList{"u": 5, "v": 4}, Distributed: true}, Revoking},
-		"server behind": {Account{Signed: both}, Distributing},
-		"distributed": {Account{Signed: both, Distributed: true}, Kicking},
+		"status lost":               {Account{}, Revoking},
+		"only recorded":             {Account{Recorded: both, Distributed: true}, Revoking},
+		"one key missing":           {Account{Signed: jwt.RevocationList{"u": 5}, Distributed: true}, Revoking},
+		"revoked too early":         {Account{Signed: jwt.RevocationList{"u": 5, "v": 4}, Distributed: true}, Revoking},
+		"server behind":             {Account{Signed: both}, Distributing},
+		"distributed":               {Account{Signed: both, Distributed: true}, Kicking},
 		"no connection, not signed": {Account{NoSystemConnection: true}, Revoking},
-		"no connection, signed": {Account{NoSystemConnection: true, Signed: both}, Done},
-		"unsigned, not recorded": {Account{Unsigned: true}, Revoking},
-		"unsigned, recorded": {Account{Unsigned: true, Recorded: both}, Done},
-		"account deleted": {Account{Gone: true}, Done},
+		"no connection, signed":     {Account{NoSystemConnection: true, Signed: both}, Done},
+		"unsigned, not recorded":    {Account{Unsigned: true}, Revoking},
+		"unsigned, recorded":        {Account{Unsigned: true, Recorded: both}, Done},
+		"account deleted":           {Account{Gone: true}, Done},
 	} {
 		if got := Decide(tc.account, pending); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)

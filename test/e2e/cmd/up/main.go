@@ -52,7 +52,8 @@ func run(config cluster.Config, replace bool) error {
 		return fmt.Errorf("cluster %s is already running with KUBECONFIG=%s; to start over, first run: %s",
 			config.Name, existing.Kubeconfig(), down)
 	}
-	nats, garage := framework.NATS().With("jetstream"), framework.GarageQuick()
+	nats := framework.NATS().With("jetstream").With("auth", "auth.systemConnection=default/auth-controller")
+	garage := framework.GarageQuick()
 	env, err := framework.Up(ctx, config, nats, garage)
 	if err != nil {
 		return err
