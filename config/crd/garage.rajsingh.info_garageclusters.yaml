@@ -73,9 +73,9 @@ spec:
                 properties:
                   adminTokenSecretRef:
                     description: |-
-                      adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 printable ASCII characters
-                      without spaces or dots. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
-                      nodes one at a time.
+                      adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 printable ASCII characters without
+                      spaces or dots. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts
+                      the nodes one at a time.
                     properties:
                       key:
                         description: |-

@@ -96,9 +96,9 @@ type AdminSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	BindPort int32 `json:"bindPort,omitempty"`
-	// adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 printable ASCII characters
-	// without spaces or dots. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts the
-	// nodes one at a time.
+	// adminTokenSecretRef selects the Admin API token, which consists of 1 to 512 printable ASCII characters without
+	// spaces or dots. The key defaults to admin-token. If unset, the operator generates a token. Changing it restarts
+	// the nodes one at a time.
 	// +optional
 	AdminTokenSecretRef *SecretKeyRef `json:"adminTokenSecretRef,omitempty"`
 	// metricsTokenSecretRef selects an additional token for /metrics, in the same format as the admin token. The key

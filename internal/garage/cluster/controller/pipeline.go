@@ -67,7 +67,7 @@ func (p *pipeline) run(ctx context.Context) {
 	p.guardEvictions(ctx)
 }
 
-// guardEvictions runs however the other steps ended, because a stale budget either risks quorum or blocks kubectl drain.
+// guardEvictions runs however the other steps ended, because a stale budget risks quorum or blocks kubectl drain.
 func (p *pipeline) guardEvictions(ctx context.Context) {
 	if p.snap.Processes == nil || len(p.snap.Nodes) == 0 || ctx.Err() != nil {
 		return

@@ -176,7 +176,8 @@ func TestDecide(t *testing.T) {
 		"token with a dot": {
 			change: func(in *Input) { in.Admin, in.Metrics = ref(named, "dotted"), ref(named, "nothing") },
 			want: Plan{
-				RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want up to 512 printable ASCII characters without spaces or dots",
+				RPC: "g-rpc-secret", Wait: "key dotted of Secret mine is invalid: want " +
+					"up to 512 printable ASCII characters without spaces or dots",
 			},
 		},
 		"metrics token missing": {

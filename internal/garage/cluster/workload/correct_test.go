@@ -28,12 +28,14 @@ func TestCorrectionDeletesOnlyOutdatedPVCsThatNeverBound(t *testing.T) {
 		stale  bool
 		want   string
 	}{
-		"wrong class":        {change: func(*observe.Node, *pvc) {}, want: "deleted"},
-		"binds meanwhile":    {change: func(*observe.Node, *pvc) {}, stale: true},
-		"right class":        {change: func(_ *observe.Node, p *pvc) { p.Spec.StorageClassName = nil }},
-		"bound":              {change: func(_ *observe.Node, p *pvc) { p.Status.Phase = corev1.ClaimBound }},
-		"binding":            {change: func(_ *observe.Node, p *pvc) { p.Spec.VolumeName = "pv" }},
-		"restoring":          {change: func(_ *observe.Node, p *pvc) { p.Spec.DataSourceRef = &corev1.TypedObjectReference{} }},
+		"wrong class":     {change: func(*observe.Node, *pvc) {}, want: "deleted"},
+		"binds meanwhile": {change: func(*observe.Node, *pvc) {}, stale: true},
+		"right class":     {change: func(_ *observe.Node, p *pvc) { p.Spec.StorageClassName = nil }},
+		"bound":           {change: func(_ *observe.Node, p *pvc) { p.Status.Phase = corev1.ClaimBound }},
+		"binding":         {change: func(_ *observe.Node, p *pvc) { p.Spec.VolumeName = "pv" }},
+		"restoring": {
+			change: func(_ *observe.Node, p *pvc) { p.Spec.DataSourceRef = &corev1.TypedObjectReference{} },
+		},
 		"Pod exists":         {change: func(n *observe.Node, _ *pvc) { n.Pod = &corev1.Pod{} }},
 		"node has started":   {change: func(n *observe.Node, _ *pvc) { n.GarageNode.Status.NodeID = "id" }},
 		"node had a role":    {change: func(n *observe.Node, _ *pvc) { n.GarageNode.Status.EverInLayout = new(true) }},

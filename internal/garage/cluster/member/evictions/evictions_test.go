@@ -49,12 +49,17 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 		"healthy":      {func(observe.Snapshot) {}, ""},
 		"no Pod":       {func(s observe.Snapshot) { s.Nodes[0].Pod = nil }, "a is down"},
 		"empty volume": {editFirst(func(p *observe.Process) { p.ID = "new" }), "a does not respond with its node ID"},
-		"partitioned":  {editFirst(func(p *observe.Process) { p.Health.ConnectedNodes = 1 }), "a is not connected to any peer"},
-		"restarted":    {restartFirst, "a is catching up after a restart"},
-		"full disk": {
-			editFirst(func(p *observe.Process) { p.Info.Data = fact.Known(adminapi.Space{Total: 1 << 30}) }), "a has a full disk",
+		"partitioned": {
+			editFirst(func(p *observe.Process) { p.Health.ConnectedNodes = 1 }), "a is not connected to any peer",
 		},
-		"rollout":      {func(s observe.Snapshot) { s.Cluster.Status.StorageRollout.GarageNodeName = "a" }, "a is being replaced"},
+		"restarted": {restartFirst, "a is catching up after a restart"},
+		"full disk": {
+			editFirst(func(p *observe.Process) { p.Info.Data = fact.Known(adminapi.Space{Total: 1 << 30}) }),
+			"a has a full disk",
+		},
+		"rollout": {
+			func(s observe.Snapshot) { s.Cluster.Status.StorageRollout.GarageNodeName = "a" }, "a is being replaced",
+		},
 		"joining node": {func(s observe.Snapshot) { s.Nodes[0].Pod, s.Nodes[0].GarageNode.Status.InLayout = nil, nil }, ""},
 		"fixed budget": {func(s observe.Snapshot) {
 			s.Nodes[0].Pod = nil
