@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -117,7 +118,8 @@ func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(
 	if err != nil {
 		return none, err
 	}
-	if err := decode(reply, func(o *object) { value = read(o) }); err != nil {
+	shared, _ := ctx.Value(sharedKey{}).(*sync.Map)
+	if err := decode(reply, func(o *object) { o.shared = shared; value = read(o) }); err != nil {
 		return none, c.fail(op, NotUnderstood, err.Error())
 	}
 	return value, nil

@@ -70,7 +70,9 @@ var getClusterStatus = call{endpoint: "GetClusterStatus", method: http.MethodGet
 // GetClusterStatus returns the member's view of all nodes that it knows.
 func (c *Client) GetClusterStatus(ctx context.Context) (ClusterStatus, error) {
 	return invoke(ctx, c, getClusterStatus, nil, func(o *object) ClusterStatus {
-		return ClusterStatus{LayoutVersion: required[uint64](o, "layoutVersion"), Nodes: listOf(o, "nodes", readNodeStatus)}
+		return ClusterStatus{
+			LayoutVersion: required[uint64](o, "layoutVersion"), Nodes: sharedListOf(o, "nodes", readNodeStatus),
+		}
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -18,6 +19,8 @@ type object struct {
 	// node is the responding node of a per-node call.
 	node NodeID
 	err  *error
+	// shared contains the entries of WithSharedEntries by their JSON text, or is nil.
+	shared *sync.Map
 }
 
 // decode reads one JSON value.
@@ -26,14 +29,12 @@ func decode(text []byte, read func(*object)) error { return decodeValue(text, ""
 func decodeValue(text []byte, node NodeID, read func(*object)) error {
 	var firstErr error
 	o := &object{raw: text, node: node, err: &firstErr}
-	var raw json.RawMessage
-	if err := json.Unmarshal(text, &raw); err != nil {
-		return fmt.Errorf("the reply is not JSON: %w", err)
+	var into any = new(json.RawMessage)
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		into = &o.fields
 	}
-	if bytes.HasPrefix(bytes.TrimSpace(raw), []byte("{")) {
-		if err := json.Unmarshal(raw, &o.fields); err != nil {
-			return err
-		}
+	if err := json.Unmarshal(text, into); err != nil {
+		return fmt.Errorf("the reply is not JSON: %w", err)
 	}
 	read(o)
 	return firstErr

@@ -40,7 +40,7 @@ func HasRole(roles []NodeRole, id NodeID) bool {
 func readLayout(o *object) Layout {
 	return Layout{
 		Version: required[uint64](o, "version"),
-		Roles: listOf(o, "roles", func(o *object) NodeRole {
+		Roles: sharedListOf(o, "roles", func(o *object) NodeRole {
 			return NodeRole{
 				ID: nodeID(o, "id"), Role: readRole(o),
 				StoredPartitions: maybe[uint64](o, "storedPartitions"),

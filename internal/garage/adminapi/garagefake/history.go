@@ -36,17 +36,22 @@ type version struct {
 	atLeast int // zone redundancy, 0 for the maximum
 	factor  int
 	size    uint64
+	// storageIDs and counts cache the results of storage and stored.
+	storageIDs []string
+	counts     map[string]uint64
 }
 
 // storage returns the sorted IDs of the storage nodes.
 func (v *version) storage() []string {
-	var ids []string
+	if v.storageIDs != nil {
+		return v.storageIDs
+	}
 	for _, id := range slices.Sorted(maps.Keys(v.roles)) {
 		if v.roles[id].Capacity != nil {
-			ids = append(ids, id)
+			v.storageIDs = append(v.storageIDs, id)
 		}
 	}
-	return ids
+	return v.storageIDs
 }
 
 // set returns the replicas of a partition: consecutive nodes in ID order. Garage places them differently, so tests must
@@ -61,13 +66,16 @@ func (v *version) set(partition int) []string {
 }
 
 // stored returns the number of partitions assigned to a node.
-func (v *version) stored(id string) (n uint64) {
-	for partition := range partitions {
-		if slices.Contains(v.set(partition), id) {
-			n++
+func (v *version) stored(id string) uint64 {
+	if v.counts == nil {
+		v.counts = map[string]uint64{}
+		for partition := range partitions {
+			for _, replica := range v.set(partition) {
+				v.counts[replica]++
+			}
 		}
 	}
-	return n
+	return v.counts[id]
 }
 
 type tracker struct{ ack, sync, syncAck uint64 }

@@ -1,6 +1,7 @@
 package garagefake
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -28,6 +29,23 @@ func (c *Cluster) advance() {
 				n.resync(c.last)
 				n.work(c.last)
 			}
+		}
+	}
+}
+
+// Converge connects all nodes and gives them the newest layout, fully synced, without advancing the clock. It moves no
+// data. Use it for clusters that are too large to simulate.
+func (c *Cluster) Converge() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	newest := slices.MaxFunc(c.nodes, func(a, b *node) int {
+		return cmp.Compare(a.history.current().number, b.history.current().number)
+	}).history.clone()
+	newest.retire(true)
+	for _, n := range c.nodes {
+		n.history = newest.clone()
+		for id := range n.peers {
+			n.connect(id, c.last)
 		}
 	}
 }

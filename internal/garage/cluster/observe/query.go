@@ -44,7 +44,7 @@ func Concurrently[T, R any](items []T, do func(T) R) []R {
 // Observe queries all managed nodes concurrently and returns within 15 seconds. A node that has not answered every
 // call by then is unknown. External nodes are skipped because their Admin API is not reachable.
 func Observe(ctx context.Context, connect ConnectFunc, nodes Nodes) Processes {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(adminapi.WithSharedEntries(ctx), queryTimeout)
 	defer cancel()
 	managed := slices.DeleteFunc(slices.Clone(nodes), Node.External)
 	results := Concurrently(managed, func(node Node) fact.Fact[Process] { return observeNode(ctx, connect, node) })

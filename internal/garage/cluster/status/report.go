@@ -71,9 +71,13 @@ type Report struct {
 
 // known returns, by node name, the processes that responded with their recorded node ID.
 func (r Report) known() map[string]observe.Process {
-	found := map[string]observe.Process{}
+	found := make(map[string]observe.Process, len(r.Processes))
+	recorded := make(map[string]adminapi.NodeID, len(r.Processes))
+	for _, node := range r.nodes() {
+		recorded[node.Name()] = observe.Recorded(node.GarageNode)
+	}
 	for name, reported := range r.Processes {
-		if process, known := reported.Get(); known && r.Identity.Conflicts[name] == "" && r.recorded(name) == process.ID {
+		if process, known := reported.Get(); known && r.Identity.Conflicts[name] == "" && recorded[name] == process.ID {
 			found[name] = process
 		}
 	}
