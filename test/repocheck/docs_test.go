@@ -327,7 +327,7 @@ func TestCommandsInMessagesIncludeNamespace(t *testing.T) {
 			}
 			for _, shown := range command.FindAllString(literal.Value, -1) {
 				found++
-				if !strings.Contains(shown, " -n %s") {
+				if !strings.Contains(shown, " -n %s") && !strings.HasPrefix(shown, "kubectl annotate node ") {
 					t.Errorf("%s suggests %q without a namespace", name, shown)
 				}
 			}

@@ -51,6 +51,12 @@ var goals = map[string]float64{
 	"GarageAtRest/5 writes/min":              0,
 	"GarageAtRest/105 writes/min":            0,
 	"GarageAtRest/105 peak-MiB":              256, // the chart's limit
+	"Pool/16 calls/member":                   5,
+	"Pool/64 calls/member":                   5,
+	"Pool/255 calls/member":                  5,
+	"Pool/255 writes":                        0,
+	"Pool/255 heartbeat-reconciles":          0,
+	"Pool/255 peak-MiB":                      256,
 	"CRD/GarageCluster bytes":                262_144,
 	"CRD/GarageNode bytes":                   262_144,
 }

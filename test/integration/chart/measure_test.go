@@ -37,10 +37,15 @@ type benchmark struct {
 // startBenchmark runs one replica behind a proxy that counts its API server requests.
 func startBenchmark(b *testing.B, c chart, serverRequests func() int) *benchmark {
 	b.Helper()
+	return startBenchmarkWithResync(b, c, "1m", serverRequests)
+}
+
+func startBenchmarkWithResync(b *testing.B, c chart, period string, serverRequests func() int) *benchmark {
+	b.Helper()
 	e := env.Start(b)
 	r := &benchmark{
 		serverRequests: serverRequests,
-		installation:   install(b, c, e.Namespace(b), within(c.valuesKey, "resyncPeriod", "1m")),
+		installation:   install(b, c, e.Namespace(b), within(c.valuesKey, "resyncPeriod", period)),
 		namespace:      e.Namespace(b),
 	}
 	target, err := url.Parse(e.Config.Host)

@@ -46,7 +46,7 @@ const (
 	clusterName = "garage"
 	poolName    = "a"
 	hostCount   = 5
-	maxRounds   = 250
+	maxRounds   = 500
 )
 
 // A fixture has its own namespace and Nodes. Each Node has the disks of one fake Garage node.

@@ -37,7 +37,7 @@ func (a actor) takeAll(ctx context.Context, actions []membership.Action) error {
 		switch err := a.take(ctx, action); {
 		case err == nil:
 			a.env.Events.Action(a.cluster, related, "NodeLocalPool", string(action.Kind), "Pool "+action.Pool+": "+note)
-		case first == nil:
+		case first == nil && client.IgnoreNotFound(err) != nil: // a watch reports the deletion
 			first = fmt.Errorf("pool %s: %w", action.Pool, err)
 		}
 	}

@@ -3,10 +3,12 @@ package nodepool
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
@@ -43,18 +45,26 @@ func ownAnnotations(node client.Object) map[string]string {
 	return own
 }
 
-// EnqueueClusters returns a handler that maps a Node to the GarageClusters with pools or zoneFrom.
+// EnqueueClusters returns a handler that maps a Node to the GarageClusters that it can affect.
 func EnqueueClusters(reader client.Reader) handler.EventHandler {
-	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) (requests []reconcile.Request) {
-		var clusters v1beta2.GarageClusterList
-		if err := reader.List(ctx, &clusters, client.UnsafeDisableDeepCopy); err != nil {
-			log.FromContext(ctx).V(1).Info("A Node change is deferred to the next resync", "error", err)
-		}
-		for i := range clusters.Items {
-			if cluster := &clusters.Items[i]; Used(cluster, nil) || cluster.Spec.ZoneFrom.NodeLabel != "" {
-				requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
+	return handler.EnqueueRequestsFromMapFunc(
+		func(ctx context.Context, node client.Object) (requests []reconcile.Request) {
+			var clusters v1beta2.GarageClusterList
+			if err := reader.List(ctx, &clusters, client.UnsafeDisableDeepCopy); err != nil {
+				log.FromContext(ctx).V(1).Info("A Node change is deferred to the next resync", "error", err)
 			}
-		}
-		return requests
-	})
+			for i := range clusters.Items {
+				if cluster := &clusters.Items[i]; affects(node, cluster) {
+					requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cluster)})
+				}
+			}
+			return requests
+		})
+}
+
+func affects(node client.Object, cluster *v1beta2.GarageCluster) bool {
+	nodeLabels := labels.Set(node.GetLabels())
+	selects := func(pool v1beta2.NodeLocalPoolSpec) bool { return selectorOf(&pool).Matches(nodeLabels) }
+	return nodeLabels.Has(cluster.Spec.ZoneFrom.NodeLabel) || Used(cluster, nil) && len(ownAnnotations(node)) > 0 ||
+		slices.ContainsFunc(cluster.Spec.Storage.NodeLocalPools, selects)
 }

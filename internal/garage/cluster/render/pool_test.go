@@ -1,0 +1,62 @@
+package render_test
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/golden"
+)
+
+// The default group's disks, address and Pod settings must not appear in a pool.
+func TestGoldenPool(t *testing.T) {
+	in := paths()
+	storage := &in.Cluster.Spec.Storage
+	storage.RPCPublicAddr, storage.NodeSelector = "shared.example.com:3901", map[string]string{"default": "group"}
+	if err := yaml.UnmarshalStrict([]byte(`
+- name: single
+  capacity: 1Gi
+  selector: {matchLabels: {pool: single}}
+  metadata: {hostPath: /m}
+  data: {hostPath: /d}
+- name: multi
+  capacity: 1Gi
+  selector: {matchLabels: {pool: multi}}
+  metadata: {hostPath: /m}
+  dataPaths:
+  - {path: /data/old, hostPath: /old, readOnly: true}
+  - {path: /data/new, hostPath: /new, hostPathType: DirectoryOrCreate, capacity: 2Gi}
+  network: {rpcPublicAddrTemplate: "{nodeName}.example.com:3901"}
+  podTemplate:
+    extraContainers: [{name: sidecar, image: sidecar}]
+`), &storage.NodeLocalPools); err != nil {
+		t.Fatal(err)
+	}
+	in.Pools = storage.NodeLocalPools
+	p := plan(t, in)
+	single, _ := p.Pool("single")
+	multi, _ := p.Pool("multi")
+	member := p.Member(in.Pools[1], "worker-a")
+	scan, err := render.DiskScanPod("demo", member, &corev1.Pod{Spec: multi.DaemonSet.Spec.Template.Spec}, "operator", "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden.Compare(t, "pool.yaml", golden.Documents(t, single.ConfigMap, multi.ConfigMap, multi.DaemonSet, member, scan))
+}
+
+func TestMemberNamesAreValidAndDistinct(t *testing.T) {
+	long, seen := strings.Repeat("n", 100), map[string]bool{}
+	for _, node := range []string{"a-b", "a.b", long + "1", long + "2"} {
+		labels := render.MemberLabels("demo", "pool", node)
+		name, value := labels[v1beta2.LabelNode], labels[v1beta2.LabelKubernetesNode]
+		if seen[name] || seen[value] || len(validation.IsDNS1123Label(name))+len(validation.IsValidLabelValue(value)) > 0 {
+			t.Errorf("%s has labels %v", node, labels)
+		}
+		seen[name], seen[value] = true, true
+	}
+}
