@@ -216,7 +216,7 @@ linters:
         text: field (GarageNodeSpec\.(Storage|External)|AdminSpec\.(Admin|Metrics)TokenSecretRef|NetworkSpec\.RPCSecretRef|GarageNodeStatus\.(Data|Metadata)Partition|GarageClusterStatus\.(Health|LayoutHistory|LastOperation)) does not allow the zero value
       - path: ^api/garage/
         linters: [kubeapilinter]
-        text: field (GarageNodeSpec\.(Logging|Maintenance)|GarageNodeStatus\.Phase|NodeStorage\.Metadata|NodeVolumeShape\.Type|LastOperation\.TriggeredAt|GarageClusterSpec\.Storage|DataPath\.Volume) (has a valid zero value|should have the omitempty tag)
+        text: field (GarageNodeSpec\.(Logging|Maintenance|ZoneFrom)|GarageNodeStatus\.Phase|NodeStorage\.Metadata|NodeVolumeShape\.Type|LastOperation\.TriggeredAt|GarageClusterSpec\.Storage|DataPath\.Volume) (has a valid zero value|should have the omitempty tag)
       # The linter misses required fields of embedded and imported types. NATS allows a transform with either field.
       - path: ^api/nats/jetstream/
         linters: [kubeapilinter]

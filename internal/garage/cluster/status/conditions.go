@@ -43,14 +43,19 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 	case next.Health == nil || !*next.Health.Healthy:
 		return notReady(v1beta2.ReasonLayoutNotReady, "At least one member is not connected to every node in the layout.")
 	}
-	message := fmt.Sprintf("All %d nodes are connected and have their roles.", *next.Replicas)
+	return condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady,
+		r.readyMessage(*next.Replicas))
+}
+
+func (r Report) readyMessage(replicas int32) string {
+	message := fmt.Sprintf("All %d nodes are connected and have their roles.", replicas)
 	if r.Warning != "" {
 		message = joinSentences(message, r.Warning)
 	}
 	if len(r.Expansion.Stuck) > 0 {
 		message = joinSentences(message, msgfmt.Clauses(r.Expansion.Stuck))
 	}
-	return condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady, message)
+	return message
 }
 
 // behindSpec returns why the nodes may not run the current spec, or "". A condition carried over from an earlier

@@ -98,7 +98,7 @@ func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disk
 			return fmt.Sprintf("%s (to drop an obsolete claim, run kubectl annotate node %s %s-)", conflict, host.Name, key)
 		}
 	}
-	// Another cluster's spec cannot take away a directory that is already claimed.
+	// An existing claim on a directory takes precedence over another cluster's spec.
 	unclaimed := slices.DeleteFunc(slices.Clone(disks), func(d hostpath.Disk) bool {
 		return slot.Claim.Covers(hostpath.Disks{d})
 	})
