@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -38,7 +39,7 @@ func TestConflictingSelectorsActivateNothing(t *testing.T) {
 
 func TestHostPathsAreExclusiveAcrossClusters(t *testing.T) {
 	f := newFixture(t)
-	other := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.env.Namespace(t), Name: "other"}}
+	other := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: f.env.PrivilegedNamespace(t), Name: "other"}}
 	parent := f.pool(poolName)
 	parent.Metadata.HostPath, parent.Data.HostPath = "/other", "/mnt"
 	other.Spec.Storage = v1beta2.StorageSpec{Replicas: new(int32(0)), NodeLocalPools: []v1beta2.NodeLocalPoolSpec{parent}}
@@ -69,6 +70,19 @@ func TestHostPathsAreExclusiveAcrossClusters(t *testing.T) {
 		return meta.FindStatusCondition(f.cluster.Status.Conditions, v1beta2.ConditionNodeLocalPoolsReady) == nil
 	})
 	f.expectMembers()
+	f.Expect(f.daemonSets()).To(gomega.BeEmpty())
+}
+
+func TestRestrictedNamespaceClaimsNothing(t *testing.T) {
+	f := newFixture(t)
+	var namespace corev1.Namespace
+	f.must(f.client.Get(t.Context(), client.ObjectKey{Name: f.namespace}, &namespace))
+	metav1.SetMetaDataLabel(&namespace.ObjectMeta, "pod-security.kubernetes.io/enforce", "baseline")
+	f.must(f.client.Update(t.Context(), &namespace))
+	f.selectHosts(poolName, true, 0)
+	f.create(f.pool(poolName))
+	f.untilReason(v1beta2.ReasonSchedulingGateCapabilityUnknown, "violates PodSecurity")
+	f.Expect(f.marks(0)).To(gomega.BeEmpty())
 	f.Expect(f.daemonSets()).To(gomega.BeEmpty())
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/gateprobe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -177,9 +178,10 @@ func (s Step) probe(ctx context.Context, snap observe.Snapshot, actions []member
 		return nil
 	}
 	desired, _ := snap.Plan.Pool(actions[i].Pool)
+	pod := &desired.DaemonSet.Spec.Template.Spec
 	failure := gateprobe.Probe{
 		Client: s.Env.Client, Live: s.Env.Live, Version: s.Version,
-		Image: render.Image(desired.DaemonSet.Spec.Template.Spec),
+		Image: render.Image(*pod), HostPath: hostpath.OfPod(pod).HostPaths()[0],
 	}.Run(ctx, snap.Cluster, now)
 	if failure == nil {
 		s.Memory.probedAt = now

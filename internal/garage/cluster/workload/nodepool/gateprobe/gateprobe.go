@@ -34,6 +34,9 @@ type Probe struct {
 	Version discovery.ServerVersionInterface
 	// Image is never pulled, but admission policies may check it.
 	Image string
+	// HostPath is declared as a volume but never mounted. The probe then fails in a namespace that forbids hostPath
+	// volumes, which keeps such a namespace from claiming directories on Nodes.
+	HostPath string
 }
 
 // Run returns nil if scheduling gates work. It does not wait: call it again if the probe is pending.
@@ -122,7 +125,7 @@ func unavailable(what string) *Failure {
 
 // pod returns a Pod that matches no Node, so it cannot run even if its gate is ignored.
 func (p Probe) pod(cluster *v1beta2.GarageCluster) *corev1.Pod {
-	const nobody = 65534
+	const probeUser = 65534
 	labels := map[string]string{v1beta2.LabelCapabilityProbe: cluster.Name}
 	resources := corev1.ResourceList{ // a ResourceQuota would reject a Pod without them
 		corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
@@ -138,7 +141,10 @@ func (p Probe) pod(cluster *v1beta2.GarageCluster) *corev1.Pod {
 			NodeSelector:                 labels,
 			ServiceAccountName:           cluster.Spec.ServiceAccountName,
 			AutomountServiceAccountToken: new(false),
-			SecurityContext:              podspec.Unprivileged(nobody),
+			SecurityContext:              podspec.Unprivileged(probeUser),
+			Volumes: []corev1.Volume{{
+				Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: p.HostPath}},
+			}},
 			Containers: []corev1.Container{{
 				Name: "probe", Image: p.Image, SecurityContext: podspec.Restricted(),
 				Resources: corev1.ResourceRequirements{Requests: resources, Limits: resources},
