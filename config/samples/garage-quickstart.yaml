@@ -13,3 +13,22 @@ spec:
       size: 10Gi
     data:
       size: 100Gi
+---
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageBucket
+metadata:
+  name: data
+spec:
+  clusterRef: {name: garage}
+---
+# Creates the Secret "app" with the credentials, endpoint, region and bucket name.
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageKey
+metadata:
+  name: app
+spec:
+  clusterRef: {name: garage}
+  bucketPermissions:
+    - {bucketRef: {name: data}, read: true, write: true}
+  secretTemplate:
+    includeBucketName: true

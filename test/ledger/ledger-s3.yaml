@@ -1,9 +1,7 @@
 # Runs the ledger against an S3 service such as Garage: kubectl apply -n <namespace> -f ledger-s3.yaml
 #
-# Set S3_URL to the Service, S3_MEMBERS to a headless Service with all members, and --bucket to an existing bucket.
-# Create this Secret with a key that can read and write the bucket. Add ca.crt if the service uses a private CA.
-#
-#   kubectl create secret generic ledger -n <namespace> --from-file=access-key-id --from-file=secret-access-key
+# Set S3_MEMBERS to a headless Service with all members. ledger-garage.yaml creates the Secret "ledger". For another
+# service, create it with the keys access-key-id, secret-access-key, endpoint, region, bucket and, optionally, ca.crt.
 #
 # The Pod keeps its records in memory and refuses to reuse --name after a restart. Run it on a Kubernetes node that
 # the test does not disrupt.
@@ -42,12 +40,17 @@ spec:
           args:
             - s3
             - --name=ledger
-            - --bucket=ledger
+            - --bucket=$(S3_BUCKET)
+            - --region=$(S3_REGION)
             - --access=/access
             - --journal=/journal/acknowledged
           env:
             - name: S3_URL
-              value: http://demo:3900
+              valueFrom: {secretKeyRef: {name: ledger, key: endpoint}}
+            - name: S3_BUCKET
+              valueFrom: {secretKeyRef: {name: ledger, key: bucket}}
+            - name: S3_REGION
+              valueFrom: {secretKeyRef: {name: ledger, key: region}}
             - name: S3_MEMBERS
               value: http://demo-headless:3900
           ports:

@@ -57,6 +57,11 @@ var goals = map[string]float64{
 	"Pool/255 writes":                        0,
 	"Pool/255 heartbeat-reconciles":          0,
 	"Pool/255 peak-MiB":                      256,
+	"Buckets calls/bucket+key":               5,
+	"Buckets ready/bare":                     1.3,
+	"Buckets writes/min":                     0,
+	"Buckets servers/min":                    40,   // one call per object in ten minutes
+	"Buckets rss-MiB":                        66.8, // 70 MB
 	"CRD/GarageCluster bytes":                262_144,
 	"CRD/GarageNode bytes":                   262_144,
 }

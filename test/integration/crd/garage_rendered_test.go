@@ -24,7 +24,7 @@ func TestGarageRenderedObjectsAreAccepted(t *testing.T) {
 	clusters := 0
 	for file, objects := range env.Samples(t) {
 		cluster, nodes := decodeGarageSample(t, ns, objects)
-		if cluster == nil {
+		if cluster == nil || cluster.Spec.ConnectTo != nil {
 			continue
 		}
 		clusters++
@@ -94,7 +94,7 @@ func decodeGarageSample(
 			nodes = append(nodes, &garagev1beta1.GarageNode{})
 			into = nodes[len(nodes)-1]
 		default:
-			return nil, nil
+			continue
 		}
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, into); err != nil {
 			t.Fatal(err)

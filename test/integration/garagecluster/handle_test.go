@@ -22,7 +22,6 @@ func TestHandleAddsAndDrainsExternalNode(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, ctx := newFixture(t), t.Context()
-	defer l.logStatuses()
 	l.startController(controllerOptions{clock: fastclock.Clock{}})
 	program, err := realgarage.ShortDelay()
 	l.Expect(err).NotTo(gomega.HaveOccurred())

@@ -66,6 +66,9 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 		var victim *crashinject.Victim
 		injector.RunAll(func(v *crashinject.Victim) func() {
 			victim = v
+			if fault == crashinject.Lost {
+				return startLosingResponses(f, injector)
+			}
 			return f.startOperator(v.Through, v.WrapServerTransport(http.DefaultTransport, endpointOf))
 		}, func(<-chan struct{}) {
 			f.Eventually(func() bool {
@@ -102,7 +105,19 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	converge("delete bucket", bucketKind, "photos", 0, 0)
 	f.apply(keyKind, "imported", inlineKey, "GK"+managed.RandomHex(12), managed.RandomHex(32))
 	converge("import", keyKind, "imported", 0, 1)
-	f.Logf("%d faults injected, not reached: %v", injector.Fired(fault), injector.Left())
+	f.Expect(injector.Left()).NotTo(gomega.ContainElement(gomega.HaveField("Verb", http.MethodPost)))
+	f.Logf("%d faults injected", injector.Fired(fault))
+}
+
+// startLosingResponses uses a new Victim for each request. One Victim would spare the writes that follow a lost response.
+func startLosingResponses(f *fixture, injector *crashinject.Injector) (stop func()) {
+	return f.startOperator(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(request *http.Request) (*http.Response, error) {
+			return injector.Victim().Through(next).RoundTrip(request)
+		})
+	}, roundTripper(func(request *http.Request) (*http.Response, error) {
+		return injector.Victim().WrapServerTransport(http.DefaultTransport, endpointOf).RoundTrip(request)
+	}))
 }
 
 // A proxy replaces Garage's responses with status 404, after the request has taken effect.

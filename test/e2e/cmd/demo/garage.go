@@ -50,7 +50,7 @@ func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*ga
 	}
 	const sample = "config/samples/garage-quickstart.yaml"
 	logf("applying %s with image %s", sample, image)
-	err := e.Apply(ctx, garageNamespace, os.DirFS(e.Box.Root), sample, "\nspec:\n", "\nspec:\n  image: "+image+"\n")
+	err := e.Apply(ctx, garageNamespace, os.DirFS(e.Box.Root), sample, "\n  storage:", "\n  image: "+image+"\n  storage:")
 	if err != nil {
 		return ledger.Report{}, err
 	}
@@ -58,11 +58,16 @@ func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*ga
 	if err != nil {
 		return ledger.Report{}, err
 	}
-	logf("starting S3 clients that record every acknowledged write")
+	logf("starting S3 clients that use a GarageKey and record every acknowledged write")
 	load, err := e.StartLedger(ctx, cluster, "--sdk-defaults")
 	if err != nil {
 		return ledger.Report{}, err
 	}
+	table, err := e.Kubectl(ctx, "get", "garagebuckets,garagekeys", "-n", garageNamespace)
+	if err != nil {
+		return ledger.Report{}, err
+	}
+	fmt.Printf("\n$ kubectl get garagebuckets,garagekeys -n %s\n%s\n", garageNamespace, table)
 	for _, change := range changes {
 		logf("changing %s", change.name)
 		if err := change.apply(ctx, e, load); err != nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -25,9 +26,6 @@ import (
 
 // Name is the name of the GarageCluster in the test manifests and the quickstart sample.
 const Name = "garage"
-
-// bucket names the load generator's bucket, access key and Secret.
-const bucket = "ledger"
 
 // Env is a local cluster with the Garage operator installed.
 type Env struct{ *framework.Env }
@@ -77,54 +75,14 @@ func Summary(cluster *v1beta2.GarageCluster) string {
 	return framework.Conditions(cluster.Status.Conditions)
 }
 
-// StartLedger creates a bucket and an access key, and starts the S3 load generator with optional extra flags.
+// StartLedger applies a GarageBucket and a GarageKey, and starts the S3 load generator with optional extra flags. The
+// generator takes its credentials, endpoint, region and bucket from the key's Secret.
 func (e Env) StartLedger(ctx context.Context, cluster *v1beta2.GarageCluster, flags ...string) (*ledger.Client, error) {
-	key, err := e.bucket(ctx, cluster.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	if err := e.Client.Create(ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: bucket},
-		StringData: map[string]string{"access-key-id": key.ID, "secret-access-key": key.Secret},
-	}); err != nil {
+	if err := e.Apply(ctx, cluster.Namespace, os.DirFS(e.Box.Root), "test/ledger/ledger-garage.yaml"); err != nil {
 		return nil, err
 	}
 	return e.RunLedger(ctx, cluster.Namespace, "ledger-s3.yaml", flags,
-		"http://demo:3900", cluster.Status.Endpoints.S3, "http://demo-headless:3900", "http://"+Name+"-headless:3900")
-}
-
-type key struct {
-	ID     string `json:"accessKeyId"`
-	Secret string `json:"secretAccessKey"`
-}
-
-func (e Env) bucket(ctx context.Context, namespace string) (key, error) {
-	var created struct {
-		key
-		Bucket string `json:"id"`
-	}
-	for _, call := range []struct {
-		endpoint string
-		body     func() any
-	}{
-		{"CreateKey", func() any { return map[string]string{"name": bucket} }},
-		{"CreateBucket", func() any { return map[string]string{"globalAlias": bucket} }},
-		{"AllowBucketKey", func() any {
-			return map[string]any{
-				"bucketId": created.Bucket, "accessKeyId": created.ID,
-				"permissions": map[string]bool{"read": true, "write": true, "owner": true},
-			}
-		}},
-	} {
-		body, err := json.Marshal(call.body())
-		if err != nil {
-			return key{}, err
-		}
-		if err := e.callAdmin(ctx, namespace, Name+"-storage-0", call.endpoint, string(body), &created); err != nil {
-			return key{}, err
-		}
-	}
-	return created.key, nil
+		"http://demo-headless:3900", "http://"+Name+"-headless:3900")
 }
 
 // callAdmin calls the Admin API with the garage CLI in the node's Pod.

@@ -13,3 +13,21 @@ spec:
       size: 2Gi
     data:
       size: 10Gi
+---
+# The bucket and key of the load generator are applied before the cluster runs.
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageBucket
+metadata:
+  name: ledger
+spec:
+  clusterRef: {name: garage}
+---
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageKey
+metadata:
+  name: ledger
+spec:
+  clusterRef: {name: garage}
+  bucketPermissions:
+    - {bucketRef: {name: ledger}, read: true, write: true}
+  secretTemplate: {includeBucketName: true}
