@@ -221,6 +221,14 @@ linters:
       - path: ^api/nats/jetstream/
         linters: [kubeapilinter]
         text: \.(Spec|ConnectionRef|StreamRef) has a valid zero value|StreamSource\.SubjectTransforms is an array
+      # In buckets, keys, tokens and grants, an unset field means the same as its zero value unless it is a pointer.
+      - path: ^api/garage/v1beta1/(garage(bucket|key|admintoken|referencegrant)|resource)_types
+        linters: [kubeapilinter]
+        text: "optionalfields: .* (has a valid|does not allow the) zero value|nophase: "
+      # CEL rules or an embedded struct require the fields of these types. Prometheus requires none in a relabeling.
+      - path: ^api/garage/
+        linters: [kubeapilinter]
+        text: \.(Rules|BucketPermissions|MetricRelabelings) is an array|field (GarageCluster\.Spec|ConnectToSpec\.AdminTokenSecretRef) .*zero value
       # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]

@@ -48,7 +48,7 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 			return []crashinject.Ending{fault}
 		},
 		Anytime: func(_, object string) bool { return !strings.HasSuffix(object, "/status") },
-		// Status writes are told apart by the journal fields that they contain.
+		// Status writes are distinguished by the journal fields that they contain.
 		Part: func(_ string, body []byte) (part string, ours bool) {
 			for _, field := range []string{"garage-rsv-", "managedGrants", "previousKey", "replacedAt", "createdAt"} {
 				if strings.Contains(string(body), field) {
@@ -109,7 +109,7 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	f.Logf("%d faults injected", injector.Fired(fault))
 }
 
-// startLosingResponses uses a new Victim for each request. One Victim would spare the writes that follow a lost response.
+// startLosingResponses uses a new Victim for each request. One Victim would spare the writes after a lost response.
 func startLosingResponses(f *fixture, injector *crashinject.Injector) (stop func()) {
 	return f.startOperator(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(request *http.Request) (*http.Response, error) {
