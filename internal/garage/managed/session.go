@@ -119,7 +119,8 @@ func (s *Session) Emit(reason, format string, args ...any) {
 // request a drift check by changing any of them.
 func (s *Session) Version(more ...string) string {
 	return digest.Of([]any{
-		s.object.GetUID(), s.object.GetGeneration(), s.object.GetAnnotations(), s.Target.Cluster.Spec.ConnectTo, more,
+		s.object.GetUID(), s.object.GetGeneration(), s.object.GetAnnotations(), more,
+		s.Target.Cluster.Spec.ConnectTo, s.Target.Cluster.Status.ClusterID,
 	})
 }
 
