@@ -229,6 +229,10 @@ linters:
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: \.(Rules|BucketPermissions|MetricRelabelings) is an array|field (GarageCluster\.Spec|ConnectToSpec\.AdminTokenSecretRef) .*zero value
+      # The same for auth. An export has either a preset or a name, and observedGeneration is never zero.
+      - path: ^api/nats/auth/
+        linters: [kubeapilinter]
+        text: \.(Spec|Status|\w+Ref|Credentials|At|ObservedGeneration) has a valid zero value|\.(Revocations|Exports) is an array
       # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]

@@ -194,4 +194,18 @@ func TestControllerSurvivesReplacementOfItsOwnSigningKey(t *testing.T) {
 	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
 	l.must(l.checkRejected(old))
 	l.addAccount("later")
+
+	t.Log("If the key is replaced during an outage, the servers learn it from their configuration.")
+	l.must(l.servers[0].Kill())
+	third := l.addSeed("third", nkeys.PrefixByteAccount)
+	l.edit(systemKind, "sys", signingKeys("third"))
+	l.Eventually(l.user).WithArguments("auth-controller").Should(gomega.HaveField("Issuer", third.Public))
+	l.restart(l.servers[0])
+	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)
+
+	t.Log("Deleting the NatsConnection completes the deletion of the controller's own user.")
+	l.remove(userKind, "auth-controller")
+	l.await(accountKind, "orders", v1beta1.ConditionDistributed, v1beta1.ReasonUnreachable)
+	l.remove("NatsConnection", "auth-controller")
+	l.awaitGone(userKind, "auth-controller")
 }

@@ -32,9 +32,14 @@ func TestWithdrawingAGrantRevokesAccess(t *testing.T) {
 		stranger.removeAndWait(userKind, "app")
 		l.must(conn.Flush())
 
+		// The invalid subject keeps the controller from restoring the finalizer.
+		evade := l.mergePatch("{metadata: {finalizers: null}, spec: {permissions: {publish: {allow: [a b]}}}}")
+		l.must(l.env.Client.Patch(t.Context(), team.object(userKind, "app"), evade))
+		team.awaitReady(userKind, "app", v1beta1.ReasonInvalidJWT)
 		l.remove(grantKind, "users")
 		l.awaitLockedOut(conn, credentials)
 		team.awaitGone("Secret", "app-creds")
+		team.edit(userKind, "app", "permissions: null")
 		l.grant("users", team, userKind, accountKind)
 		l.connect(0, team.credentials("app"))
 		l.Expect(team.user("app").PublicKey).NotTo(gomega.Equal(key))

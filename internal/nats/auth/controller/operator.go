@@ -183,7 +183,7 @@ func (o *operatorRun) sendDeletes(ctx context.Context) error {
 	link := o.openLink(ctx, signers, true)
 	if link.err != nil {
 		o.waiting = true
-		return nil //nolint:nilerr // the system account reports the connection in its Distributed condition
+		return nil // the system account reports the connection in its Distributed condition
 	}
 	defer lock(o.deletions, idOf(o.operator).String())()
 	var live v1beta1.NatsOperator

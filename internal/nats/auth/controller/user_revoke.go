@@ -69,8 +69,8 @@ func (u *userRun) awaitRevocation(ctx context.Context, account userAccount, stat
 
 // withdraw revokes a user that lost its grant, and deletes its Secret after journalling the key.
 func (u *userRun) withdraw(ctx context.Context, denial error) error {
-	withdrawn := u.next.PublicKey == "" && u.next.SecretName == "" && u.wasDenied()
-	if withdrawn || !controllerutil.ContainsFinalizer(u.user, v1beta1.FinalizerRevoke) {
+	recorded := u.next.PublicKey != "" || u.next.SecretName != ""
+	if !recorded && (u.wasDenied() || !controllerutil.ContainsFinalizer(u.user, v1beta1.FinalizerRevoke)) {
 		return nil
 	}
 	if err := u.confirmDenial(ctx, u.user, u.accountID); err != nil {

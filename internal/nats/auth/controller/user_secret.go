@@ -42,8 +42,9 @@ func (u *userRun) secretRef() (name, key string) {
 
 // readSecret returns nil if the Secret does not exist, and a blocked.Error if the user does not control it.
 func (u *userRun) readSecret(ctx context.Context, name string) (*corev1.Secret, error) {
-	// An invalid name must not block deletion, and a user without the finalizer has never created a Secret.
-	if len(validation.IsDNS1123Subdomain(name)) > 0 || !controllerutil.ContainsFinalizer(u.user, v1beta1.FinalizerRevoke) {
+	isNew := u.next.SecretName == "" && !controllerutil.ContainsFinalizer(u.user, v1beta1.FinalizerRevoke)
+	// An invalid name must not block deletion.
+	if isNew || len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, nil
 	}
 	var secret corev1.Secret

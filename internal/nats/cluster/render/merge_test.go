@@ -46,6 +46,10 @@ func TestPodTemplateMerge(t *testing.T) {
 			`{"affinity":{"nodeAffinity":{}}}`,
 			func(s *corev1.PodSpec) { s.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{}} },
 		},
+		"privileges are left to Pod Security admission": {
+			`{"containers":[{"name":"nats","securityContext":{"privileged":true}}]}`,
+			func(s *corev1.PodSpec) { s.Containers[0].SecurityContext.Privileged = new(true) },
+		},
 		"no affinity at all": {`{"affinity":null}`, func(s *corev1.PodSpec) { s.Affinity = nil }},
 		"extra container is appended": {
 			`{"containers":[{"name":"sidecar","image":"busybox"}]}`,
