@@ -3,6 +3,11 @@
 //	garage-operator [flags]        run the operator
 //	garage-operator check URL      exit with code 0 if the URL returns HTTP 200
 //	garage-operator blocks DIR...  count the blocks in data directories (used by a drain's disk-scan Pod)
+//
+// Recovery Pods use two more subcommands:
+//
+//	garage-operator reset-data-layout METADATA DIR...  let Garage start on an empty data directory
+//	garage-operator check-identity METADATA ID...      fail if the metadata belongs to one of the lost nodes
 package main
 
 import (

@@ -25,6 +25,12 @@ spec:
     expression: |-
       !oldObject.?status.?inLayout.orValue(false) &&
       oldObject.metadata.?annotations[?'garage.rajsingh.info/allow-missing-data'].orValue('') == 'true'
+  - name: replacedAsLost
+    expression: |-
+      oldObject.metadata.?annotations[?'garage.rajsingh.info/acknowledge-lost-source'].hasValue() &&
+      !oldObject.?status.?connected.orValue(false) &&
+      oldObject.?status.?conditions.orValue([]).exists(c, c.type == 'DrainPrepared' &&
+      c.reason in ['PreparedForDeletion', 'WaitingForReplacement'])
   - name: teardown
     expression: oldObject.?status.?teardownSince.hasValue()
   - name: namespaceTerminating
@@ -32,7 +38,7 @@ spec:
   validations:
   - expression: |-
       variables.neverInLayout || variables.drained || variables.dataLossAccepted ||
-      variables.teardown || variables.namespaceTerminating
+      variables.replacedAsLost || variables.teardown || variables.namespaceTerminating
     reason: Forbidden
     messageExpression: |-
       'GarageNode ' + oldObject.metadata.name + ' has had a layout role and may still store needed data. ' +

@@ -3933,6 +3933,56 @@ spec:
                 format: int64
                 minimum: 0
                 type: integer
+              lostNodes:
+                description: |-
+                  lostNodes lists the nodes that were declared permanently lost, oldest first. An entry remains after the recovery,
+                  so that the node cannot rejoin.
+                items:
+                  description: LostNode records a node that the user has declared
+                    permanently lost.
+                  properties:
+                    garageNodeName:
+                      description: garageNodeName is the name of the GarageNode that
+                        had this ID. A replacement can have the same name.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    kubernetesNodeName:
+                      description: kubernetesNodeName is the Kubernetes node with
+                        the host directories, if the node was in a node-local pool.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    nodeId:
+                      description: nodeId is the Garage node ID, 64 hexadecimal digits.
+                      maxLength: 64
+                      minLength: 64
+                      type: string
+                    removeRole:
+                      description: removeRole is true if the user has requested that
+                        the operator removes the node's layout role.
+                      type: boolean
+                    step:
+                      description: step is the progress of the recovery.
+                      enum:
+                      - Fencing
+                      - WaitingForRoleRemoval
+                      - WaitingForReplacement
+                      - RemovingRole
+                      - SettlingLayout
+                      - Resyncing
+                      - Completed
+                      type: string
+                  required:
+                  - garageNodeName
+                  - nodeId
+                  - step
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-map-keys:
+                - nodeId
+                x-kubernetes-list-type: map
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
                   status describes.

@@ -278,7 +278,7 @@ func blocksOf(t *testing.T, pkg string) (all [][]string) {
 	return all
 }
 
-// constants returns the values of a package's Condition, Reason and Gate constants by name.
+// constants returns the values of a package's Condition, Reason, Recovery and Gate constants by name.
 func constants(t *testing.T, pkg string) map[string]string {
 	t.Helper()
 	values := map[string]string{}
@@ -292,7 +292,7 @@ func constants(t *testing.T, pkg string) map[string]string {
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			spec, ok := n.(*ast.ValueSpec)
-			if !ok || !regexp.MustCompile(`^(Condition|Reason|Gate)[A-Z]`).MatchString(spec.Names[0].Name) ||
+			if !ok || !regexp.MustCompile(`^(Condition|Reason|Recovery|Gate)[A-Z]`).MatchString(spec.Names[0].Name) ||
 				len(spec.Values) != 1 {
 				return true
 			}

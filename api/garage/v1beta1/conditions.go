@@ -6,6 +6,8 @@ const (
 	ConditionReady = "Ready"
 	// ConditionDrainPrepared reports whether the node can be deleted without losing data.
 	ConditionDrainPrepared = "DrainPrepared"
+	// ConditionCycling is True while the node is being replaced. It is absent unless a cycle was requested.
+	ConditionCycling = "Cycling"
 	// ConditionSuspended is True while maintenance mode suspends changes to the node. It is absent otherwise.
 	ConditionSuspended = "Suspended"
 )
@@ -42,4 +44,22 @@ const (
 	ReasonPreparedForDeletion = "PreparedForDeletion"
 	// ReasonPreparing (False) means that the drain is in progress.
 	ReasonPreparing = "Preparing"
+	// ReasonReplacingLostNode (False) means that the node is lost and its replicas are not restored yet.
+	ReasonReplacingLostNode = "ReplacingLostNode"
+	// ReasonWaitingForReplacement (False) means that the node is lost and can be deleted to make room for a new one.
+	ReasonWaitingForReplacement = "WaitingForReplacement"
+)
+
+// Reasons for the Cycling condition.
+const (
+	// ReasonCycleBlocked (False) means that the node cannot be cycled, or not yet.
+	ReasonCycleBlocked = "CycleBlocked"
+	// ReasonCancelling (False) means that the request was withdrawn and the replacement is being removed.
+	ReasonCancelling = "Cancelling"
+	// ReasonSiblingProvisioning (True) means that the replacement has not joined the layout yet.
+	ReasonSiblingProvisioning = "SiblingProvisioning"
+	// ReasonSiblingSyncing (True) means that the layout with the replacement has not settled yet.
+	ReasonSiblingSyncing = "SiblingSyncing"
+	// ReasonDraining (True) means that the node is being drained before its deletion.
+	ReasonDraining = "Draining"
 )

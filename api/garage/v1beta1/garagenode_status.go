@@ -59,6 +59,19 @@ type GarageNodeStatus struct {
 	// drainProof is set once a drain has verified that the node's data is on the remaining nodes.
 	// +optional
 	DrainProof DrainProof `json:"drainProof,omitzero"`
+	// cyclePhase is the progress of a replacement that the cycle annotation requested.
+	// +optional
+	CyclePhase CyclePhase `json:"cyclePhase,omitempty"` //nolint:kubeapilinter // existing clients read this name
+	// cycleSiblingName is the name of the GarageNode that replaces this one.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	CycleSiblingName string `json:"cycleSiblingName,omitempty"`
+	// cycleSiblingNodeId is the Garage node ID of that GarageNode.
+	// +optional
+	// +kubebuilder:validation:MinLength=64
+	// +kubebuilder:validation:MaxLength=64
+	CycleSiblingNodeID string `json:"cycleSiblingNodeId,omitempty"`
 	// address is the host:port at which the other nodes reach this node.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
@@ -113,6 +126,19 @@ type GarageNodeStatus struct {
 	// +kubebuilder:validation:MaxItems=33
 	ManagedPVCs []ManagedPVC `json:"managedPVCs,omitempty"`
 }
+
+// CyclePhase is the progress of a node's replacement.
+// +kubebuilder:validation:Enum=Provisioning;Syncing;Draining
+type CyclePhase string
+
+const (
+	// CycleProvisioning means that the replacement has not joined the layout yet.
+	CycleProvisioning CyclePhase = "Provisioning"
+	// CycleSyncing means that the layout with the replacement has not settled yet.
+	CycleSyncing CyclePhase = "Syncing"
+	// CycleDraining means that the replaced node is being drained.
+	CycleDraining CyclePhase = "Draining"
+)
 
 // Partition is the disk usage of one file system.
 type Partition struct {

@@ -68,6 +68,13 @@ type GarageClusterStatus struct {
 	// deleted or its role is restored.
 	// +optional
 	StorageDrain StorageDrain `json:"storageDrain,omitzero"`
+	// lostNodes lists the nodes that were declared permanently lost, oldest first. An entry remains after the recovery,
+	// so that the node cannot rejoin.
+	// +optional
+	// +listType=map
+	// +listMapKey=nodeId
+	// +kubebuilder:validation:MaxItems=128
+	LostNodes []LostNode `json:"lostNodes,omitempty"`
 	// layoutDiagnosis explains what the layout is waiting for.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
@@ -33,6 +34,9 @@ const defaultImage = "dxflrs/garage:v2.4.1"
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	if len(args) > 1 && args[0] == "blocks" {
 		return scanDisks(ctx, args[1:], terminationLog)
+	}
+	if len(args) > 2 && recovery.Tasks[args[0]] != nil {
+		return recovery.Tasks[args[0]](args[1], args[2:])
 	}
 	var webhooks webhook.Options
 	options, settings, err := parse(args, &webhooks)

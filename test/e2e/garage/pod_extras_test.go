@@ -66,9 +66,23 @@ func TestPodExtras(t *testing.T) {
 	}))
 }
 
+func TestPodExtrasInNodeLocalPool(t *testing.T) {
+	tier.FullOnly(t)
+	f := poolTest{garageenv.Wrap(faults.Start(t, framework.GarageFastClock()))}
+	f.Must(f.LoadImages(f.Context(), sidecarImage))
+	f.provision("node-0")
+	f.ApplyManifest("pod-extras-pool.yaml", "$NAMESPACE", f.Namespace)
+	f.Until(3*time.Minute, "ready", garageenv.Ready)
+	expectSidecarsPrint(f.Test, "pool")
+}
+
 func expectSidecarsPrint(f *garageenv.Test, text string) {
 	f.Helper()
-	for _, pod := range f.Pods() {
+	pods := f.Pods()
+	if len(pods) == 0 {
+		f.Fatal("no Garage Pod exists")
+	}
+	for _, pod := range pods {
 		f.Must(framework.Until(f.Context(), time.Minute, "the sidecar's log", func(ctx context.Context) (bool, string) {
 			log, _ := f.Kubectl(ctx, "logs", "-n", f.Namespace, pod.Name, "-c", "sidecar")
 			return strings.HasPrefix(log, text+"\nstarted"), log

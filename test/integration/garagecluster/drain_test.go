@@ -49,26 +49,30 @@ func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drai
 	return l, stop
 }
 
-// clusterWithObjects creates a four-node cluster with whenScaled: Delete and writes objects to it.
+// clusterWithObjects creates a cluster, by default of four nodes, with whenScaled: Delete and writes objects to it.
 func (l *fixture) clusterWithObjects(
 	changes ...func(*v1beta2.GarageCluster),
 ) (*v1beta2.GarageCluster, map[string][]byte, realgarage.Bucket) {
 	l.Helper()
-	cluster := l.cluster(append(changes, l.withToken(), func(cluster *v1beta2.GarageCluster) {
+	cluster := l.cluster(slices.Insert(changes, 0, l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(int32(4))
 		cluster.Spec.Storage.PVCRetentionPolicy = &v1beta2.PVCRetentionPolicy{WhenScaled: v1beta2.RetentionDelete}
 	})...)
 	l.waitReady(cluster)
 	bucket, err := realgarage.NewBucket(l.Context(), l.server(0), "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
+	var servers []*realgarage.Server
+	for ordinal := range int(*cluster.Spec.Storage.Replicas) {
+		servers = append(servers, l.server(ordinal))
+	}
 	objects := map[string][]byte{}
 	for i := range 40 { // one to nine blocks each
 		name := fmt.Sprintf("object-%d", i)
 		objects[name] = []byte(strings.Repeat(name+" has blocks of its own ", 1+i*500))
-		l.Eventually(func() error { return bucket.Put(l.Context(), l.server(i%4), name, objects[name]) }).
+		l.Eventually(func() error { return bucket.Put(l.Context(), servers[i%len(servers)], name, objects[name]) }).
 			Should(gomega.Succeed())
 	}
-	l.waitForMerkleTrees(l.server(0), l.server(1), l.server(2), l.server(3))
+	l.waitForMerkleTrees(servers...)
 	return cluster, objects, bucket
 }
 

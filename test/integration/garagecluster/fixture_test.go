@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -94,7 +95,7 @@ func newFixture(tb testing.TB) *fixture {
 	return l
 }
 
-// scanDisks stands in for the disk-scan Pod's command.
+// scanDisks stands in for the commands of disk-scan and recovery Pods.
 func scanDisks(args []string, folder func(string) (string, error)) (message string, code int32) {
 	var directories []string
 	for _, path := range args[1:] {
@@ -103,6 +104,12 @@ func scanDisks(args []string, folder func(string) (string, error)) (message stri
 			return err.Error(), 1
 		}
 		directories = append(directories, directory)
+	}
+	if task := recovery.Tasks[args[0]]; task != nil {
+		if err := task(directories[0], directories[1:]); err != nil {
+			return err.Error(), 1
+		}
+		return "", 0
 	}
 	found, err := drain.ScanDirectories(context.Background(), directories)
 	if err != nil {

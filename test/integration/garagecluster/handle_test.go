@@ -16,18 +16,15 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// A management handle adds an external node to an existing cluster and drains it again. The other member has no
-// GarageNode. With replication factor 1, every object on the drained node must move.
-func TestHandleAddsAndDrainsExternalNode(t *testing.T) {
-	tier.FullOnly(t)
-	t.Parallel()
-	l, ctx := newFixture(t), t.Context()
+// handleWithExternalNode returns a management handle for the first server, with a GarageNode for the second.
+func (l *fixture) handleWithExternalNode() (handle *v1beta2.GarageCluster, first, second *realgarage.Server) {
+	l.Helper()
 	l.startController(controllerOptions{clock: fastclock.Clock{}})
 	program, err := realgarage.ShortDelay()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	settings := map[string]any{"replication_factor": 1, "rpc_timeout_msec": 10_000}
-	first, second := realgarage.StartSingle(t, program, settings), l.startExternalWith(program, settings)
-	handle := l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
+	first, second = realgarage.StartSingle(l.TB, program, settings), l.startExternalWith(program, settings)
+	handle = l.cluster(l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec = v1beta2.GarageClusterSpec{
 			ConnectTo: &v1beta2.ConnectToSpec{
 				AdminAPIEndpoint: first.Admin, AdminTokenSecretRef: cluster.Spec.Admin.AdminTokenSecretRef,
@@ -40,6 +37,16 @@ func TestHandleAddsAndDrainsExternalNode(t *testing.T) {
 	l.userNode("second", runsAt(second, id))
 	l.Eventually(func() v1beta2.Phase { return l.nodes()["second"].Status.Phase }).Should(gomega.Equal(v1beta2.PhaseReady))
 	l.waitForReason(handle, v1beta2.ConditionStorageTopologyReady, v1beta2.ReasonConverged)
+	return handle, first, second
+}
+
+// A management handle adds an external node to an existing cluster and drains it again. The other member has no
+// GarageNode. With replication factor 1, every object on the drained node must move.
+func TestHandleAddsAndDrainsExternalNode(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, ctx := newFixture(t), t.Context()
+	handle, first, second := l.handleWithExternalNode()
 
 	bucket, err := realgarage.NewBucket(ctx, first, "bucket")
 	l.Expect(err).NotTo(gomega.HaveOccurred())
@@ -63,4 +70,21 @@ func TestHandleAddsAndDrainsExternalNode(t *testing.T) {
 	for i := range 20 {
 		l.Expect(bucket.Get(ctx, first, strconv.Itoa(i))).To(gomega.Equal(content(i)))
 	}
+}
+
+// An external node is accepted as lost only after its process has stopped. It has the only replica of its data.
+func TestHandleRemovesLostExternalNode(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := &drainFixture{fixture: newFixture(t)}
+	handle, _, second := l.handleWithExternalNode()
+	l.cluster = handle
+	l.Expect(l.acknowledgeLoss("second", l.nodes()["second"].Spec.NodeID)).To(gomega.Succeed())
+	l.Eventually(l.reportsLoss(v1beta2.ReasonRecoveryBlocked)).Should(gomega.Succeed())
+	l.Expect(second.Kill()).To(gomega.Succeed())
+	for _, reason := range []string{"WaitingForRoleRemoval", "SettlingLayout", "Completed"} {
+		l.followAdvice(reason)
+	}
+	l.Eventually(l.nodes).Should(gomega.BeEmpty())
+	l.waitReady(handle)
 }

@@ -34,6 +34,13 @@ func (k *Kubelet) SwapClaims(a, b string) {
 	k.disks[one], k.disks[other] = second, first
 }
 
+// Dir returns the host directory for a path in a Pod. The test fails if the Pod is not running.
+func (k *Kubelet) Dir(pod, path string) string {
+	k.t.Helper()
+	w, _ := k.running(pod)
+	return filepath.Join(w.box.root, path)
+}
+
 func (k *Kubelet) claimUID(name string) types.UID {
 	k.t.Helper()
 	var claim corev1.PersistentVolumeClaim

@@ -267,6 +267,9 @@ func (w *worker) exited(ctx context.Context, p *process) {
 	}
 	if p.code == 0 {
 		w.last.Reason = "Completed"
+	} else if w.box.container.TerminationMessagePolicy == corev1.TerminationMessageFallbackToLogsOnError {
+		output := w.log.String()
+		w.last.Message = output[max(0, len(output)-2048):]
 	}
 	w.record(Exited, p, p.cmd.ProcessState.String())
 	w.report(ctx)

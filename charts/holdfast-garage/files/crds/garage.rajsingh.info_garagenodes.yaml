@@ -1181,7 +1181,7 @@ spec:
                         type: object
                       existingClaim:
                         description: |-
-                          existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
+                          existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
                           Immutable once the node has started.
                         maxLength: 253
                         minLength: 1
@@ -1295,7 +1295,7 @@ spec:
                           type: string
                         existingClaim:
                           description: |-
-                            existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
+                            existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
                             Immutable once the node has started.
                           maxLength: 253
                           minLength: 1
@@ -1431,7 +1431,7 @@ spec:
                         type: object
                       existingClaim:
                         description: |-
-                          existingClaim names an existing PVC to use instead of creating one. The operator never modifies or deletes it.
+                          existingClaim names an existing PVC to use instead of creating one. The operator never expands or deletes it.
                           Immutable once the node has started.
                         maxLength: 253
                         minLength: 1
@@ -1745,6 +1745,25 @@ spec:
                 description: connected reports whether the other nodes can reach this
                   node.
                 type: boolean
+              cyclePhase:
+                description: cyclePhase is the progress of a replacement that the
+                  cycle annotation requested.
+                enum:
+                - Provisioning
+                - Syncing
+                - Draining
+                type: string
+              cycleSiblingName:
+                description: cycleSiblingName is the name of the GarageNode that replaces
+                  this one.
+                maxLength: 253
+                minLength: 1
+                type: string
+              cycleSiblingNodeId:
+                description: cycleSiblingNodeId is the Garage node ID of that GarageNode.
+                maxLength: 64
+                minLength: 64
+                type: string
               dataPartition:
                 description: dataPartition is the disk usage of the file system that
                   stores data blocks.

@@ -87,12 +87,13 @@ func (p *pipeline) convergeExternalNodes(ctx context.Context) {
 	inputs := topology.Inputs{Env: p.env, Memory: p.memory}
 	layoutPlan := layout.Decide(inputs.Layout(ctx, p.snap))
 	p.out.setLayout(layoutPlan)
-	if !p.drainNode(ctx, inputs, layoutPlan) {
+	if !p.replaceNodes(ctx, inputs, layoutPlan) {
 		return
 	}
 	removed, result := removal.Run(ctx, p.env, p.snap)
 	p.out.report.Removal, p.out.removing = removed.Plan, removed.Removing
-	if p.out.proceed(result) && p.out.proceed(peers.RunThroughEndpoint(ctx, p.env, p.snap, p.routing.identities)) &&
+	if p.out.proceed(result) &&
+		p.out.proceed(peers.RunThroughEndpoint(ctx, p.env, p.snap.WithoutLost(), p.routing.identities)) &&
 		p.runOperations(ctx, inputs) {
 		p.changeLayout(ctx, inputs, layoutPlan)
 	}

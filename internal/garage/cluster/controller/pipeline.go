@@ -22,8 +22,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/configgc"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
@@ -97,7 +99,7 @@ func (p *pipeline) converge(ctx context.Context, retained workload.Retained) {
 	// Connecting peers and tuning workers may use only the time that the rollout does not need.
 	spare, cancel := step.Reserve(ctx, rollout.TimeNeeded(p.snap, p.queryTime))
 	defer cancel()
-	if !p.drainNode(ctx, inputs, layoutPlan) || !p.syncNodes(ctx, objects, retained, layoutPlan) ||
+	if !p.replaceNodes(ctx, inputs, layoutPlan) || !p.syncNodes(ctx, objects, retained, layoutPlan) ||
 		!p.connectPeers(spare) || !p.runOperations(ctx, inputs) {
 		return
 	}
@@ -131,6 +133,7 @@ func (p *pipeline) readObjects(ctx context.Context) (workload.Retained, error) {
 	}
 	p.snap.Nodes = nodes
 	retained, err := workload.FindRetained(ctx, p.env.Client, p.snap)
+	p.snap.Slots = retained.Slots
 	p.out.report.Wanted, p.out.report.Nodes, p.out.report.Stranded = p.snap.DesiredNodes(), &nodes, retained.Orphaned
 	return retained, err
 }
@@ -198,6 +201,20 @@ func (p *pipeline) expandPVCs(ctx context.Context) (expansion.State, bool) {
 	return volumes, true
 }
 
+// replaceNodes runs the steps that take nodes out of the cluster. A recovery comes first, because it can end a drain.
+func (p *pipeline) replaceNodes(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) bool {
+	var result step.Result
+	p.out.report.Recovery, result = recovery.Step{
+		Env: p.env, Journal: journal(p.out, p.out.setRecovery), Layout: inputs.Layout, Progress: &p.memory.Rebuild,
+		Image: p.scanImage,
+	}.Run(ctx, p.snap, layoutPlan)
+	if !p.out.proceed(result) {
+		return false
+	}
+	p.out.report.Cycles, result = cycle.Run(ctx, p.env, p.snap, !layoutPlan.Wanted && layoutPlan.Settled)
+	return p.out.proceed(result) && p.drainNode(ctx, inputs, layoutPlan)
+}
+
 func (p *pipeline) drainNode(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) bool {
 	p.out.report.ScaleDown = drain.ScaleDownBlocker(p.snap)
 	in, err := inputs.Drain(ctx, p.snap, layoutPlan)
@@ -230,7 +247,7 @@ func (p *pipeline) syncNodes(
 }
 
 func (p *pipeline) connectPeers(ctx context.Context) bool {
-	return p.out.proceed(peers.Run(ctx, p.env, p.snap, p.routing.identities))
+	return p.out.proceed(peers.Run(ctx, p.env, p.snap.WithoutLost(), p.routing.identities))
 }
 
 func (p *pipeline) runOperations(ctx context.Context, inputs topology.Inputs) bool {

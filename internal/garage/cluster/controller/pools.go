@@ -36,6 +36,7 @@ func (p *pipeline) readPools(ctx context.Context) bool {
 func (p *pipeline) syncPools(ctx context.Context, layoutPlan layout.Plan) bool {
 	pools := p.poolStep
 	pools.Env, pools.Layout, pools.Conflicts = p.env, layoutPlan, p.routing.identities.Conflicts
+	pools.Image = p.scanImage
 	ready, result := pools.Run(ctx, p.snap, p.pools)
 	p.out.report.Pools = ready
 	return p.out.proceed(result)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -36,12 +37,15 @@ var (
 				v1beta2.ConditionReady, v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
 				v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 				v1beta2.ConditionQuorumAtRisk, v1beta2.ConditionPeerUnreachable, v1beta2.ConditionSuspended,
+				v1beta2.ConditionStorageRecoveryReady,
 				v1beta2.ConditionDiskPressure,
 				v1beta2.ConditionNodeLocalPoolsReady,
 			},
 			Warnings: []string{
 				v1beta2.ReasonReconcileFailed, v1beta2.ReasonPartitionsBelowQuorum, v1beta2.ReasonLowDiskSpace,
 				v1beta2.ReasonSustainedUnreachable, v1beta2.ReasonWouldDropBelowReplicationFactor,
+				v1beta2.ReasonDataVolumeLost, v1beta2.ReasonMetadataVolumeLost, v1beta2.ReasonNodeUnreachable,
+				v1beta2.ReasonRecoveryBlocked,
 				v1beta2.ReasonIdentityCollision, v1beta2.ReasonSelectorConflict, v1beta2.ReasonHostPathConflict,
 				v1beta2.ReasonReplicationUnsafe, v1beta2.ReasonDirectNodeLocalPoolMoveBlocked, v1beta2.ReasonMemberLimitExceeded,
 				v1beta2.ReasonGarageRoleLimitExceeded, v1beta2.ReasonUnsupportedKubernetesVersion,
@@ -52,7 +56,9 @@ var (
 	nodeKind = kitstatus.Kind[v1beta1.GarageNodeStatus]{
 		Conditions: func(s v1beta1.GarageNodeStatus) []metav1.Condition { return s.Conditions },
 		EventRules: events.Rules{
-			Types:    []string{v1beta1.ConditionReady, v1beta1.ConditionDrainPrepared, v1beta1.ConditionSuspended},
+			Types: []string{
+				v1beta1.ConditionReady, v1beta1.ConditionDrainPrepared, v1beta1.ConditionSuspended, v1beta1.ConditionCycling,
+			},
 			Warnings: []string{v1beta1.ReasonReconcileFailed, v1beta1.ReasonPreparationBlocked, v1beta1.ReasonDiskFull},
 		},
 	}
@@ -120,6 +126,7 @@ func (r *reporter) timedOut() {
 }
 
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
+func (r *reporter) setRecovery(plan recovery.Plan)           { r.report.Recovery = &plan }
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }
 

@@ -32,6 +32,8 @@ type Node struct {
 	Relayed bool
 	// ScanPods are the disk-scan Pods that a drain created for this node.
 	ScanPods []corev1.Pod
+	// TaskPods are the short-lived Pods that a recovery created for this node.
+	TaskPods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
 	PVCs []corev1.PersistentVolumeClaim
 }
@@ -61,6 +63,11 @@ func (n Node) Suspended() string {
 // DrainRequested reports whether the GarageNode has the drain annotation.
 func (n Node) DrainRequested() bool {
 	return strings.EqualFold(n.GarageNode.Annotations[v1beta2.AnnotationDrain], "true")
+}
+
+// CycleRequested reports whether the GarageNode has the cycle annotation.
+func (n Node) CycleRequested() bool {
+	return strings.EqualFold(n.GarageNode.Annotations[v1beta2.AnnotationCycle], "true")
 }
 
 // Ready reports whether the Pod is ready and not terminating.
@@ -186,7 +193,11 @@ func assemble(
 	node := Node{GarageNode: object}
 	node.Workload, node.Pod = inventory.Locate(object, allPods)
 	for i := range allPods {
-		if metav1.IsControlledBy(&allPods[i], object) {
+		switch {
+		case !metav1.IsControlledBy(&allPods[i], object):
+		case allPods[i].Annotations[v1beta2.AnnotationDiskTask] != "":
+			node.TaskPods = append(node.TaskPods, allPods[i])
+		default:
 			node.ScanPods = append(node.ScanPods, allPods[i])
 		}
 	}

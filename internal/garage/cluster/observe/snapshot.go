@@ -23,6 +23,8 @@ type Snapshot struct {
 	Rendered map[string]render.Node
 	// Nodes are the GarageNodes and their Kubernetes objects.
 	Nodes Nodes
+	// Slots maps an ordinal to the node that occupies it, whose name is not the default one after a cycle.
+	Slots map[int]string
 	// Processes contains the Admin API responses. It is nil until the nodes have been queried.
 	Processes Processes
 	// Pools summarizes the node-local pools.
@@ -56,7 +58,7 @@ func (s Snapshot) RolloutJournal() *v1beta2.StorageRollout {
 func (s Snapshot) DesiredNodes() []string {
 	var names []string
 	for ordinal := range int(render.Replicas(s.Cluster)) {
-		names = append(names, render.NodeName(s.Cluster.Name, ordinal))
+		names = append(names, cmp.Or(s.Slots[ordinal], render.NodeName(s.Cluster.Name, ordinal)))
 	}
 	return names
 }

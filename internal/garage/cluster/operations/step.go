@@ -84,7 +84,7 @@ func (r Runner) buildInput(ctx context.Context, snap observe.Snapshot) Input {
 			return layout.Evaluate(layoutInput)
 		},
 	}
-	for _, node := range snap.Nodes {
+	for _, node := range snap.WithoutLost().Nodes {
 		if node.DrainRequested() || node.Name() == snap.Draining() {
 			in.Draining = append(in.Draining, node.Name())
 		}

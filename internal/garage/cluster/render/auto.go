@@ -81,7 +81,8 @@ func KeepLargerSizes(wanted, existing *v1beta1.GarageNode) *v1beta1.GarageNode {
 // whose ordinal label does not match their name.
 func Ordinal(node *v1beta1.GarageNode) (int, bool) {
 	number, err := strconv.Atoi(node.Labels[v1beta2.LabelAutoNodeSlot])
-	return number, err == nil && number >= 0 && node.Name == NodeName(node.Spec.ClusterRef.Name, number)
+	ordinal, _, named := Slot(node.Spec.ClusterRef.Name, node.Name)
+	return number, err == nil && named && ordinal == number
 }
 
 // nodeStorage converts the group's storage settings for a GarageNode. It also returns the role capacity: the total size

@@ -70,36 +70,9 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 	if err != nil {
 		return nil, err
 	}
-	labels := Labels(cluster)
-	maps.DeleteFunc(labels, func(name, _ string) bool { return name == "app.kubernetes.io/component" })
-	out := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: node.Namespace, Name: node.Name + "-listing-" + token, Labels: labels,
-			Annotations: map[string]string{v1beta2.AnnotationListing: token},
-		},
-		Spec: corev1.PodSpec{
-			NodeName: pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
-			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
-			TerminationGracePeriodSeconds: ptr.To[int64](1),
-			ServiceAccountName:            pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false),
-			EnableServiceLinks: new(false),
-			ImagePullSecrets:   pod.Spec.ImagePullSecrets, SecurityContext: pod.Spec.SecurityContext,
-			Containers: []corev1.Container{{
-				Name: containerDiskScan, Image: image, Args: append([]string{"blocks"}, directories...),
-				TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
-				SecurityContext:          scanSecurityContext(pod),
-				// A ResourceQuota would reject a Pod without requests and limits.
-				Resources: corev1.ResourceRequirements{
-					Requests: corev1.ResourceList{
-						corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
-					},
-					Limits: corev1.ResourceList{
-						corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
-					},
-				},
-			}},
-		},
-	}
+	out := helperPod(cluster, pod, image, append([]string{"blocks"}, directories...))
+	out.Namespace, out.Name = node.Namespace, node.Name+"-listing-"+token
+	out.Annotations = map[string]string{v1beta2.AnnotationListing: token}
 	if node.InPool() {
 		for i, host := range hostDataDisks(pod) {
 			name := fmt.Sprintf("%s-%d", volumeData, i)
@@ -119,6 +92,37 @@ func DiskScanPod(cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, imag
 			corev1.VolumeMount{Name: disk.name, MountPath: disk.mount, ReadOnly: true})
 	}
 	return out, nil
+}
+
+// helperPod returns a Pod without volumes that runs an operator subcommand once, next to a Garage Pod and as its user.
+func helperPod(cluster string, pod *corev1.Pod, image string, args []string) *corev1.Pod {
+	labels := Labels(cluster)
+	maps.DeleteFunc(labels, func(name, _ string) bool { return name == "app.kubernetes.io/component" })
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Labels: labels},
+		Spec: corev1.PodSpec{
+			NodeName: pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations, PriorityClassName: pod.Spec.PriorityClassName,
+			RestartPolicy: corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
+			TerminationGracePeriodSeconds: ptr.To[int64](1),
+			ServiceAccountName:            pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false),
+			EnableServiceLinks: new(false),
+			ImagePullSecrets:   pod.Spec.ImagePullSecrets, SecurityContext: pod.Spec.SecurityContext,
+			Containers: []corev1.Container{{
+				Name: containerDiskScan, Image: image, Args: args,
+				TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
+				SecurityContext:          scanSecurityContext(pod),
+				// A ResourceQuota would reject a Pod without requests and limits.
+				Resources: corev1.ResourceRequirements{
+					Requests: corev1.ResourceList{
+						corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
+					},
+					Limits: corev1.ResourceList{
+						corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
+					},
+				},
+			}},
+		},
+	}
 }
 
 // scanSecurityContext returns a restricted security context with the Garage container's user, group and SELinux

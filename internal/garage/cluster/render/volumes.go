@@ -180,6 +180,9 @@ func DataPathSize(claims []corev1.PersistentVolumeClaim, node string, path int) 
 // PVCName returns the name of the PVC that a node's StatefulSet creates for a volume.
 func PVCName(volume, node string) string { return volume + "-" + PodName(node) }
 
+// MetadataPVCName returns the name of the PVC that a node's StatefulSet creates for its metadata.
+func MetadataPVCName(node string) string { return PVCName(volumeMetadata, node) }
+
 // templates returns the StatefulSet's volume claim templates.
 func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeClaim {
 	var out []corev1.PersistentVolumeClaim

@@ -60,6 +60,9 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if r.Drain != nil {
 		next.StorageDrain = drain.ToStatus(&r.Drain.Plan, r.Cluster.Status.StorageDrain)
 	}
+	if r.Recovery != nil {
+		next.LostNodes = r.Recovery.Lost
+	}
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
 	if r.Operation != nil {
 		next.LastOperation = r.Operation
@@ -73,12 +76,13 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
 		ready.Message = joinSentences(ready.Message, r.unready(nodes), r.rootCause(next))
 	}
-	ready.Message = joinSentences(ready.Message, r.stranded(), r.terminatingPVCs())
+	ready.Message = joinSentences(ready.Message, r.stranded())
+	ready = r.withRecovery(ready)
 	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
 		slices.Concat([]metav1.Condition{
 			ready, topology, rolloutReady, r.drainReady(next.StorageDrain), r.scaleDownBlocked(), r.quorum(next.Health),
 			r.unreachable(), r.diskPressure(nodes),
-		}, r.poolsReady(), r.podExtrasValid(), r.Monitoring, r.suspension())...))
+		}, r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension())...))
 	return next
 }
 

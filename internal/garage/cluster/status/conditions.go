@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -94,31 +93,6 @@ func (r Report) stranded() string {
 		". To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."
 }
 
-// terminatingPVCs warns about deleted PVCs of nodes that are meant to stay, or returns "". The Pod keeps running
-// normally, but the volumes disappear with it.
-func (r Report) terminatingPVCs() string {
-	var claims []string
-	first := ""
-	for _, node := range r.nodes() {
-		if node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() {
-			continue
-		}
-		for _, claim := range node.ManagedPVCs() {
-			if claim.DeletionTimestamp == nil {
-				continue
-			}
-			claims, first = append(claims, claim.Name), cmp.Or(first, node.Name())
-		}
-	}
-	if len(claims) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("PVC %s is terminating, and its data will be lost when the Pod is deleted. Drain the node first "+
-		"(kubectl annotate garagenode %s -n %s %s=true), then delete it. Increase spec.storage.replicas if too few "+
-		"nodes would remain.",
-		msgfmt.Names(claims), first, r.Cluster.Namespace, v1beta2.AnnotationDrain)
-}
-
 // topology builds the StorageTopologyReady condition.
 func (r Report) topology() metav1.Condition {
 	notReady := func(reason, message string) metav1.Condition {
@@ -153,18 +127,14 @@ func (r Report) topology() metav1.Condition {
 func (r Report) lostNodeHint() string {
 	view, _ := r.view()
 	var lost []string
-	before := ""
 	for id, tracker := range view.History.Trackers {
 		if tracker.Sync >= view.History.CurrentVersion || adminapi.HasRole(view.Layout.Roles, id) ||
 			!r.Processes.Unreachable(id, r.ObservedAt) {
 			continue
 		}
-		lost = append(lost, fmt.Sprintf("node %.16s", id))
-		for _, node := range r.nodes() {
-			if r.recorded(node.Name()) == id { // the node could return while its GarageNode exists
-				before = fmt.Sprintf("accept the loss of its data (kubectl annotate garagenode %s -n %s %s=true), "+
-					"delete its GarageNode, and then ", node.Name(), r.Cluster.Namespace, v1beta2.AnnotationAllowMissingData)
-			}
+		_, hasGarageNode := r.nodes().WithID(id)
+		if _, recorded := observe.Lost(r.Cluster, id); !recorded && !hasGarageNode { // package recovery covers the others
+			lost = append(lost, fmt.Sprintf("node %.16s", id))
 		}
 	}
 	if len(lost) == 0 {
@@ -177,7 +147,7 @@ func (r Report) lostNodeHint() string {
 		command += fmt.Sprintf(" %s=%d", v1beta2.AnnotationAllowMissingData, view.Layout.Version)
 	}
 	return "The sync is waiting for " + msgfmt.Names(lost) +
-		", which is unreachable and no longer has a role. If it is permanently lost, " + before + "skip it: " + command
+		", which is unreachable and no longer has a role. If it is permanently lost, skip it: " + command
 }
 
 func (r Report) layoutSyncing() bool {

@@ -50,9 +50,8 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 			r.drainCaveats()+r.Drain.Source+" is drained and can be deleted.")
 	}
 	message := r.Drain.progress(reported)
-	if how := r.abandonCommand(); how != "" {
-		message = joinSentences(message, "If "+r.Drain.Source+
-			" is permanently lost, accept the loss of any data that only it holds, then delete it: "+how)
+	if r.sourceMayBeLost() {
+		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, follow condition StorageRecoveryReady.")
 	} else if how := r.cancelHint(); how != "" {
 		message = joinSentences(message, "To cancel, "+how)
 	}
@@ -81,19 +80,12 @@ func (r Report) drainCaveats() string {
 	return message
 }
 
-// abandonCommand returns the command that gives up on a source lost after its role was removed, or "" if it is not
-// lost. Without the source, the drain can neither complete nor be cancelled.
-func (r Report) abandonCommand() string {
-	node, exists := r.nodes().Get(r.Drain.Source)
-	view, seen := r.view()
-	_, answers := r.known()[r.Drain.Source]
-	if !exists || !seen || answers || node.External() || view.Layout.Version == 0 ||
-		!r.Processes.Unreachable(r.recorded(node.Name()), r.ObservedAt) ||
-		adminapi.HasRole(view.Layout.Roles, r.recorded(node.Name())) {
-		return ""
-	}
-	return fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name(), r.Cluster.Namespace,
-		v1beta2.AnnotationAllowMissingData)
+// sourceMayBeLost reports whether the source has been unreachable for ten minutes and no longer has its role. Without
+// the source, the drain can then neither complete nor be cancelled.
+func (r Report) sourceMayBeLost() bool {
+	id := r.recorded(r.Drain.Source)
+	view, _ := r.view()
+	return view.Layout.Version > 0 && r.Processes.Unreachable(id, r.ObservedAt) && !adminapi.HasRole(view.Layout.Roles, id)
 }
 
 // cancelHint returns how to cancel the drain, or "" if it is too late or already cancelled.
@@ -105,6 +97,8 @@ func (r Report) cancelHint() string {
 	case node.GarageNode.InPool() && observe.IsSurplus(r.Cluster, node.GarageNode):
 		spec := node.GarageNode.Spec
 		return fmt.Sprintf("select Node %s for pool %s again", spec.KubernetesNodeName, spec.NodeLocalPoolName)
+	case node.CycleRequested():
+		return "remove the cycle and drain annotations from GarageNode " + node.Name()
 	case node.DrainRequested():
 		return fmt.Sprintf("run kubectl annotate garagenode %s -n %s %s-", node.Name(), r.Cluster.Namespace,
 			v1beta2.AnnotationDrain)

@@ -244,7 +244,7 @@ func TestProofFollowsJournal(t *testing.T) {
 	}
 }
 
-// A drain whose source is lost after the removal cannot be cancelled, so the message explains how to abandon it.
+// A drain whose source is lost after the removal cannot be cancelled, so the message points to the recovery.
 func TestLostSourceHint(t *testing.T) {
 	for label, c := range map[string]struct {
 		roles  int
@@ -257,8 +257,7 @@ func TestLostSourceHint(t *testing.T) {
 		"possibly just restarting": {2, true, 599, ". To cancel, set spec.storage.replicas back to 3"},
 		"lost without a role": {
 			2, true, 600, ". If " + name(2) +
-				" is permanently lost, accept the loss of any data that only it holds, then delete it: kubectl " +
-				"annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/allow-missing-data=true",
+				" is permanently lost, follow condition StorageRecoveryReady.",
 		},
 	} {
 		r := healthyReport()

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -19,7 +18,7 @@ type PodExtras struct {
 // podExtrasValid builds the PodExtrasValid condition, or keeps the previous one if the extras were not validated.
 func (r Report) podExtrasValid() []metav1.Condition {
 	const kind = v1beta2.ConditionPodExtrasValid
-	switch previous := meta.FindStatusCondition(r.Cluster.Status.Conditions, kind); {
+	switch {
 	case r.PodExtras.Invalid != nil:
 		return []metav1.Condition{condition(kind, metav1.ConditionFalse, r.PodExtras.Invalid.Reason,
 			joinSentences(r.PodExtras.Invalid.Error(), "The Pods keep running unchanged until this is corrected."))}
@@ -27,10 +26,8 @@ func (r Report) podExtrasValid() []metav1.Condition {
 		return []metav1.Condition{
 			condition(kind, metav1.ConditionTrue, v1beta2.ReasonValid, "All extra containers and volumes are valid."),
 		}
-	case previous != nil:
-		return []metav1.Condition{*previous}
 	}
-	return nil
+	return previousCondition(r.Cluster.Status.Conditions, kind)
 }
 
 // problemOf returns why the extras of the named GarageNode are invalid, or "".

@@ -25,8 +25,9 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 	if len(r.nodes()) == 0 {
 		next.LayoutHistory, next.LayoutVersion, next.DrainingNodes, next.LayoutDiagnosis = nil, nil, nil, ""
 	} else {
-		ready = r.readiness(next, r.topology(), metav1.Condition{Status: metav1.ConditionTrue})
+		ready = r.withRecovery(r.readiness(next, r.topology(), metav1.Condition{Status: metav1.ConditionTrue}))
 		others = append(others, r.topology(), r.drainReady(next.StorageDrain), r.unreachable())
+		others = append(others, r.recoveryReady()...)
 	}
 	all := append([]metav1.Condition{ready}, others...)
 	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, all...))

@@ -59,8 +59,9 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	case ready.Reason == v1beta1.ReasonReconcileFailed:
 		next.Phase = v1beta2.PhaseFailed
 	}
+	cycling := r.fillCycle(&next, node)
 	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now,
-		slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), r.suspensionOf(node))...)
+		slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), cycling, r.suspensionOf(node))...)
 	return next
 }
 
@@ -140,6 +141,9 @@ func managedPVCs(node observe.Node) []v1beta1.ManagedPVC {
 // prepared builds the DrainPrepared condition, which shows a drain's progress or why a deletion is blocked. It keeps
 // the previous condition if this reconcile evaluated neither.
 func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
+	if lost := r.lossOf(node); lost != nil {
+		return lost
+	}
 	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Blocked[node.Name()] != ""
 	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained

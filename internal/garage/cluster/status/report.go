@@ -10,7 +10,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
@@ -41,6 +43,9 @@ type Report struct {
 	Drain *Drain
 	// Pools is the NodeLocalPoolsReady condition. Nil keeps the previous one, and the zero value removes it.
 	Pools *metav1.Condition
+	// Recovery and Cycles are nil if the reconcile did not reach their steps.
+	Recovery *recovery.Plan
+	Cycles   cycle.Plan
 	// ScaleDown is the reason why a scale-down is blocked, or "".
 	ScaleDown string
 	// Operation is the result of an operation requested by annotation. Nil keeps the previous result.

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
@@ -139,22 +140,6 @@ func formatCondition(list []metav1.Condition, kind string) string {
 		return "none"
 	}
 	return fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message)
-}
-
-// deletePVCs marks a PVC as terminating on two of the three nodes, and requests a drain of one of them.
-func deletePVCs(r *Report) {
-	gone := metav1.Now()
-	for i := range *r.Nodes {
-		node := &(*r.Nodes)[i]
-		node.GarageNode = node.GarageNode.DeepCopy()
-		node.GarageNode.Spec.Storage = &v1beta1.NodeStorage{}
-		node.GarageNode.Spec.Storage.Metadata.Size = new(resource.MustParse("1Gi"))
-		node.PVCs = []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: "metadata-" + node.Name() + "-0"}}}
-		if i > 0 {
-			node.PVCs[0].DeletionTimestamp = &gone
-		}
-	}
-	(*r.Nodes)[2].GarageNode.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 }
 
 func TestConditions(t *testing.T) {
@@ -411,15 +396,11 @@ func TestConditions(t *testing.T) {
 					"original volumes.",
 			},
 		},
-		"terminating PVC keeps Ready true": {
-			change: deletePVCs,
-			want: map[string]string{
-				ready: "True ClusterReady: All 3 nodes are connected and have their roles. " +
-					"PVC metadata-g-storage-1-0 is terminating, and its data will be lost " +
-					"when the Pod is deleted. Drain the node first (kubectl annotate garagenode g-storage-1 -n ns " +
-					"garage.rajsingh.info/drain=true), " +
-					"then delete it. Increase spec.storage.replicas if too few nodes would remain.",
+		"a suspected loss keeps Ready true": {
+			change: func(r *Report) {
+				r.Recovery = &recovery.Plan{Findings: []recovery.Finding{{Reason: "DataVolumeLost", Message: "Advice."}}}
 			},
+			want: map[string]string{ready: "True ClusterReady: All 3 nodes are connected and have their roles. Advice."},
 		},
 		"stuck expansion keeps Ready true": {
 			change: func(r *Report) { r.Expansion.Stuck = []string{"g-storage-1: PVC x does not grow"} },

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery/rebuild"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -24,13 +25,14 @@ import (
 
 // Memory contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
 type Memory struct {
+	Rebuild  rebuild.Progress
 	Health   health.Memory
 	CatchUp  catchup.Memory
 	Resync   resync.Memory
 	Restarts evictions.Memory
 }
 
-// Inputs builds decision inputs. It changes nothing in Kubernetes or Garage.
+// Inputs builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.
 type Inputs struct {
 	Env    step.Env
 	Memory *Memory
@@ -42,6 +44,7 @@ type Inputs struct {
 
 // Layout returns the input of the layout decision.
 func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input {
+	snap = snap.WithoutLost()
 	volumes := b.Volumes.Replan(snap)
 	constraints := layout.Constraints{
 		Blockers:   arbiter.Decide(journals(snap)).Layout,
@@ -63,6 +66,7 @@ func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input 
 
 // Rollout returns the input of the rollout decision. layoutPlan must be derived from the same snapshot.
 func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.Input, error) {
+	snap = snap.WithoutLost()
 	in, err := rollout.BuildInput(ctx, b.Env, snap, identity.Check(ctx, b.Env, snap))
 	if err != nil {
 		return rollout.Input{}, err
@@ -78,6 +82,7 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 
 // Drain returns the input of the drain decision. layoutPlan must be derived from the same snapshot.
 func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (drain.Input, error) {
+	snap = snap.WithoutLost()
 	in := drain.Requests(snap, layoutPlan.Lost, b.Volumes.Plan.Share)
 	if in.Request == nil && in.Lost == nil && in.Journal == nil {
 		return in, nil // avoid the additional Admin API calls
@@ -111,7 +116,7 @@ func (b Inputs) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutP
 }
 
 func journals(snap observe.Snapshot) arbiter.State {
-	state := arbiter.State{Draining: snap.Draining()}
+	state := arbiter.State{Draining: snap.Draining(), Recovering: snap.Recovering()}
 	if journal := snap.RolloutJournal(); journal != nil {
 		state.Replacing = journal.GarageNodeName
 	}

@@ -57,7 +57,7 @@ func (in Input) missing() (now, later []string) {
 		}
 	}
 	switch {
-	case in.InLayout == nil:
+	case in.InLayout == nil, in.Recovering:
 		return later, nil
 	case slices.ContainsFunc(later, in.adoptable): // the layout may be waiting for these nodes
 		now = slices.DeleteFunc(slices.Clone(later), func(name string) bool { return !in.adoptable(name) })
@@ -78,8 +78,8 @@ func controlled(node observe.Node) bool {
 }
 
 func (in Input) surplus(node observe.Node) bool {
-	_, auto := render.Ordinal(node.GarageNode)
-	return auto && !slices.Contains(in.Wanted, node.Name())
+	ordinal, auto := render.Ordinal(node.GarageNode)
+	return auto && ordinal >= len(in.Wanted)
 }
 
 // needsWorkload is false while a Pod outlives its workload, because that Pod still runs the node.

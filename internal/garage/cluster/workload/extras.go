@@ -58,7 +58,8 @@ func garagePVCs(
 	if err != nil {
 		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
-	generated := regexp.MustCompile(`^(metadata|data|data-\d+)-` + regexp.QuoteMeta(cluster.Name) + `-storage-\d+-0$`)
+	generated := regexp.MustCompile(`^(metadata|data|data-\d+)-` + regexp.QuoteMeta(cluster.Name) +
+		`(-r\d+)?-storage-\d+-0$`)
 	return func(name string) bool {
 		return generated.MatchString(name) ||
 			slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool { return usesPVC(&node, name) }) ||

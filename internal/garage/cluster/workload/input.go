@@ -17,6 +17,8 @@ type Input struct {
 	InLayout map[string]bool
 	// Settled is true if no layout change is pending and no member is syncing one.
 	Settled bool
+	// Recovering is true while a lost node is being replaced. The layout may be unable to settle without a new node.
+	Recovering bool
 	// Adoptable is the set of missing nodes for which an undrained PVC exists.
 	Adoptable map[string]bool
 	// KeepRunning is the set of deleted nodes that must run until they are drained.

@@ -18,19 +18,20 @@ import (
 )
 
 // rejectForeignPVCs returns an error for each existing PVC that the workload would adopt by name although it lacks the
-// labels of this cluster and node.
+// labels of this cluster and node, and for each PVC of a lost node.
 func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Node, claims []render.PVC) error {
 	var errs []error
 	for _, claim := range claims {
-		if claim.Existing {
-			continue
-		}
 		var existing corev1.PersistentVolumeClaim
 		err := live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: claim.Name}, &existing)
 		switch {
 		case apierrors.IsNotFound(err):
 		case err != nil:
 			errs = append(errs, fmt.Errorf("reading PVC %s: %w", claim.Name, err))
+		case existing.Annotations[v1beta2.AnnotationLostNodeID] != "":
+			errs = append(errs, fmt.Errorf("PVC %s belonged to a lost node, whose metadata would restore deleted objects; "+
+				"use another PVC, or erase this one and remove its annotation %s", claim.Name, v1beta2.AnnotationLostNodeID))
+		case claim.Existing:
 		case existing.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name ||
 			existing.Labels[v1beta2.LabelNode] != node.Name():
 			errs = append(errs, &apply.ForeignError{

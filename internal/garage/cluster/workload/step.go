@@ -28,6 +28,8 @@ type Retained struct {
 	Adoptable map[string]bool
 	// Orphaned names the PVCs that belong to no existing or desired node.
 	Orphaned []string
+	// Slots is the value of observe.Snapshot.Slots.
+	Slots map[int]string
 }
 
 // FindRetained lists the PVCs that carry a cluster annotation, which means that they were never drained.
@@ -36,7 +38,8 @@ func FindRetained(ctx context.Context, reader client.Reader, snap observe.Snapsh
 	if err := observe.ListLabelled(ctx, reader, snap.Cluster, &list); err != nil {
 		return Retained{}, fmt.Errorf("listing PVCs: %w", err)
 	}
-	retained, desired := Retained{Adoptable: map[string]bool{}}, snap.DesiredNodes()
+	snap.Slots = occupiedSlots(snap, list.Items)
+	retained, desired := Retained{Adoptable: map[string]bool{}, Slots: snap.Slots}, snap.DesiredNodes()
 	for _, pvc := range list.Items {
 		if pvc.Annotations[v1beta2.AnnotationClusterUID] == "" {
 			continue
@@ -53,6 +56,33 @@ func FindRetained(ctx context.Context, reader client.Reader, snap observe.Snapsh
 	}
 	slices.Sort(retained.Orphaned)
 	return retained, nil
+}
+
+// occupiedSlots returns the node for each ordinal: an existing GarageNode, or else the previous user of undrained PVCs.
+// During a cycle, the source keeps its ordinal until it is deleted.
+func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) map[int]string {
+	var existing, undrained []string
+	for _, node := range snap.Nodes {
+		if _, auto := render.Ordinal(node.GarageNode); auto {
+			existing = append(existing, node.Name())
+		}
+	}
+	for _, pvc := range pvcs {
+		if pvc.Annotations[v1beta2.AnnotationClusterUID] != "" {
+			undrained = append(undrained, pvc.Labels[v1beta2.LabelNode])
+		}
+	}
+	slots := map[int]string{}
+	for _, names := range [][]string{undrained, existing} {
+		fewest := map[int]int{}
+		for _, name := range names {
+			ordinal, cycles, ok := render.Slot(snap.Cluster.Name, name)
+			if least, seen := fewest[ordinal]; ok && (!seen || cycles < least) {
+				slots[ordinal], fewest[ordinal] = name, cycles
+			}
+		}
+	}
+	return slots
 }
 
 // Render builds the desired objects. It blocks the reconcile if the spec is unsupported or would lose retained
@@ -89,6 +119,9 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 	nodes, err := plan.AutoNodes()
 	if err != nil {
 		return Objects{}, err
+	}
+	for ordinal, name := range snap.DesiredNodes() {
+		nodes[ordinal].Name = name
 	}
 	objects := Objects{Nodes: nodes, Rendered: map[string]render.Node{}}
 	for _, node := range snap.Nodes {
@@ -150,6 +183,7 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot) (Plan, step.Result
 		InLayout:    nodesInLayout(snap),
 		Manual:      render.Policy(snap.Cluster) == v1beta2.LayoutPolicyManual,
 		Settled:     s.LayoutSettled,
+		Recovering:  snap.ReplacingLost() != "",
 		Adoptable:   s.Retained.Adoptable,
 		KeepRunning: s.KeepRunning,
 		Rendered:    startable(snap),
@@ -165,11 +199,12 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot) (Plan, step.Result
 	}
 }
 
-// startable returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately.
+// startable returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately, and
+// without those that would run on the volumes of a lost node.
 func startable(snap observe.Snapshot) map[string]render.Node {
 	rendered := maps.Clone(snap.Rendered)
 	for _, node := range snap.Nodes {
-		if node.Suspended() != "" {
+		if node.Suspended() != "" || snap.IsLost(node) || len(node.OutdatedPVCs()) > 0 {
 			delete(rendered, node.Name())
 		}
 	}

@@ -18,6 +18,7 @@ import (
 func TestSuspendedNodeIsNotStarted(t *testing.T) {
 	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
 	snap := observe.Snapshot{Nodes: observe.Nodes{{GarageNode: node}}, Rendered: map[string]render.Node{"n": {}}}
+	snap.Cluster = &v1beta2.GarageCluster{}
 	for _, suspended := range []bool{false, true} {
 		node.Spec.Maintenance.Suspended = &suspended
 		if _, starts := startable(snap)["n"]; starts == suspended {

@@ -112,6 +112,10 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 			reasons = append(reasons, node.Name()+" "+why)
 		}
 	}
+	if name := snap.Recovering(); name != "" && len(unhealthy) == 0 { // its GarageNode may be gone, or look healthy
+		unhealthy = append(unhealthy, disruption.Member{Name: name, State: disruption.Down})
+		reasons = append(reasons, name+" has lost data")
+	}
 	if disruption.Restrict(budget, v1beta2.LabelNode, unhealthy) {
 		// Only an integer minAvailable works for Pods whose controller has no scale subresource.
 		budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = new(intstr.FromInt(len(snap.Nodes))), nil

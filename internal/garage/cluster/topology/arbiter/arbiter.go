@@ -20,6 +20,8 @@ type State struct {
 	Rollout             RolloutDemand
 	// Expanding is true while PVCs are being expanded, which leads to a layout change.
 	Expanding bool
+	// Recovering names a node whose lost replicas are not restored yet. No rollout or drain starts until they are.
+	Recovering string
 	// Joining names a Kubernetes Node whose pool Pod could start at any moment, which also leads to one.
 	Joining string
 }
@@ -65,11 +67,19 @@ const layoutFirst = "a pending layout change must be applied first"
 
 // Decide returns the verdict for every operation.
 func Decide(s State) Verdict {
-	return Verdict{
+	verdict := Verdict{
 		Layout:  Blockers{Draining: s.Draining, Replacing: s.Replacing},
 		Rollout: s.blocksRollout(),
 		Drain:   s.blocksDrain(),
 	}
+	recovery := "the recovery of " + s.Recovering + " must finish first"
+	if s.Recovering != "" && s.Replacing == "" {
+		verdict.Rollout = recovery
+	}
+	if s.Recovering != "" && s.Draining == "" {
+		verdict.Drain = recovery
+	}
+	return verdict
 }
 
 func (s State) blocksRollout() string {

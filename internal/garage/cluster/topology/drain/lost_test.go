@@ -68,26 +68,17 @@ func unreachable(i int) func(*Input) {
 }
 
 func TestGateMessagesGiveRecoverySteps(t *testing.T) {
-	const apply = "; /garage layout apply --version 3; /garage layout skip-dead-nodes --version 3"
-	const claims = "; then delete the PVCs of g-1 before it can restart, or deleted objects will reappear"
+	const lost = "g-1: no answer. If g-1 is permanently lost, follow condition StorageRecoveryReady, which appears " +
+		"within ten minutes"
 	revert := ". To discard all staged changes, annotate the GarageCluster with garage.rajsingh.info/revert-layout=true"
 	for name, c := range map[string]struct {
 		at     Phase
 		change func(*Input)
 		want   string
 	}{
-		"a member is lost, and enough are left": {PhaseFlushingSource, func(w *Input) { w.Factor = 2; unreachable(1)(w) },
-			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout " +
-				"remove 0202020202020202" + apply + " --allow-missing-data" + claims},
-		"a member is lost, and too few are left": {
-			PhaseFlushingSource, func(w *Input) { w.Journal.Role.Tags = []string{"t", "a b"}; unreachable(1)(w) },
-			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout " +
-				"assign 0404040404040404 --replace 0202020202020202 -z a -c 1073741824 -t \"t\" -t \"a b\"" + apply + claims,
-		},
+		"a member is lost": {PhaseFlushingSource, unreachable(1), lost},
 		"a member is lost while cancelling": {
-			PhaseFlushingSource, func(w *Input) { w.Request, w.Factor = nil, 2; unreachable(1)(w) },
-			"g-1: no answer. If g-1 is permanently lost, remove its role from any Garage Pod: /garage layout " +
-				"remove 0202020202020202" + apply + " --allow-missing-data" + claims,
+			PhaseFlushingSource, func(w *Input) { w.Request, w.Factor = nil, 2; unreachable(1)(w) }, lost,
 		},
 		"source unreachable":       {PhaseFlushingSource, unreachable(source), "g-3: no answer"},
 		"nothing has been applied": {PhaseRemovingRole, unreachable(1), "g-1: no answer"},

@@ -140,34 +140,11 @@ func (p *proof) lostMemberHint(m *Member) string {
 	case p.latest.Version == 0 || m.ID == p.j.ID:
 		return ""
 	case !adminapi.HasRole(p.latest.Roles, p.j.ID):
-		return lost + p.manualRemovalHint(m)
+		return lost + "follow condition StorageRecoveryReady, which appears within ten minutes"
 	case !p.stillRequested() && p.removalIsStaged():
 		return lost + "discard the staged changes from any Garage Pod: /garage layout revert --yes"
 	}
 	return ""
-}
-
-// manualRemovalHint returns the commands that remove a lost member's role, so that the drain stops waiting for it. If
-// too few nodes would remain, Garage accepts only a layout in which the source replaces that member. The previous
-// layout version keeps waiting for the dead node and, below replication factor 3, for its data. The hint uses the
-// Garage CLI because the skip-dead-nodes annotation is rejected while the node's PVCs exist.
-func (p *proof) manualRemovalHint(m *Member) string {
-	command := fmt.Sprintf("remove %.16s", m.ID)
-	if bytes, _ := p.j.Role.Capacity.Storage(); layout.StorageNodesExcept(p.latest.Roles, m.ID) < p.Factor && !p.Gone {
-		command = fmt.Sprintf("assign %.16s --replace %.16s -z %s -c %d", p.j.ID, m.ID, p.j.Role.Zone, bytes)
-		for _, tag := range p.j.Role.Tags {
-			command += fmt.Sprintf(" -t %q", tag)
-		}
-	}
-	next := p.latest.Version + 1
-	hint := fmt.Sprintf("remove its role from any Garage Pod: /garage layout %s; "+
-		"/garage layout apply --version %d; /garage layout skip-dead-nodes --version %d",
-		command, next, next)
-	if p.Factor < 3 {
-		hint += " --allow-missing-data"
-	}
-	return hint + fmt.Sprintf("; then delete the PVCs of %s before it can restart, or deleted objects will reappear",
-		m.Name)
 }
 
 func checkMode(p *proof) (string, bool) {

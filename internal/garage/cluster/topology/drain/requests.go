@@ -49,7 +49,8 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 // drain's source, or nothing if the user has withdrawn the request.
 func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
 	nodes := slices.DeleteFunc(slices.Clone(snap.Nodes), func(node observe.Node) bool { return !node.DrainRequested() })
-	if ScaleDownBlocker(snap) == "" {
+	// A lost node must not cancel a running scale-down, because its replacement restores the count.
+	if ScaleDownBlocker(snap) == "" || journal != nil && snap.ReplacingLost() != "" {
 		nodes = append(nodes, surplusNodes(snap)...)
 	}
 	return slices.DeleteFunc(nodes, func(node observe.Node) bool {

@@ -111,6 +111,11 @@ func (r Runner) abandon(ctx context.Context, cluster *v1beta2.GarageCluster, old
 	if err := r.Journal.Record(ctx, StepReport{}); err != nil {
 		return step.Abort(err)
 	}
+	if _, lost := observe.Lost(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
+		r.Env.Events.Action(cluster, nil, "StorageDrain", string(Abandon),
+			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
+		return step.Requeue(step.WhenActed, "the drain's source is lost")
+	}
 	note := fmt.Sprintf("Drain abandoned: %s was deleted before its data was verified on the other nodes. "+
 		"If it still has a layout role, run /garage layout remove %.16s in a Garage Pod, and then the apply command "+
 		"that /garage layout show prints.",

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,6 +55,8 @@ type Plan struct {
 	Foreign []string
 	// Lost names the nodes whose role was removed outside a drain.
 	Lost []string
+	// NeedsReplacement reports whether a fenced node's role can be removed only after another node has started.
+	NeedsReplacement bool
 	// Refused is Garage's reason for rejecting this same change earlier, if it did.
 	Refused string
 	// Version is the layout version of all members, or 0 if they have none or disagree.
@@ -132,12 +135,15 @@ func Decide(in Input) Plan {
 	}
 	at, _ := v.writer.View.Get() // the writer's view is always known
 	v.at = at.Layout
+	if v.hasFencedRole() {
+		return v.planRecovery(plan)
+	}
 	v.change, v.reason = in.next(v.at)
 	v.lost = in.lost(v.at)
 	plan.Lost, plan.Wanted, plan.Version = v.lost, v.wanted(), v.version()
 	plan.Settled = plan.Version > 0 && len(gates.Closed(v, checks)) == 0
 	plan.SingleVersion = v.singleVersion()
-	if plan.Action = v.skip(); plan.Action != nil {
+	if plan.Action = cmp.Or(v.skip(), v.skipFenced()); plan.Action != nil {
 		return plan
 	}
 	if staged := v.stagedNow(); v.stale(staged) {
@@ -146,9 +152,14 @@ func Decide(in Input) Plan {
 	if !plan.Wanted {
 		return plan
 	}
+	return v.planApply(plan, checks)
+}
+
+// planApply plans the change, unless a gate blocks it or Garage has already rejected it.
+func (v view) planApply(plan Plan, checks []gates.Check[view]) Plan {
 	plan.Gates = gates.Closed(v, checks)
 	next, hash := v.at.Version+1, Hash(v.change)
-	if j := in.Journal; j != nil && j.Version == next && j.Hash == hash && j.Refused != "" {
+	if j := v.Journal; j != nil && j.Version == next && j.Hash == hash && j.Refused != "" {
 		plan.Refused = j.Refused
 		return plan
 	}

@@ -1,5 +1,5 @@
 // Package layout is the only writer of a cluster's Garage layout. It assigns and updates the roles of the nodes. It
-// removes a role only on behalf of package drain, and changes nothing else during a drain.
+// removes a role only for a drain or a lost node, and changes nothing else during a drain.
 //
 // # Guarantees
 //
@@ -11,6 +11,9 @@
 //
 // A role that was removed outside a drain is not restored here, because the node has already begun to offload its data.
 // Package drain restores it, and other layout changes wait until then.
+//
+// A lost node that package recovery has fenced is the exception to these gates. If the user has requested it, its role
+// is removed, or swapped for that of a new node, without waiting for it. It is then skipped automatically.
 //
 // The user can make three requests: revert all staged changes, apply the first layout without the missing nodes, or
 // skip dead nodes. Accepting a request records a hash of the affected state in status, and the request fails if that

@@ -141,7 +141,9 @@ func disconnected(v view) (string, bool) {
 func (v view) expected() map[adminapi.NodeID]string {
 	found := map[adminapi.NodeID]string{}
 	for _, role := range v.at.Roles {
-		found[role.ID] = fmt.Sprintf("node %.16s", role.ID)
+		if !v.isFenced(role.ID) {
+			found[role.ID] = fmt.Sprintf("node %.16s", role.ID)
+		}
 	}
 	for _, node := range v.Nodes {
 		if v.counts(node.ID) {

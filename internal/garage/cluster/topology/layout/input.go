@@ -29,6 +29,8 @@ type Input struct {
 	PendingResync string
 	// Drained names the node being drained, if any. Only the drain may change the layout until it ends.
 	Drained string
+	// Fenced are the lost nodes that have been stopped, by ID. They are not in Nodes, and no change waits for them.
+	Fenced map[adminapi.NodeID]Fenced
 	// Request is the user's pending layout request, or nil.
 	Request *Request
 	// Journal is the layout change recorded in status, or nil.

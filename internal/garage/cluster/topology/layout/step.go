@@ -49,6 +49,7 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		Replaced:   c.Blockers.Replacing,
 		Expanding:  c.Expanding,
 		Request:    c.Request,
+		Fenced:     fencedNodes(snap.Cluster),
 	}
 	if view, isHandle := snap.Processes.Of(observe.EndpointName).Get(); isHandle && atLeast == 0 && !maximum {
 		in.Redundancy = view.Layout.Redundancy // an existing cluster keeps its setting

@@ -3,6 +3,7 @@ package removal
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -105,9 +106,13 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 		return a.Applier.Delete(ctx, claim, apply.At(claim))
 	case FinalizePVC:
 		empty := in.empty(action)
+		outdated := slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.Name == action.Node && in.leavesAsLost(n) })
 		return a.patch(ctx, node.PVC(action.PVC), func(claim client.Object) {
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerClaim)
 			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout) // its journal may be gone
+			if outdated {
+				observe.MarkOutdated(claim.(*corev1.PersistentVolumeClaim), observe.Recorded(node.GarageNode))
+			}
 			if empty {
 				annotations := claim.GetAnnotations()
 				delete(annotations, v1beta2.AnnotationClusterUID) // a node that adopts it has no role to restore

@@ -122,7 +122,8 @@ func (in Input) guards(node Node) []Guard {
 		if clusterUID == "" && (!claim.Older || node.EverInLayout) || in.gaveRole(node) {
 			clusterUID = in.Cluster.UID
 		}
-		if !claim.Deleting && (!claim.Guarded || claim.ClusterUID != clusterUID || claim.Engine != in.Cluster.Engine) {
+		if !claim.Deleting && !claim.Outdated &&
+			(!claim.Guarded || claim.ClusterUID != clusterUID || claim.Engine != in.Cluster.Engine) {
 			guards = append(guards, Guard{Node: node.Name, PVC: claim.Name, ClusterUID: clusterUID, Engine: in.Cluster.Engine})
 		}
 	}
@@ -204,6 +205,11 @@ func (in Input) empty(action Action) bool {
 	})
 }
 
+// leavesAsLost reports whether an undrained node is deleted from a cluster that continues without it.
+func (in Input) leavesAsLost(node Node) bool {
+	return node.abandoned() && node.ID != "" && !in.clusterDeleted(node)
+}
+
 func (in Input) teardownComplete() bool {
 	return in.Cluster != nil && in.Cluster.Deleting && in.Cluster.Guarded &&
 		!slices.ContainsFunc(in.Nodes, func(node Node) bool {
@@ -213,9 +219,17 @@ func (in Input) teardownComplete() bool {
 
 // blocker explains why a deleted node cannot be finalized, or returns "" if that loses no data.
 func (in Input) blocker(node Node) string {
-	if in.clusterDeleted(node) || !node.Guarded {
+	if in.clusterDeleted(node) || !node.Guarded || node.Recovery.AllowsDeletion() {
 		return ""
 	}
+	if node.Recovery != "" {
+		return "the node is lost, and its replicas are not restored yet. See condition StorageRecoveryReady"
+	}
+	return in.dataBlocker(node)
+}
+
+// dataBlocker explains why the node may still store needed data, or returns "".
+func (in Input) dataBlocker(node Node) string {
 	role, unknown := in.role(node)
 	command := fmt.Sprintf("kubectl annotate garagenode %s -n %s %s=true", node.Name, node.Namespace,
 		v1beta2.AnnotationDrain)

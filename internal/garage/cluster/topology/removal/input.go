@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -44,6 +45,8 @@ type Node struct {
 	// LossAccepted is true if the node has the allow-missing-data annotation. Unreachable is true if no member has seen
 	// the node for ten minutes.
 	LossAccepted, Unreachable bool
+	// Recovery is the persisted progress if the node was accepted as lost, and empty otherwise.
+	Recovery v1beta2.RecoveryPhase
 	// Layout is the layout that the node reports. It is unknown if the reported node ID differs from ID.
 	Layout fact.Fact[adminapi.Layout]
 	// HasWorkload and HasPod are true while those objects exist.
@@ -59,6 +62,9 @@ type Node struct {
 // Proved reports whether a drain has verified that the node's data is on the other nodes.
 func (n Node) Proved() bool { return n.ID != "" && n.Proof == n.ID }
 
+// abandoned reports whether the user has allowed the deletion of a node that was not drained.
+func (n Node) abandoned() bool { return n.LossAccepted && !n.Proved() }
+
 // lost reports whether a managed node does not respond, and has been unreachable for long or never had an ID.
 func (n Node) lost() bool {
 	_, answers := n.Layout.Get()
@@ -72,6 +78,8 @@ type PVC struct {
 	Guarded, Deleting bool
 	// Recorded is true if the node's status lists this PVC's name and UID.
 	Recorded bool
+	// Outdated is true if a lost node has used the PVC. It is neither adopted nor protected.
+	Outdated bool
 	// Older is true if the PVC predates the GarageNode, so it may contain another node's data.
 	Older bool
 	// ClusterUID is the annotation that identifies the GarageCluster whose data is on the PVC, or empty.

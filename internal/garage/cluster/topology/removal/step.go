@@ -219,8 +219,11 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		built.Owned = cluster != nil && owner.UID == cluster.UID
 		built.Orphaned = !built.Owned
 	}
-	if cluster != nil && (built.Proved() || !built.LossAccepted) { // the PVCs of a lost node are always retained
-		built.DeletePVCs = render.DeletesPVCs(cluster, isScaledDown(cluster, object, built.Proved()))
+	if cluster != nil {
+		lost, _ := observe.Lost(cluster, built.ID)
+		built.Recovery = lost.Step
+		built.DeletePVCs = !alwaysRetains(cluster, node, built) &&
+			render.DeletesPVCs(cluster, isScaledDown(cluster, object, built.Proved()))
 	}
 	if process, known := response.Get(); known {
 		built.Layout = fact.Known(process.Layout)
@@ -233,10 +236,16 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 			Engine:     pvc.Annotations[v1beta2.AnnotationDatabaseEngine],
 			Guarded:    slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim),
 			Recorded:   slices.Contains(object.Status.ManagedPVCs, v1beta1.ManagedPVC{Name: pvc.Name, UID: pvc.UID}),
+			Outdated:   pvc.Annotations[v1beta2.AnnotationLostNodeID] != "",
 			Older:      pvc.CreationTimestamp.Before(&object.CreationTimestamp),
 		})
 	}
 	return built
+}
+
+// alwaysRetains reports whether the node was lost or cycled, in which case the retention policy does not apply.
+func alwaysRetains(cluster *v1beta2.GarageCluster, node observe.Node, built Node) bool {
+	return built.Recovery != "" || built.abandoned() || node.CycleRequested() && cluster.DeletionTimestamp == nil
 }
 
 // isScaledDown reports whether whenScaled, rather than whenDeleted, applies to the node's PVCs. Deleting the

@@ -181,7 +181,7 @@ func (w workload) Update(ctx context.Context, applier *apply.Applier, desired re
 // Stop implements backing.Workload by removing the Node's activation label.
 func (w workload) Stop(ctx context.Context, applier *apply.Applier) error {
 	_, err := apply.Patch(ctx, applier.Client, w.host, func(host *corev1.Node) {
-		deactivate(host, hostpath.KeysOf(w.cluster), w.member.Spec.NodeLocalPoolName, isLost(w.member))
+		deactivate(host, hostpath.KeysOf(w.cluster), w.member.Spec.NodeLocalPoolName, isLost(w.cluster, w.member))
 	})
 	return err
 }

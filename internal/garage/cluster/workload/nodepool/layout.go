@@ -3,7 +3,6 @@ package nodepool
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"k8s.io/utils/ptr"
@@ -38,7 +37,8 @@ func newestView(snap observe.Snapshot) (newest observe.Process) {
 func (s *State) addRoles(roles []adminapi.NodeRole) {
 	for _, role := range roles {
 		key := slotKey{tagValue(role, v1beta2.TagNodeLocalPool), tagValue(role, v1beta2.TagKubernetesNode)}
-		if _, stores := role.Capacity.Storage(); stores && key.pool != "" && key.node != "" &&
+		_, lost := observe.Lost(s.cluster, role.ID) // its replacement may run on the same Node
+		if _, stores := role.Capacity.Storage(); stores && !lost && key.pool != "" && key.node != "" &&
 			tagValue(role, v1beta2.TagCluster) == s.cluster.Name+"/"+s.cluster.Namespace {
 			slot := s.slot(key)
 			slot.RoleIDs = append(slot.RoleIDs, string(role.ID))
@@ -135,13 +135,16 @@ func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
 			roles[cmp.Or(slot.PinnedID, key.pool+"/"+key.node)] = true
 		}
 	}
+	for _, lost := range s.cluster.Status.LostNodes { // a replacement takes its place
+		delete(roles, lost.NodeID)
+	}
 	return len(roles)
 }
 
 // busy explains why no new member may start. A node that is down is no reason, because the member may replace it.
 func busy(snap observe.Snapshot, view observe.Process) string {
 	switch {
-	case slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool { return isLost(node.GarageNode) }):
+	case snap.ReplacingLost() != "":
 		return "" // the other operations may be waiting for the replacement
 	case snap.Draining() != "":
 		return snap.Draining() + " is draining"

@@ -188,16 +188,16 @@ func (s *State) addMembers(nodes observe.Nodes) {
 		s.slot(slotOfMember(object)).Member = &membership.Member{
 			Name: object.Name, ID: object.Status.NodeID,
 			HadRole:  !observe.NeverInLayout(object.Status) || observe.RoleVersion(s.cluster, node) > 0,
-			Retiring: observe.IsSurplus(s.cluster, object), Lost: isLost(object),
+			Retiring: observe.IsSurplus(s.cluster, object), Lost: isLost(s.cluster, object),
 			Deleting: object.DeletionTimestamp != nil, Suspended: node.Suspended() != "",
 		}
 	}
 }
 
 // isLost reports whether the user has accepted that the member leaves without a drain.
-func isLost(node *v1beta1.GarageNode) bool {
-	return node.Annotations["garage.rajsingh.info/acknowledge-lost-source"] != "" ||
-		node.DeletionTimestamp != nil && node.Annotations[v1beta2.AnnotationAllowMissingData] == "true"
+func isLost(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	_, lost := observe.Lost(cluster, observe.Recorded(node))
+	return lost || node.DeletionTimestamp != nil && node.Annotations[v1beta2.AnnotationAllowMissingData] == "true"
 }
 
 // addHosts adds a slot for every Node that a pool selects or has marked.

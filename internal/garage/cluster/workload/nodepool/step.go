@@ -1,6 +1,7 @@
 package nodepool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -83,6 +84,11 @@ type Step struct {
 	// Layout is the layout plan, and Conflicts are the failures of the identity check by GarageNode name.
 	Layout    layout.Plan
 	Conflicts map[string]string
+	// Image is the operator's own image.
+	Image string
+
+	// checked has the result of checkDirectories.
+	checked map[slotKey]string
 }
 
 // Run takes the next membership actions and returns the NodeLocalPoolsReady condition. The condition is the zero value
@@ -92,6 +98,16 @@ func (s Step) Run(ctx context.Context, snap observe.Snapshot, state *State) (*me
 		return &metav1.Condition{}, step.Result{}
 	}
 	state.explain(ctx, s.Env)
+	var err error
+	if s.checked, err = s.checkDirectories(ctx, snap, state); err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	return s.changeMembership(ctx, snap, state)
+}
+
+func (s Step) changeMembership(
+	ctx context.Context, snap observe.Snapshot, state *State,
+) (*metav1.Condition, step.Result) {
 	plan, err := s.decide(snap, state)
 	if err == nil {
 		err = state.updateMembers(ctx, s.Env.Applier, snap.Plan)
@@ -143,6 +159,9 @@ func (s Step) decide(snap observe.Snapshot, state *State) (membership.Plan, erro
 			return membership.Plan{}, err
 		}
 		pool.Published = set && config
+	}
+	for key, problem := range s.checked {
+		state.slot(key).Conflict = cmp.Or(state.slot(key).Conflict, problem)
 	}
 	view := newestView(snap)
 	state.addRoles(view.Layout.Roles)

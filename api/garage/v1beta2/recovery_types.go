@@ -1,0 +1,94 @@
+package v1beta2
+
+// Annotations and labels for replacing disks and nodes.
+const (
+	// AnnotationAcknowledgeLostSource on a GarageNode, set to its node ID together with AnnotationDrain, declares the
+	// node permanently lost. It cannot be withdrawn once the operator has accepted it.
+	AnnotationAcknowledgeLostSource = "garage.rajsingh.info/acknowledge-lost-source"
+	// AnnotationRemoveLostRole on a GarageNode, set to its node ID, lets the operator remove the layout role of a node
+	// that is acknowledged as lost.
+	AnnotationRemoveLostRole = "garage.rajsingh.info/remove-lost-role"
+	// AnnotationAcknowledgeLostData on a GarageNode, set to its node ID, lets the node continue on an empty data
+	// volume. The operator removes it when the blocks are restored.
+	AnnotationAcknowledgeLostData = "garage.rajsingh.info/acknowledge-lost-data"
+	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
+	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
+	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.
+	AnnotationDiskTask = "garage.rajsingh.info/disk-task"
+	// AnnotationCycle set to "true" on a healthy GarageNode replaces it with a new node on new volumes.
+	AnnotationCycle = "garage.rajsingh.info/cycle"
+	// LabelCycleSibling on a GarageNode is the UID of the GarageNode that it was created to replace.
+	LabelCycleSibling = "garage.rajsingh.info/cycle-sibling"
+)
+
+// ConditionStorageRecoveryReady is False while a disk or node is lost or being replaced. It is absent otherwise.
+const ConditionStorageRecoveryReady = "StorageRecoveryReady"
+
+// Reasons for the StorageRecoveryReady condition, in addition to the values of RecoveryPhase.
+const (
+	// ReasonDataVolumeLost means that a node's data volume is empty or being deleted.
+	ReasonDataVolumeLost = "DataVolumeLost"
+	// ReasonMetadataVolumeLost means that the volume with a node's identity was replaced or is being deleted.
+	ReasonMetadataVolumeLost = "MetadataVolumeLost"
+	// ReasonNodeUnreachable means that no member has seen a node for ten minutes.
+	ReasonNodeUnreachable = "NodeUnreachable"
+	// ReasonRecoveryBlocked means that an acknowledgement is invalid or unsafe, or that a node has outdated volumes.
+	ReasonRecoveryBlocked = "RecoveryBlocked"
+	// ReasonReplacingDataVolume means that a node is restarting on an empty data volume.
+	ReasonReplacingDataVolume = "ReplacingDataVolume"
+)
+
+// ReasonRecovering is the reason for Ready=False while an acknowledged loss is being repaired.
+const ReasonRecovering = "Recovering"
+
+// RecoveryPhase is the progress of the recovery from a lost node.
+// +kubebuilder:validation:Enum=Fencing;WaitingForRoleRemoval;WaitingForReplacement;RemovingRole;SettlingLayout;Resyncing;Completed
+type RecoveryPhase string
+
+const (
+	// RecoveryFencing means that the node's workload or Pod still exists.
+	RecoveryFencing RecoveryPhase = "Fencing"
+	// RecoveryWaitingForRoleRemoval means that the user must remove the role, or request its removal.
+	RecoveryWaitingForRoleRemoval RecoveryPhase = "WaitingForRoleRemoval"
+	// RecoveryWaitingForReplacement means that Garage needs another node before the role can be removed.
+	RecoveryWaitingForReplacement RecoveryPhase = "WaitingForReplacement"
+	// RecoveryRemovingRole means that the operator is changing the layout.
+	RecoveryRemovingRole RecoveryPhase = "RemovingRole"
+	// RecoverySettlingLayout means that an active layout version still includes the node.
+	RecoverySettlingLayout RecoveryPhase = "SettlingLayout"
+	// RecoveryResyncing means that the other nodes are restoring the lost replicas.
+	RecoveryResyncing RecoveryPhase = "Resyncing"
+	// RecoveryCompleted means that all surviving data is fully replicated again.
+	RecoveryCompleted RecoveryPhase = "Completed"
+)
+
+// LostNode records a node that the user has declared permanently lost.
+type LostNode struct {
+	// nodeId is the Garage node ID, 64 hexadecimal digits.
+	// +required
+	// +kubebuilder:validation:MinLength=64
+	// +kubebuilder:validation:MaxLength=64
+	NodeID string `json:"nodeId,omitempty"`
+	// garageNodeName is the name of the GarageNode that had this ID. A replacement can have the same name.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	GarageNodeName string `json:"garageNodeName,omitempty"`
+	// kubernetesNodeName is the Kubernetes node with the host directories, if the node was in a node-local pool.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	KubernetesNodeName string `json:"kubernetesNodeName,omitempty"`
+	// removeRole is true if the user has requested that the operator removes the node's layout role.
+	// +optional
+	RemoveRole *bool `json:"removeRole,omitempty"`
+	// step is the progress of the recovery.
+	// +required
+	Step RecoveryPhase `json:"step,omitempty"`
+}
+
+// AllowsDeletion reports whether the lost node's GarageNode can be deleted. That includes the wait for a replacement,
+// which may need the GarageNode's name or its Kubernetes node.
+func (p RecoveryPhase) AllowsDeletion() bool {
+	return p == RecoveryCompleted || p == RecoveryWaitingForReplacement
+}

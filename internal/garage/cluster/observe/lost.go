@@ -1,0 +1,79 @@
+package observe
+
+import (
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+)
+
+// Lost returns the persisted record of a lost node ID, and whether there is one.
+func Lost(cluster *v1beta2.GarageCluster, id adminapi.NodeID) (v1beta2.LostNode, bool) {
+	for _, lost := range cluster.Status.LostNodes {
+		if lost.NodeID == string(id) {
+			return lost, true
+		}
+	}
+	return v1beta2.LostNode{}, false
+}
+
+// IsLost reports whether the operator has accepted that the node is permanently lost.
+func (s Snapshot) IsLost(node Node) bool {
+	_, lost := Lost(s.Cluster, Recorded(node.GarageNode))
+	return lost
+}
+
+// WithoutLost returns the snapshot as if the lost nodes had been deleted.
+func (s Snapshot) WithoutLost() Snapshot {
+	if len(s.Cluster.Status.LostNodes) > 0 {
+		s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), s.IsLost)
+	}
+	return s
+}
+
+// ReplacingLost returns the name of a lost node whose replicas are not restored yet, or "".
+func (s Snapshot) ReplacingLost() string {
+	for _, lost := range s.Cluster.Status.LostNodes {
+		if lost.Step != v1beta2.RecoveryCompleted {
+			return lost.GarageNodeName
+		}
+	}
+	return ""
+}
+
+// Recovering is like ReplacingLost, but also includes lost data volumes and losses that are not accepted yet.
+func (s Snapshot) Recovering() string {
+	for _, node := range s.WithoutLost().Nodes {
+		if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || node.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+			return node.Name()
+		}
+	}
+	return s.ReplacingLost()
+}
+
+// Confirms reports whether the GarageNode has the annotation with its own node ID as the value.
+func (n Node) Confirms(annotation string) bool {
+	id := Recorded(n.GarageNode)
+	return id != "" && strings.EqualFold(n.GarageNode.Annotations[annotation], string(id))
+}
+
+// OutdatedPVCs returns the names of the node's PVCs that a lost node has used.
+func (n Node) OutdatedPVCs() []string {
+	var names []string
+	for _, pvc := range n.ManagedPVCs() {
+		if pvc.Annotations[v1beta2.AnnotationLostNodeID] != "" {
+			names = append(names, pvc.Name)
+		}
+	}
+	return names
+}
+
+// MarkOutdated annotates the PVC of a lost node, so that no node starts on it and no GarageCluster adopts it.
+func MarkOutdated(pvc *corev1.PersistentVolumeClaim, id adminapi.NodeID) {
+	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationLostNodeID, string(id))
+	delete(pvc.Annotations, v1beta2.AnnotationClusterUID)
+}

@@ -1,0 +1,83 @@
+package render
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+)
+
+var (
+	// slotSuffix follows the cluster's name in the name of an operator-created node. Each cycle increases the number
+	// after the r. The ordinal stays last, because a validation rule of the CRD reads it there.
+	slotSuffix = regexp.MustCompile(`^(?:-r([1-9]\d{0,3}))?-storage-(0|[1-9]\d{0,3})$`)
+	// cycledName matches the name of a user-created node's replacement.
+	cycledName = regexp.MustCompile(`^(.+)-r([1-9]\d{0,3})$`)
+)
+
+// Slot parses the name of an operator-created node into its ordinal and the number of cycles that led to it.
+func Slot(cluster, name string) (ordinal, cycles int, ok bool) {
+	suffix, found := strings.CutPrefix(name, cluster)
+	match := slotSuffix.FindStringSubmatch(suffix)
+	if !found || match == nil {
+		return 0, 0, false
+	}
+	cycles, _ = strconv.Atoi(match[1]) // 0 if absent
+	ordinal, _ = strconv.Atoi(match[2])
+	return ordinal, cycles, true
+}
+
+// SiblingName returns the name of the GarageNode that replaces node in a cycle.
+func SiblingName(node *v1beta1.GarageNode) string {
+	cluster := node.Spec.ClusterRef.Name
+	if ordinal, cycles, ok := Slot(cluster, node.Name); ok {
+		return NodeName(fmt.Sprintf("%s-r%d", cluster, cycles+1), ordinal)
+	}
+	if match := cycledName.FindStringSubmatch(node.Name); match != nil {
+		cycles, _ := strconv.Atoi(match[2])
+		return fmt.Sprintf("%s-r%d", match[1], cycles+1)
+	}
+	return node.Name + "-r1"
+}
+
+// Sibling returns the GarageNode that replaces node in a cycle. It returns an error if two nodes cannot share the spec.
+func (p *Plan) Sibling(node *v1beta1.GarageNode) (*v1beta1.GarageNode, error) {
+	sibling := &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Namespace: node.Namespace, Name: SiblingName(node), Labels: map[string]string{}},
+		Spec:       *node.Spec.DeepCopy(),
+	}
+	sibling.Spec.NodeID = ""
+	if err := p.checkRepeatable(node); err != nil {
+		return nil, err
+	}
+	if ordinal, auto := Ordinal(node); auto && metav1.IsControlledBy(node, p.cluster) {
+		desired, err := p.AutoNode(ordinal)
+		if err != nil {
+			return nil, err
+		}
+		sibling.Labels, sibling.OwnerReferences = desired.Labels, []metav1.OwnerReference{*metav1.GetControllerOf(node)}
+	}
+	sibling.Labels[v1beta2.LabelCycleSibling] = string(node.UID)
+	return sibling, p.checkNode(sibling)
+}
+
+func (p *Plan) checkRepeatable(node *v1beta1.GarageNode) error {
+	if node.Spec.Storage == nil {
+		return errors.New("the operator does not create the node's volumes")
+	}
+	if address, _ := p.publicAddr(node); address != "" {
+		return errors.New("the replacement would advertise the same rpcPublicAddr")
+	}
+	disks, err := volumesOf(node)
+	if slices.ContainsFunc(disks.all(), func(d disk) bool { return d.shape.Size == nil || d.shape.ExistingClaim != "" }) {
+		return errors.New("the node uses an existingClaim or an EmptyDir")
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+package status
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+)
+
+// maxMessage is the length at which a condition message is truncated.
+const maxMessage = 1024
+
+// recovering returns the name of a node whose acknowledged loss is not repaired yet, or "".
+func (r Report) recovering() string {
+	return observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}.Recovering()
+}
+
+// recoveryReady builds the StorageRecoveryReady condition, which is present only while False.
+func (r Report) recoveryReady() []metav1.Condition {
+	if r.Recovery == nil {
+		return previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageRecoveryReady)
+	}
+	if len(r.Recovery.Findings) == 0 {
+		return nil
+	}
+	first := r.Recovery.Findings[0]
+	if count := len(r.Recovery.Findings); count > 1 {
+		first.Message = fmt.Sprintf("(1 of %d) %s", count, first.Message)
+	}
+	return []metav1.Condition{
+		condition(v1beta2.ConditionStorageRecoveryReady, metav1.ConditionFalse, first.Reason, first.Message),
+	}
+}
+
+// withRecovery adds the state of a loss to the Ready condition. It never lets a command be truncated.
+func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
+	if name := r.recovering(); name != "" && r.Failure.Text == "" {
+		ready = condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonRecovering,
+			"Recovering from a loss on "+name+".")
+	}
+	for _, loss := range r.recoveryReady() {
+		if len(joinSentences(ready.Message, loss.Message)) > maxMessage {
+			loss.Message = "See condition " + loss.Type + "."
+		}
+		ready.Message = joinSentences(ready.Message, loss.Message)
+	}
+	return ready
+}
+
+// lossOf returns the DrainPrepared condition of a node that is acknowledged as lost, or nil.
+func (r Report) lossOf(node observe.Node) []metav1.Condition {
+	id := observe.Recorded(node.GarageNode)
+	_, accepted := observe.Lost(r.Cluster, id)
+	if !accepted && node.GarageNode.Annotations[v1beta2.AnnotationAcknowledgeLostSource] == "" {
+		return nil
+	}
+	for _, finding := range ptr.Deref(r.Recovery, recovery.Plan{}).Findings {
+		if finding.ID != id {
+			continue
+		}
+		value, reason := metav1.ConditionFalse, v1beta1.ReasonReplacingLostNode
+		switch finding.Reason {
+		case v1beta2.ReasonRecoveryBlocked:
+			reason = v1beta1.ReasonPreparationBlocked
+		case string(v1beta2.RecoveryWaitingForReplacement):
+			reason = v1beta1.ReasonWaitingForReplacement
+		case string(v1beta2.RecoveryCompleted):
+			value, reason = metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion
+		}
+		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, finding.Message)}
+	}
+	return previousCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared)
+}
+
+// fillCycle sets the cycle fields of a node's status and returns its Cycling condition, if it has one.
+func (r Report) fillCycle(next *v1beta1.GarageNodeStatus, node observe.Node) []metav1.Condition {
+	if r.Cycles == nil {
+		return previousCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionCycling)
+	}
+	state, value := r.Cycles[node.Name()], metav1.ConditionTrue
+	next.CyclePhase, next.CycleSiblingName, next.CycleSiblingNodeID = state.Phase, state.Sibling, string(state.SiblingID)
+	switch {
+	case state.Reason == "":
+		return nil
+	case state.Phase == "":
+		value = metav1.ConditionFalse
+	}
+	return []metav1.Condition{condition(v1beta1.ConditionCycling, value, state.Reason, state.Message)}
+}
+
+func previousCondition(conditions []metav1.Condition, kind string) []metav1.Condition {
+	if previous := meta.FindStatusCondition(conditions, kind); previous != nil {
+		return []metav1.Condition{*previous}
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+// Package cycle replaces a healthy node with a new one on new volumes. It creates a sibling GarageNode, waits until
+// the sibling has joined the layout, requests a drain of the source, and deletes the drained source.
+//
+// The cycle has no journal. Its phase follows from the two GarageNodes, and the sibling's name is deterministic, so a
+// crash repeats at most one idempotent write. The drain and the GarageNode finalizer protect the data, exactly as if a
+// user had taken these steps.
+package cycle
+
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+)
+
+// A Kind is a type of action.
+type Kind string
+
+const (
+	// Create creates the sibling of the target.
+	Create Kind = "Create"
+	// Drain adds the drain annotation to the target.
+	Drain Kind = "Drain"
+	// Delete deletes the target.
+	Delete Kind = "Delete"
+)
+
+// State is the progress of one node's cycle and its next action.
+type State struct {
+	Phase v1beta1.CyclePhase
+	// Reason and Message are those of the Cycling condition.
+	Reason, Message string
+	Sibling         string
+	SiblingID       adminapi.NodeID
+	// Action is empty if the cycle is waiting. Target names the source, or the sibling of a cancelled cycle.
+	Action Kind
+	Target string
+}
+
+// Plan contains the cycles, by the name of the source.
+type Plan map[string]State
+
+// Decide returns the state of every requested or unfinished cycle. Only one runs at a time. settled is true if the
+// layout matches the spec and has synced.
+func Decide(snap observe.Snapshot, settled bool) Plan {
+	plan, running, nodes := Plan{}, "", snap.WithoutLost().Nodes
+	siblings := map[string]observe.Node{}
+	for _, node := range nodes {
+		if source := node.GarageNode.Labels[v1beta2.LabelCycleSibling]; source != "" {
+			siblings[source] = node
+		}
+	}
+	for _, source := range nodes {
+		if sibling, exists := siblings[string(source.GarageNode.UID)]; exists {
+			plan[source.Name()], running = advance(snap, source, sibling, settled), source.Name()
+		}
+	}
+	for _, source := range nodes {
+		if _, started := plan[source.Name()]; started || !source.CycleRequested() {
+			continue
+		}
+		if why := cmp.Or(unsupported(snap, source), notNow(snap, source, running)); why != "" {
+			plan[source.Name()] = State{Reason: v1beta1.ReasonCycleBlocked, Message: "The cycle cannot start: " + why + "."}
+			continue
+		}
+		state := provisioning(render.SiblingName(source.GarageNode))
+		state.Action, state.Target = Create, source.Name()
+		plan[source.Name()], running = state, source.Name()
+	}
+	return plan
+}
+
+func unsupported(snap observe.Snapshot, source observe.Node) string {
+	name := render.SiblingName(source.GarageNode)
+	if _, taken := snap.Nodes.Get(name); taken {
+		return "GarageNode " + name + " already exists"
+	}
+	if _, err := snap.Plan.Sibling(source.GarageNode); err != nil {
+		return err.Error() + ". Add a node and drain this one instead"
+	}
+	return ""
+}
+
+func notNow(snap observe.Snapshot, source observe.Node, running string) string {
+	switch object := source.GarageNode; {
+	case source.DrainRequested() || object.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, object):
+		return "the node is being removed"
+	case object.Status.Phase != v1beta2.PhaseReady:
+		return "the node is not ready"
+	case running != "":
+		return running + " is replaced first"
+	}
+	return source.Suspended()
+}
+
+func provisioning(sibling string) State {
+	return State{
+		Phase: v1beta1.CycleProvisioning, Reason: v1beta1.ReasonSiblingProvisioning, Sibling: sibling,
+		Message: "Waiting for the replacement, GarageNode " + sibling + ", to join the layout.",
+	}
+}
+
+func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) State {
+	state := provisioning(sibling.Name())
+	state.SiblingID = observe.Recorded(sibling.GarageNode)
+	joined := sibling.GarageNode.Status.Phase == v1beta2.PhaseReady
+	switch {
+	case sibling.DrainRequested() || !source.CycleRequested() && !source.DrainRequested():
+		state.Phase, state.Reason = "", v1beta1.ReasonCancelling
+		state.Message = "The cycle was cancelled. Its replacement, " + sibling.Name() + ", is drained and then deleted."
+		state.Action, state.Target = nextRemovalAction(snap, sibling), sibling.Name()
+	case source.DrainRequested() || joined && settled:
+		state.Phase, state.Reason = v1beta1.CycleDraining, v1beta1.ReasonDraining
+		state.Message = "The node is drained and then deleted. To cancel, remove its cycle and drain annotations."
+		state.Action, state.Target = nextRemovalAction(snap, source), source.Name()
+	case joined:
+		state.Phase, state.Reason = v1beta1.CycleSyncing, v1beta1.ReasonSiblingSyncing
+		state.Message = "Waiting for the layout to settle with " + sibling.Name() + "."
+	}
+	return state
+}
+
+func nextRemovalAction(snap observe.Snapshot, node observe.Node) Kind {
+	switch recorded := node.GarageNode.Status; {
+	case node.Suspended() != "":
+	case !node.DrainRequested():
+		return Drain
+	case node.GarageNode.DeletionTimestamp != nil:
+	case observe.NeverInLayout(recorded) || drain.ProvedNodeID(snap.Cluster, recorded) != "":
+		return Delete
+	}
+	return ""
+}

@@ -1,0 +1,127 @@
+package layout
+
+import (
+	"maps"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// GateFenced blocks the removal of a lost node's role while a member sees that node as up.
+const GateFenced = "LostNodesDown"
+
+// recoveryChecks are the gates while a fenced node has a role. The layout cannot settle in that state, and no rollout
+// or drain can finish, so the change does not wait for them.
+var recoveryChecks = []gates.Check[view]{
+	{Name: GateFenced, Blocks: fencedNodeUp},
+	{Name: GateAnswers, Blocks: silent},
+	{Name: GateAgrees, Blocks: differing},
+	{Name: GateConnected, Blocks: disconnected},
+	{Name: GateStaging, Blocks: foreign},
+	{Name: GateRoom, Blocks: full},
+}
+
+// Fenced is a lost node that has been stopped.
+type Fenced struct {
+	Name string
+	// Remove is true if the user has requested the removal of its role.
+	Remove bool
+}
+
+func fencedNodes(cluster *v1beta2.GarageCluster) map[adminapi.NodeID]Fenced {
+	fenced := map[adminapi.NodeID]Fenced{}
+	for _, lost := range cluster.Status.LostNodes {
+		if lost.Step != v1beta2.RecoveryFencing && lost.Step != v1beta2.RecoveryCompleted {
+			fenced[adminapi.NodeID(lost.NodeID)] = Fenced{Name: lost.GarageNodeName, Remove: ptr.Deref(lost.RemoveRole, false)}
+		}
+	}
+	return fenced
+}
+
+func (in Input) isFenced(id adminapi.NodeID) bool {
+	_, fenced := in.Fenced[id]
+	return fenced
+}
+
+func (v view) hasFencedRole() bool {
+	return slices.ContainsFunc(v.at.Roles, func(role adminapi.NodeRole) bool { return v.isFenced(role.ID) })
+}
+
+// planRecovery adds the new nodes and removes the requested fenced roles in one version. If the cluster has only as
+// many nodes as its replication factor, Garage accepts the removal only together with an addition.
+func (v view) planRecovery(plan Plan) Plan {
+	v.Drained = "" // a drain's staged change would be applied too, so it counts as foreign
+	v.change, v.reason, plan.NeedsReplacement = v.recoveryChange()
+	plan.Wanted, plan.Version = true, v.version()
+	if plan.Action = v.skip(); plan.Action != nil {
+		return plan
+	}
+	if staged := v.stagedNow(); v.stale(staged) {
+		return v.withdraw(plan, staged)
+	}
+	if empty(v.change) {
+		plan.Gates = []gates.Gate{{Name: GateConnected, Why: "a lost node still has a role"}}
+		return plan
+	}
+	plan = v.planApply(plan, recoveryChecks)
+	plan.NeedsReplacement = plan.Refused != "" // too few zones or too little capacity
+	return plan
+}
+
+// recoveryChange never enlarges the layout. Buckets and keys need a majority of the largest active version in every
+// active version, so a fourth role would make all three old nodes necessary, including the lost one.
+func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, tooFew bool) {
+	var parts []string
+	limit := StorageNodesExcept(v.at.Roles, "")
+	storage := limit
+	for _, role := range v.at.Roles {
+		if fenced := v.Fenced[role.ID]; fenced.Remove {
+			change.Roles = append(change.Roles, adminapi.Remove(role.ID))
+			parts, storage = append(parts, "removed lost node "+fenced.Name), storage-1
+		}
+	}
+	_, _, additions, names := v.compare(v.at)
+	for i, role := range additions {
+		joins := func(n Node) bool { return n.ID == role.Node() && v.reachable(n) }
+		if storage < limit && slices.ContainsFunc(v.Nodes, joins) {
+			change.Roles = append(change.Roles, role)
+			parts, storage = append(parts, "new role for "+names[i]), storage+1
+		}
+	}
+	if storage < v.Factor {
+		return adminapi.LayoutChange{}, "", true
+	}
+	return change, msgfmt.Names(parts), false
+}
+
+func fencedNodeUp(v view) (string, bool) {
+	for _, id := range slices.Sorted(maps.Keys(v.Fenced)) {
+		for _, node := range v.Nodes {
+			if seen, _ := node.View.Get(); sees(seen, id) {
+				return node.Name + " is connected to lost node " + v.Fenced[id].Name, true
+			}
+		}
+	}
+	return "", false
+}
+
+// skipFenced acknowledges the current version on behalf of fenced nodes. It never marks data as synced. Garage skips
+// every node that is down, so all of those must be fenced.
+func (v view) skipFenced() *Action {
+	if len(v.Fenced) == 0 {
+		return nil
+	}
+	for id := range v.dead() {
+		if !v.isFenced(id) {
+			return nil
+		}
+	}
+	v.Request = &Request{Kind: RequestSkip}
+	v.Request.Hash = v.skipHash()
+	return v.skip()
+}

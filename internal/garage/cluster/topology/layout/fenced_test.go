@@ -1,0 +1,71 @@
+package layout
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+)
+
+// Nodes a and b survive, c is fenced, and d is a replacement.
+func TestFencedRoleIsReplaced(t *testing.T) {
+	type edit = func(*Input, *View)
+	assigned := adminapi.Role{Zone: "z", Capacity: adminapi.Bytes(1 << 30)}
+	swapped := func(_ *Input, v *View) {
+		v.Layout.Version, v.Layout.Roles[2].ID = 2, "d"
+		v.History = adminapi.LayoutHistory{
+			CurrentVersion: 2, Trackers: map[adminapi.NodeID]adminapi.Tracker{"a": {Ack: 2}, "c": {Ack: 1}},
+		}
+	}
+	const swap = "Apply: removed lost node c, new role for d"
+	for name, c := range map[string]struct {
+		edit edit
+		want string
+	}{
+		"swap":                    {func(*Input, *View) {}, swap},
+		"during other operations": {func(in *Input, _ *View) { in.Drained, in.Replaced, in.Mixed = "e", "a", "m" }, swap},
+		"no replacement":          {func(in *Input, _ *View) { in.Nodes = in.Nodes[:2] }, "needs a replacement"},
+		"enough survivors": {
+			func(in *Input, _ *View) { in.Nodes, in.Factor = in.Nodes[:2], 2 }, "Apply: removed lost node c",
+		},
+		"removal not requested": {func(in *Input, _ *View) { in.Fenced["c"] = Fenced{} }, "[MembersConnected]"},
+		"not fenced":            {func(in *Input, _ *View) { in.Fenced = nil }, "[MembersConnected]"},
+		"lost node is up":       {func(_ *Input, v *View) { v.Status.Nodes[2].Up = true }, "[LostNodesDown]"},
+		"another node is down":  {func(_ *Input, v *View) { v.Status.Nodes[1].Up = false }, "[MembersConnected]"},
+		"a drain has staged a removal": {func(in *Input, v *View) {
+			in.Drained, v.Layout.Staged = "b", []adminapi.RoleChange{adminapi.Remove("b")}
+		}, "[StagingOwn]"},
+		"skip": {swapped, "Skip: continuing without acknowledgement from c"},
+		"skip would include another node": {func(in *Input, v *View) {
+			swapped(in, v)
+			v.History.Trackers["e"] = adminapi.Tracker{}
+		}, "[]"},
+	} {
+		in := Input{Factor: 3, Fenced: map[adminapi.NodeID]Fenced{"c": {Name: "c", Remove: true}}}
+		seen := View{Layout: adminapi.Layout{Version: 1}}
+		for _, node := range []adminapi.NodeID{"a", "b", "c", "d"} {
+			seen.Status.Nodes = append(seen.Status.Nodes, adminapi.NodeStatus{ID: node, Up: node != "c"})
+			seen.Layout.Roles = append(seen.Layout.Roles, adminapi.NodeRole{ID: node, Role: assigned})
+			in.Nodes = append(in.Nodes, Node{Name: string(node), ID: node, Role: assigned})
+		}
+		seen.Layout.Roles, in.Nodes = seen.Layout.Roles[:3], slices.Delete(in.Nodes, 2, 3)
+		c.edit(&in, &seen)
+		for i := range in.Nodes {
+			in.Nodes[i].View = fact.Known(seen)
+		}
+		plan := Decide(in)
+		got := fmt.Sprint(gates.Names(plan.Gates))
+		switch {
+		case plan.Action != nil && !plan.Action.AllowMissing:
+			got = string(plan.Action.Kind) + ": " + plan.Action.For
+		case plan.NeedsReplacement:
+			got = "needs a replacement"
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

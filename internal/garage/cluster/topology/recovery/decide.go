@@ -1,0 +1,316 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// maxLostNodes is the size limit of status.lostNodes.
+const maxLostNodes = 128
+
+// Input is the state that Decide evaluates.
+type Input struct {
+	observe.Snapshot
+	// Layout is the layout plan for the same snapshot.
+	Layout layout.Plan
+	// Rebuild is what the verification of Plan.Resyncing waits for, or "" once it has passed.
+	Rebuild fact.Fact[string]
+	Now     time.Time
+}
+
+// A Kind is a type of action.
+type Kind string
+
+const (
+	// Accept records a node as lost. It cannot be undone.
+	Accept Kind = "Accept"
+	// Fence stops a lost node's workload.
+	Fence Kind = "Fence"
+	// ReleasePVCs stops a node and finalizes its deleted data PVCs, which can destroy their volumes.
+	ReleasePVCs Kind = "ReleasePVCs"
+	// ResetDataLayout starts the Pod that lets Garage accept an empty data directory.
+	ResetDataLayout Kind = "ResetDataLayout"
+	// Finish removes the acknowledge-lost-data annotation.
+	Finish Kind = "Finish"
+)
+
+// An Action is one operation on a GarageNode with the given node ID.
+type Action struct {
+	Kind Kind
+	Node string
+	ID   adminapi.NodeID
+}
+
+// A Finding is the state of one loss and the user's next step, for a condition.
+type Finding struct {
+	ID              adminapi.NodeID
+	Reason, Message string
+}
+
+// Plan is the result of Decide.
+type Plan struct {
+	Actions []Action
+	// Lost is the next status.lostNodes. It does not include the targets of Accept actions.
+	Lost []v1beta2.LostNode
+	// Findings start with those that end in a command for the user.
+	Findings []Finding
+	// Resyncing lists the IDs whose recovery waits only for the verification.
+	Resyncing []adminapi.NodeID
+}
+
+type decision struct {
+	Input
+	plan Plan
+	// witnesses are the responding members that have a role and are not lost, and a management handle's endpoint.
+	witnesses []observe.Process
+}
+
+// Decide returns the next recovery actions and the findings to report.
+func Decide(in Input) Plan {
+	d, live := &decision{Input: in}, in.WithoutLost().Nodes
+	for _, node := range live {
+		if p, known := in.Processes.Verified(node).Get(); known && adminapi.HasRole(p.Layout.Roles, p.ID) {
+			d.witnesses = append(d.witnesses, p)
+		}
+	}
+	if view, isHandle := in.Processes.Of(observe.EndpointName).Get(); isHandle && view.Layout.Version > 0 {
+		d.witnesses = append(d.witnesses, view)
+	}
+	for _, lost := range in.Cluster.Status.LostNodes {
+		d.plan.Lost = append(d.plan.Lost, d.advance(lost))
+	}
+	for _, node := range live {
+		switch annotations := node.GarageNode.Annotations; {
+		case len(node.OutdatedPVCs()) > 0:
+			d.report(node, v1beta2.ReasonRecoveryBlocked, d.outdatedPVCsMessage(node))
+		case annotations[v1beta2.AnnotationAcknowledgeLostSource] != "":
+			d.planAcceptance(node)
+		case annotations[v1beta2.AnnotationAcknowledgeLostData] != "":
+			d.planDataVolume(node)
+		default:
+			d.diagnose(node)
+		}
+	}
+	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
+	return d.plan
+}
+
+func (d *decision) do(kind Kind, node observe.Node) {
+	d.plan.Actions = append(d.plan.Actions, Action{kind, node.Name(), observe.Recorded(node.GarageNode)})
+}
+
+func (d *decision) report(node observe.Node, reason, message string) {
+	d.plan.Findings = append(d.plan.Findings, Finding{observe.Recorded(node.GarageNode), reason, message})
+}
+
+func (d *decision) anyWitness(is func(observe.Process) bool) bool {
+	return slices.ContainsFunc(d.witnesses, is)
+}
+
+func (d *decision) isUp(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool { return p.SeesUp(id) })
+}
+
+func (d *decision) hasRole(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool { return adminapi.HasRole(p.Layout.Roles, id) })
+}
+
+func (d *decision) hasStagedRole(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool {
+		return slices.ContainsFunc(p.Layout.Staged, func(change adminapi.RoleChange) bool { return change.Node() == id })
+	})
+}
+
+// isTracked reports whether a layout transition involves the node.
+func (d *decision) isTracked(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool { _, tracked := p.History.Trackers[id]; return tracked })
+}
+
+func (d *decision) planAcceptance(node observe.Node) {
+	why := cmp.Or(invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node))
+	switch {
+	case why != "":
+	case !node.DrainRequested():
+		why = "it also needs the annotation " + v1beta2.AnnotationDrain + "=true"
+	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
+		why = "too many other recoveries are in progress"
+	default:
+		d.do(Accept, node)
+		return
+	}
+	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("%s is not accepted as lost: %s. To withdraw the "+
+		"request, remove its acknowledge-lost-source and drain annotations.", node.Name(), why))
+}
+
+func invalidRequest(node observe.Node, annotation string) string {
+	if !node.Confirms(annotation) {
+		return fmt.Sprintf("%s is not its node ID %q", annotation, observe.Recorded(node.GarageNode))
+	}
+	return node.Suspended()
+}
+
+// notProvedDown returns why stopping the node could stop a working member, or "".
+func (d *decision) notProvedDown(node observe.Node) string {
+	id := observe.Recorded(node.GarageNode)
+	switch process, responds := d.Processes.Of(node.Name()).Get(); {
+	case responds && process.ID == id:
+		return "it is running"
+	case len(d.witnesses) == 0:
+		return "no other member is running to confirm that it is down"
+	case d.isUp(id):
+		return "Garage still reports it as up, which can take 90 seconds to change"
+	case responds && (d.hasRole(process.ID) || d.hasStagedRole(process.ID)):
+		return fmt.Sprintf("its Pod runs node %.16s, which has a role; remove that role with the Garage CLI", process.ID)
+	}
+	return ""
+}
+
+// withRoom returns a copy of the records. If the list is full, it omits the oldest record that is no longer in use.
+func withRoom(records []v1beta2.LostNode, nodes observe.Nodes) []v1beta2.LostNode {
+	oldest := slices.IndexFunc(records, func(lost v1beta2.LostNode) bool {
+		_, exists := nodes.WithID(adminapi.NodeID(lost.NodeID))
+		return lost.Step == v1beta2.RecoveryCompleted && !exists
+	})
+	if len(records) < maxLostNodes || oldest < 0 {
+		return slices.Clone(records)
+	}
+	return slices.Concat(records[:oldest], records[oldest+1:])
+}
+
+// advance returns the next state of a lost node's record.
+func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
+	id := adminapi.NodeID(lost.NodeID)
+	node, exists := d.Nodes.WithID(id)
+	if exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) {
+		lost.RemoveRole = new(true)
+	}
+	if node.Workload != nil {
+		d.do(Fence, node)
+	}
+	phase := v1beta2.RecoveryFencing
+	if node.Workload == nil && node.Pod == nil && !d.isUp(id) {
+		phase = d.phaseAfterFencing(lost)
+	}
+	if lost.Step != v1beta2.RecoveryCompleted {
+		lost.Step = phase
+	}
+	if exists || phase != v1beta2.RecoveryCompleted {
+		d.plan.Findings = append(d.plan.Findings, Finding{id, string(phase), d.progressMessage(lost, phase, node)})
+	}
+	return lost
+}
+
+func (d *decision) phaseAfterFencing(lost v1beta2.LostNode) v1beta2.RecoveryPhase {
+	switch id := adminapi.NodeID(lost.NodeID); {
+	case lost.Step == v1beta2.RecoveryCompleted || len(d.witnesses) == 0:
+		return lost.Step
+	case d.hasRole(id) && !ptr.Deref(lost.RemoveRole, false):
+		return v1beta2.RecoveryWaitingForRoleRemoval
+	case d.hasRole(id) && d.Layout.NeedsReplacement:
+		return v1beta2.RecoveryWaitingForReplacement
+	case d.hasRole(id):
+		return v1beta2.RecoveryRemovingRole
+	case d.isTracked(id):
+		return v1beta2.RecoverySettlingLayout
+	case !d.verify(id):
+		return v1beta2.RecoveryResyncing
+	}
+	return v1beta2.RecoveryCompleted
+}
+
+// verify requests the verification for id, and reports whether it has passed.
+func (d *decision) verify(id adminapi.NodeID) bool {
+	d.plan.Resyncing = append(d.plan.Resyncing, id)
+	waitingFor, known := d.Rebuild.Get()
+	return known && waitingFor == ""
+}
+
+// planDataVolume advances the replacement of a data volume.
+func (d *decision) planDataVolume(node observe.Node) {
+	_, responds := d.Processes.Verified(node).Get()
+	_, deleted := deletedPVCs(node)
+	switch why := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostData); {
+	case why != "":
+		d.report(node, v1beta2.ReasonRecoveryBlocked, "The data volume of "+node.Name()+" is not replaced: "+why+".")
+	case d.metadataProblem(node) != "":
+		d.diagnose(node)
+	case len(deleted) > 0:
+		d.planRelease(node, deleted)
+	case !responds || node.Pod.DeletionTimestamp != nil:
+		if len(node.TaskPods) == 0 && lastCrash(node) != nil {
+			d.do(ResetDataLayout, node)
+		}
+		d.report(node, v1beta2.ReasonReplacingDataVolume, restartMessage(node))
+	case d.verify(observe.Recorded(node.GarageNode)):
+		d.do(Finish, node)
+	default:
+		d.report(node, string(v1beta2.RecoveryResyncing), d.resyncMessage(node.Name()))
+	}
+}
+
+func (d *decision) planRelease(node observe.Node, pvcs []string) {
+	why := d.mayHaveLastReplica(node)
+	if why == "" || node.GarageNode.Annotations[v1beta2.AnnotationAllowMissingData] == "true" {
+		d.do(ReleasePVCs, node)
+		return
+	}
+	d.report(node, v1beta2.ReasonRecoveryBlocked, fmt.Sprintf("PVC %s is kept, because it may have the last replica "+
+		"of some data: %s. If that cannot be resolved, accept the loss with the annotation %s=true on GarageNode %s.",
+		msgfmt.Names(pvcs), why, v1beta2.AnnotationAllowMissingData, node.Name()))
+}
+
+// mayHaveLastReplica returns why the other nodes are not known to have all of the node's blocks, or "".
+func (d *decision) mayHaveLastReplica(node observe.Node) string {
+	switch {
+	case render.Factor(d.Cluster) == 1:
+		return "the replication factor is 1"
+	case render.Consistency(d.Cluster) == v1beta2.ConsistencyDangerous:
+		return "the consistency mode is dangerous"
+	case d.ReplacingLost() != "":
+		return d.ReplacingLost() + " is lost"
+	}
+	for _, other := range d.WithoutLost().Nodes {
+		if _, kept := deletedPVCs(other); len(kept) == 0 && other.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+			return other.Name() + " is still restoring its blocks"
+		}
+	}
+	return cmp.Or(health.Why(health.Members(d.WithoutLost()), node.Name()), d.Layout.PendingResync)
+}
+
+// deletedPVCs returns the names of the node's deleted PVCs that the operator's finalizer preserves.
+func deletedPVCs(node observe.Node) (metadata string, data []string) {
+	for _, pvc := range node.ManagedPVCs() {
+		switch {
+		case pvc.DeletionTimestamp == nil || !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
+		case pvc.Name == render.MetadataPVCName(node.Name()):
+			metadata = pvc.Name
+		default:
+			data = append(data, pvc.Name)
+		}
+	}
+	return metadata, data
+}
+
+// lastCrash returns the last exit of a Garage container that keeps failing, or nil.
+func lastCrash(node observe.Node) *corev1.ContainerStateTerminated {
+	garage := pods.Container(node.Pod, render.ContainerGarage)
+	if garage == nil || garage.Ready || node.Pod.DeletionTimestamp != nil {
+		return nil
+	}
+	return cmp.Or(garage.State.Terminated, garage.LastTerminationState.Terminated)
+}

@@ -1,0 +1,82 @@
+package rebuild
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// finished returns an idle table worker, an idle resync worker and a finished block repair.
+func finished() []adminapi.Worker {
+	return []adminapi.Worker{
+		{ID: 1, Name: "object sync", State: adminapi.WorkerIdle},
+		{ID: 2, Name: adminapi.ResyncWorker + "1", State: adminapi.WorkerIdle, QueueLength: fact.Known[uint64](9)},
+		{ID: 3, Name: "Block repair worker", State: adminapi.WorkerDone},
+	}
+}
+
+func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
+	const tables, blocks = 0, 1
+	type workers = []adminapi.Worker
+	for name, c := range map[string]struct {
+		round    int
+		change   func(*Member, workers)
+		want     string
+		relaunch bool
+	}{
+		"tables busy":     {tables, func(_ *Member, w workers) { w[0].State = adminapi.WorkerBusy }, "syncing", false},
+		"tables failing":  {tables, func(_ *Member, w workers) { w[0].ConsecutiveErrors = 1 }, "syncing", false},
+		"no table worker": {tables, func(_ *Member, w workers) { w[0].Name = "" }, "syncing", false},
+		"unknown":         {blocks, func(m *Member, _ workers) { *m = Member{} }, "did not report", false},
+		"repair running":  {blocks, func(_ *Member, w workers) { w[2].State = adminapi.WorkerBusy }, "running", false},
+		"repair failed":   {blocks, func(_ *Member, w workers) { w[2].Errors = 1 }, "failed", true},
+		"earlier repair":  {blocks, func(_ *Member, w workers) { w[2].ID = 2 }, "failed", true},
+		"resync busy":     {blocks, func(_ *Member, w workers) { w[1].State = adminapi.WorkerThrottled }, "fetching", false},
+		"missing block":   {blocks, func(m *Member, _ workers) { m.FailedBlocks = 1 }, "cannot fetch", false},
+	} {
+		p, after := Progress{round: c.round}, finished()
+		p.launched(Member{Workers: fact.Known(after[:2])}, start)
+		member := Member{Workers: fact.Known(after)}
+		c.change(&member, after)
+		p.observe([]Member{member}, start.Add(time.Hour))
+		launch, waiting := p.observe([]Member{member}, start.Add(2*time.Hour))
+		if p.round != c.round || !strings.Contains(fmt.Sprint(waiting), c.want) || len(launch) > 0 != c.relaunch {
+			t.Errorf("%s: round %d, waiting for %q, %d launches", name, p.round, waiting, len(launch))
+		}
+	}
+}
+
+func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
+	var p Progress
+	now := start
+	for round, want := range []time.Duration{startDelay, 2 * startDelay} {
+		began := now
+		for ; p.round == round && now.Sub(began) < time.Hour; now = now.Add(time.Second) {
+			if launch, _ := p.observe([]Member{{Workers: fact.Known(finished())}}, now); len(launch) > 0 {
+				p.launched(Member{}, now)
+			}
+		}
+		if got := now.Sub(began) - time.Second; got != want {
+			t.Errorf("round %d took %s, want %s", round, got, want)
+		}
+	}
+	if wait := p.notBefore.Sub(now); wait < 10*time.Minute {
+		t.Errorf("the second pass starts after %s", wait)
+	}
+}
+
+func TestDisconnectionRepeatsOnlyTableRounds(t *testing.T) {
+	for round, kept := range []int{0, 1, 0, 1, 1} {
+		p := Progress{round: round}
+		p.launched(Member{}, start)
+		if p.interrupt(); len(p.repairs) != kept {
+			t.Errorf("round %d keeps %d repairs, want %d", round, len(p.repairs), kept)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+//go:build linux && e2e
+
+package garage_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// TestDeletedPVCsAreReplaced deletes a node's data PVC under load, and later both of its PVCs. It recovers each time by
+// running only the commands in the status, and no acknowledged object is lost.
+func TestDeletedPVCsAreReplaced(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(faults.Start(t, framework.GarageFastClock()))
+	load := f.StartLoad(f.Apply("disk-swap/cluster.yaml", 3*time.Minute), "--rate=1")
+	const node, pod = "garage-storage-2", "garage-storage-2-0"
+	id := f.Nodes()[node].Status.NodeID
+	for _, loss := range []struct {
+		name    string
+		pvcs    []string
+		keepsID bool
+	}{
+		{"lost data volume", []string{"pvc/data-" + pod}, true},
+		{"lost node", []string{"pvc/metadata-" + pod, "pvc/data-" + pod}, false},
+	} {
+		f.Must(load.Mark(f.Context(), loss.name))
+		_, err := f.Kubectl(f.Context(),
+			slices.Concat([]string{"delete", "-n", f.Namespace, "--wait=false"}, loss.pvcs, []string{"pod/" + pod})...)
+		f.Must(err)
+		followRecovery(f)
+		f.Must(load.EndWithEnough(f.Context()))
+		if kept := f.Nodes()[node].Status.NodeID == id; kept != loss.keepsID {
+			t.Errorf("%s: kept the node ID: %t", loss.name, kept)
+		}
+	}
+	f.ExpectReadThrough(f.VerifyLoad(load), 3)
+}
+
+// followRecovery runs each command that StorageRecoveryReady suggests once, until the cluster is ready again.
+func followRecovery(f *garageenv.Test) {
+	f.Helper()
+	ran, last := map[string]bool{}, ""
+	f.Until(garageenv.TableSyncTimeout, "recovered", func(cluster *v1beta2.GarageCluster) (bool, string) {
+		condition := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionStorageRecoveryReady)
+		if condition == nil {
+			ready, state := garageenv.Ready(cluster)
+			return ready && len(ran) > 0, state
+		}
+		if condition.Message != last {
+			last = condition.Message
+			f.Logf("%s %s: %s", time.Now().Format(time.TimeOnly), condition.Reason, last)
+		}
+		if _, command, found := strings.Cut(last, "kubectl "); found && !ran[command] {
+			_, err := f.Kubectl(f.Context(), strings.Fields(command)...)
+			if ran[command] = err == nil; err != nil {
+				f.Log(err)
+			}
+		}
+		return false, last
+	})
+}

@@ -1,0 +1,76 @@
+//go:build integration
+
+package garagepools
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// A member of a three-node pool is lost, and its Node is selected again. Garage does not start there while the old
+// metadata exists, and another Node takes over the role.
+func TestLostMemberIsReplaced(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.bootstrap()
+	f.garage.Stop(2)
+	lost, id := new(f.members()[2]), f.garage.ID(2)
+	edit(f, lost, func(node *v1beta1.GarageNode) {
+		metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationDrain, "true")
+		node.Annotations[v1beta2.AnnotationAcknowledgeLostSource] = id
+		node.Annotations[v1beta2.AnnotationRemoveLostRole] = id
+	})
+	f.untilRecovery(v1beta2.RecoveryWaitingForReplacement)
+	f.Expect(f.pods()).To(gomega.HaveLen(2))
+	f.must(f.client.Delete(t.Context(), lost))
+	f.untilReason(v1beta2.ReasonWaitingForMembers, "Unselect the Node")
+	f.selectHosts(poolName, false, 2)
+	f.until("the release of the Node", func() bool { return f.marks(2) == "" })
+
+	f.selectHosts(poolName, true, 2)
+	f.until("the identity check", func() bool { return len(f.identityChecks()) == 1 })
+	check := f.identityChecks()[0]
+	f.Expect(check.Spec.NodeName).To(gomega.Equal(f.hosts[2]))
+	f.Expect(check.Spec.Containers[0].Args).To(gomega.ContainElement(id))
+	check.Status.Phase = corev1.PodFailed
+	f.must(f.client.Status().Update(t.Context(), &check))
+	f.rounds(5)
+	f.Expect(f.pods()).To(gomega.HaveLen(2))
+	f.Expect(f.cluster.Status.Conditions).To(gomega.ContainElement(
+		gomega.HaveField("Message", gomega.ContainSubstring("may contain the metadata of a lost node"))))
+
+	f.selectHosts(poolName, false, 2)
+	f.selectHosts(poolName, true, 3)
+	f.untilRecovery(v1beta2.RecoveryCompleted)
+	f.untilReady()
+	f.expectMembers(0, 1, 3)
+	f.Expect(f.identityChecks()).To(gomega.BeEmpty())
+	f.Expect(f.garage.Blocks(3)).To(gomega.Equal(f.garage.Blocks(0)))
+}
+
+func (f *fixture) untilRecovery(phase v1beta2.RecoveryPhase) {
+	f.Helper()
+	f.until(string(phase), func() bool {
+		f.clock.Step(time.Minute)
+		return len(f.cluster.Status.LostNodes) == 1 && f.cluster.Status.LostNodes[0].Step == phase
+	})
+}
+
+func (f *fixture) identityChecks() []corev1.Pod {
+	var list corev1.PodList
+	f.must(f.client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool {
+		return pod.Annotations[v1beta2.AnnotationDiskTask] != render.TaskCheckIdentity
+	})
+}
