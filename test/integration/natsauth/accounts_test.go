@@ -30,6 +30,7 @@ func TestOneApplyCreatesAccountsAndUsers(t *testing.T) {
 	l.Expect(operator.SeedSecrets).To(gomega.Equal(
 		v1beta1.SeedSecrets{Identity: "demo-operator-identity", Signing: []string{"demo-operator-signing-1"}}))
 	l.Expect(l.credentials("shop")).To(gomega.MatchRegexp(seedPattern.String()), "the leak scan must recognize seeds")
+	l.Expect(os.ReadFile(l.logFile)).To(gomega.ContainSubstring("Generated a key"), "the leak scan must see the log")
 
 	shop := l.connect(1, l.credentials("shop"))
 	l.serve(l.connect(2, l.credentials("orders-admin")), "orders.new")
@@ -143,9 +144,10 @@ func TestSystemPresets(t *testing.T) {
 
 	t.Log("Presets restrict subjects, not servers: a cluster-controller user can remove any server.")
 	conn = l.connect(0, l.credentials("cluster-controller"), nats.CustomInboxPrefix("_INBOX.cluster-controller"))
+	// A meta leader that removes itself may not reply, so repeat the request until it shows the effect.
 	l.Eventually(func() (*nats.Msg, error) {
 		return conn.Request("$JS.API.SERVER.REMOVE", []byte(`{"peer":"demo-2"}`), 10*time.Second)
-	}).Should(gomega.HaveField("Data", gomega.ContainSubstring(`"success":true`)))
+	}).Should(gomega.HaveField("Data", gomega.ContainSubstring("not a member")))
 }
 
 func TestAccountIsRenewedAndRestored(t *testing.T) {

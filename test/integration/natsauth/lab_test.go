@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
@@ -143,7 +144,7 @@ func (l *lab) start(transports ...func(http.RoundTripper) http.RoundTripper) {
 		FieldOwner: authcontroller.Owner, Cached: authcontroller.Cached(), WatchNamespaces: l.namespaces,
 		AccessProbe: v1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
 	}, func(mgr ctrlmanager.Manager, workers controller.Options) error {
-		workers.Logger = options.Log
+		workers.LogConstructor = func(*reconcile.Request) logr.Logger { return options.Log }
 		return authcontroller.Setup(l.Context(), mgr, workers, options)
 	})
 }
