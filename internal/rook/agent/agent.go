@@ -1,0 +1,165 @@
+// Package agent is the part of rook-osd-controller that runs in its Jobs. An init container copies the binary into a
+// Pod with the cluster's own Ceph image, which provides ceph, ceph-volume, LVM and cryptsetup. The agent does not
+// access the Kubernetes API.
+package agent
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// Paths in the Pods.
+const (
+	// Dir is an emptyDir volume that receives the binary.
+	Dir = "/holdfast"
+	// Program runs the commands below.
+	Program = Dir + "/agent"
+	// Ceph is the same binary under a name that makes it a wrapper of the ceph CLI.
+	Ceph = Dir + "/ceph"
+	// ConfigDir holds the files keyring, mon_host and, optionally, config.
+	ConfigDir = "/etc/holdfast"
+	// ResultFile receives the Result of CommandPrepare. It is the container's termination message.
+	ResultFile = Dir + "/result"
+)
+
+// The agent's commands. A request is one JSON argument.
+const (
+	// CommandInstall copies the binary to Dir.
+	CommandInstall = "install"
+	// CommandWait waits for SIGTERM, so that the controller can exec into the Pod.
+	CommandWait = "wait"
+	// CommandScan prints a disks.Inventory.
+	CommandScan = "scan"
+	// CommandRelease takes a ReleaseRequest.
+	CommandRelease = "release"
+	// CommandPrepare takes a PrepareRequest.
+	CommandPrepare = "prepare"
+)
+
+// maxErrorBytes limits the standard error that is quoted in an error, so that it fits in an event.
+const maxErrorBytes = 400
+
+// Handles reports whether the command line, including the program name, is meant for Main.
+func Handles(argv []string) bool {
+	return argv[0] == Program || argv[0] == Ceph || len(argv) == 2 && argv[1] == CommandInstall
+}
+
+// Main runs the command line, which includes the program name.
+func Main(ctx context.Context, argv []string) error {
+	if argv[0] == Ceph {
+		return execCeph(argv[1:])
+	}
+	if len(argv) < 2 {
+		return errors.New("missing command")
+	}
+	h, request := host{root: "/", exec: execute}, []byte(argv[len(argv)-1])
+	switch argv[1] {
+	case CommandInstall:
+		return install()
+	case CommandWait:
+		<-ctx.Done()
+		return nil
+	case CommandScan:
+		inventory, err := h.scan(ctx)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(os.Stdout).Encode(inventory)
+	case CommandRelease:
+		return handle(ctx, request, h.release)
+	case CommandPrepare:
+		return handle(ctx, request, h.prepareAndReport)
+	}
+	return fmt.Errorf("unknown command %q", argv[1])
+}
+
+func handle[T any](ctx context.Context, encoded []byte, handler func(context.Context, T) error) error {
+	var request T
+	if err := json.Unmarshal(encoded, &request); err != nil {
+		return fmt.Errorf("parsing the request: %w", err)
+	}
+	return handler(ctx, request)
+}
+
+// CommandLine returns the command line that passes a request to the agent.
+func CommandLine[T ReleaseRequest | PrepareRequest](command string, request T) []string {
+	encoded, _ := json.Marshal(request) // these types always encode
+	return []string{Program, command, string(encoded)}
+}
+
+func install() error {
+	self, err := os.Open("/proc/self/exe")
+	if err != nil {
+		return err
+	}
+	defer self.Close()
+	target, err := os.OpenFile(Program, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o755)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(target, self)
+	return errors.Join(err, target.Close(), os.RemoveAll(Ceph), os.Symlink(Program, Ceph))
+}
+
+// A host gives access to a Kubernetes node's files and tools.
+type host struct {
+	root string
+	exec func(ctx context.Context, stdin []byte, argv ...string) ([]byte, error)
+}
+
+func (h host) path(elements ...string) string {
+	return filepath.Join(h.root, filepath.Join(elements...))
+}
+
+// run runs a command that takes at most seconds unless a disk hangs.
+func (h host) run(ctx context.Context, argv ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	return h.exec(ctx, nil, argv...)
+}
+
+// execute runs a program and returns its standard output. It returns when ctx ends even if the process cannot be
+// killed, which happens during I/O to a failing disk.
+func execute(ctx context.Context, stdin []byte, argv ...string) ([]byte, error) {
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &stdout, &stderr
+	// The container cannot synchronize with the host's udev.
+	cmd.Env = append(os.Environ(), "DM_DISABLE_UDEV=1")
+	if argv[0] == cephVolume {
+		cmd.Stderr = os.Stderr
+		cmd.Env = append(cmd.Env, "PATH="+Dir+":"+os.Getenv("PATH"), "CEPH_CONF="+configFile,
+			"CEPH_VOLUME_SKIP_RESTORECON=1", "CEPH_VOLUME_ALLOW_LOOP_DEVICES=1")
+	}
+	done := make(chan error, 1)
+	go func() { done <- cmd.Run() }()
+	select {
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%s: %w", argv[0], ctx.Err())
+	case err := <-done:
+		switch {
+		case err == nil:
+			return stdout.Bytes(), nil
+		case argv[0] == cephVolume:
+			// Its output can include the new OSD's keys, which must not appear in events.
+			return nil, fmt.Errorf("%s: %w; see the log of the Job", argv[0], err)
+		}
+		return nil, CommandError(argv[0], err, stderr.String())
+	}
+}
+
+// CommandError returns an error that ends with the last part of a failed program's standard error, on one line.
+func CommandError(program string, err error, stderr string) error {
+	text := strings.Join(strings.Fields(stderr), " ")
+	text = strings.ToValidUTF8(text[max(0, len(text)-maxErrorBytes):], "")
+	return fmt.Errorf("%s: %w: %s", filepath.Base(program), err, text)
+}

@@ -1,0 +1,187 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+)
+
+// minDiskBytes is the smallest disk that ceph-volume accepts.
+const minDiskBytes = 5 << 30
+
+var (
+	// virtualDisk matches devices that are never OSD disks. Reading an RBD image can block while Ceph recovers.
+	virtualDisk = regexp.MustCompile(`^(rbd|nbd|drbd|zram|ram)\d`)
+	// blueStoreLabel matches the start of a raw OSD and captures its UUID.
+	blueStoreLabel = regexp.MustCompile(`^bluestore block device\n([0-9a-f-]{36})?`)
+)
+
+// A blockDevice is an entry in the output of lsblk.
+type blockDevice struct {
+	KName, Type, Serial, WWN, MountPoint, FSType, Tran string
+
+	Size, Rota, RO number
+	Children       []json.RawMessage
+}
+
+// A number is a numeric or boolean column. lsblk before 2.33, as in the first Ceph 18 images, prints both as strings.
+type number int64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *number) UnmarshalJSON(value []byte) error {
+	text := strings.NewReplacer(`"`, "", "true", "1", "false", "0").Replace(string(value))
+	return json.Unmarshal([]byte(text), (*int64)(n))
+}
+
+// scan lists the node's disks and logical volumes. It only reads.
+func (h host) scan(ctx context.Context) (disks.Inventory, error) {
+	var listing struct{ BlockDevices []blockDevice }
+	err := h.query(ctx, &listing, "lsblk", "--json", "--bytes", "--output",
+		"NAME,KNAME,TYPE,SIZE,ROTA,RO,SERIAL,WWN,FSTYPE,MOUNTPOINT,TRAN")
+	if err != nil {
+		return disks.Inventory{}, err
+	}
+	var inventory disks.Inventory
+	links := h.links()
+	for _, device := range listing.BlockDevices {
+		if !h.isDisk(device) {
+			continue
+		}
+		disk := disks.Disk{
+			ID: h.identify(device), Name: device.KName, Serial: device.Serial, Bytes: int64(device.Size),
+			Media: disks.MediaOf(device.KName, device.Rota != 0), Links: links[device.KName],
+		}
+		disk.Unavailable = device.unavailable(listing.BlockDevices)
+		if disk.Unavailable == "" {
+			disk.Unavailable, disk.OSDs = h.probe(ctx, disk.Path())
+		}
+		disk.Blank = disk.Unavailable == ""
+		inventory.Disks = append(inventory.Disks, disk)
+	}
+	err = h.addVolumes(ctx, &inventory)
+	return inventory, err
+}
+
+func (h host) query(ctx context.Context, into any, argv ...string) error {
+	out, err := h.run(ctx, argv...)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(out, into); err != nil {
+		return fmt.Errorf("parsing the output of %s: %w", argv[0], err)
+	}
+	return nil
+}
+
+func (h host) isDisk(device blockDevice) bool {
+	_, err := os.Stat(h.path("dev", device.KName))
+	return err == nil && (device.Type == "disk" || device.Type == "loop") && !virtualDisk.MatchString(device.KName)
+}
+
+func (d blockDevice) hardwareID() string { return strings.Trim(d.Serial+"/"+d.WWN, "/") }
+
+func (d blockDevice) unavailable(all []blockDevice) string {
+	isOtherPath := func(other blockDevice) bool { return other.KName != d.KName && other.hardwareID() == d.hardwareID() }
+	switch {
+	case len(d.Children) > 0:
+		return "it has partitions or volumes"
+	case d.MountPoint != "":
+		return "it is mounted"
+	case d.RO != 0:
+		return "it is read-only"
+	case d.Tran == "usb":
+		return "it is attached by USB"
+	case d.Size < minDiskBytes:
+		return "it is smaller than 5 GiB"
+	case d.FSType == "mpath_member" || d.hardwareID() != "" && slices.ContainsFunc(all, isOtherPath):
+		return "it is one of several paths to a disk"
+	}
+	return ""
+}
+
+// identify returns a disk's ID. A virtual disk may have no serial number. The kernel's sequence number then
+// distinguishes it from the previous disk of that name, until the next boot.
+func (h host) identify(device blockDevice) string {
+	read := func(path ...string) string {
+		content, _ := os.ReadFile(h.path(path...)) // diskseq exists since Linux 5.15
+		return strings.TrimSpace(string(content))
+	}
+	return cmp.Or(device.hardwareID(), fmt.Sprintf("%s/%.8s/%s",
+		device.KName, read("proc/sys/kernel/random/boot_id"), read("sys/block", device.KName, "diskseq")))
+}
+
+// links returns udev's symbolic links by kernel name.
+func (h host) links() map[string][]string {
+	links := map[string][]string{}
+	paths, _ := filepath.Glob(h.path("dev/disk/*/*")) // the pattern is valid
+	for _, path := range paths {
+		if target, err := os.Readlink(path); err == nil {
+			name := filepath.Base(target)
+			links[name] = append(links[name], filepath.Join("/", strings.TrimPrefix(path, h.root)))
+		}
+	}
+	return links
+}
+
+// probe returns why a disk is not blank, and the UUID of its raw OSD. It reads the disk, because udev's database can
+// be out of date.
+func (h host) probe(ctx context.Context, path string) (unavailable string, osds []string) {
+	head, err := h.run(ctx, "dd", "if="+path, "iflag=direct", "bs=4096", "count=1", "status=none")
+	if err != nil || len(head) == 0 {
+		return "it cannot be read", nil
+	}
+	if label := blueStoreLabel.FindSubmatch(head); label != nil {
+		return "it contains an OSD", []string{string(label[1])}
+	}
+	signatures, err := h.run(ctx, "wipefs", "--no-act", "--noheadings", "--output", "TYPE", path)
+	if err != nil {
+		return "it cannot be read", nil
+	}
+	if found := strings.Fields(string(signatures)); len(found) > 0 {
+		return "it has a signature of type " + found[0], nil
+	}
+	return "", nil
+}
+
+// addVolumes adds the logical volumes, and attributes the data volumes to their disks.
+func (h host) addVolumes(ctx context.Context, inventory *disks.Inventory) error {
+	var listing struct {
+		Report []struct{ LV []map[string]string }
+	}
+	err := h.query(ctx, &listing, "lvs", "--readonly", "--driverloaded", "n", "--reportformat", "json",
+		"--config", `devices { global_filter = [ "r|^/dev/[rn]bd|" ] }`,
+		"--options", "lv_full_name,lv_uuid,lv_tags,devices")
+	if err != nil {
+		return err
+	}
+	for _, report := range listing.Report {
+		for _, row := range report.LV {
+			tags := map[string]string{}
+			for tag := range strings.SplitSeq(row["lv_tags"], ",") {
+				key, value, _ := strings.Cut(tag, "=")
+				tags[key] = value
+			}
+			volume := disks.Volume{
+				Name: row["lv_full_name"], UUID: row["lv_uuid"], Role: tags["ceph.type"],
+				FSID: tags["ceph.cluster_fsid"], OSD: tags["ceph.osd_id"], OSDUUID: tags["ceph.osd_fsid"],
+				Encrypted: tags["ceph.encrypted"] == "1",
+			}
+			inventory.Volumes = append(inventory.Volumes, volume)
+			for i, disk := range inventory.Disks {
+				if volume.Role == disks.RoleData && strings.HasPrefix(row["devices"], disk.Path()+"(") {
+					// lvs prints one row per segment.
+					inventory.Disks[i].OSDs = slices.Compact(append(disk.OSDs, volume.OSDUUID))
+				}
+			}
+		}
+	}
+	return nil
+}

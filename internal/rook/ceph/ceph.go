@@ -1,0 +1,194 @@
+// Package ceph wraps the commands of the ceph CLI that an OSD replacement needs.
+package ceph
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A Client runs the ceph CLI with the given arguments and returns its standard output.
+type Client func(ctx context.Context, args ...string) ([]byte, error)
+
+// A Slot is the entry for one OSD ID in the OSD map. The zero value is an ID that does not exist.
+type Slot struct {
+	Exists, Up, In bool
+	// Destroyed is true while the ID and CRUSH position are reserved for a new disk.
+	Destroyed bool
+	// New is true if a disk has claimed the ID but its daemon has never started.
+	New  bool
+	UUID string
+}
+
+// An OSDMap holds the cluster's ID and its slots by OSD ID.
+type OSDMap struct {
+	FSID  string
+	Slots map[int]Slot
+}
+
+// Name returns Ceph's name for an OSD, such as "osd.5".
+func Name(id int) string { return "osd." + strconv.Itoa(id) }
+
+func (c Client) query(ctx context.Context, into any, args ...string) error {
+	out, err := c(ctx, append(args, "--format", "json")...)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(out, into); err != nil {
+		return fmt.Errorf("parsing the output of ceph %s: %w", strings.Join(args, " "), err)
+	}
+	return nil
+}
+
+func (c Client) command(ctx context.Context, args ...string) error {
+	_, err := c(ctx, args...)
+	return err
+}
+
+// OSDMap returns the current OSD map.
+func (c Client) OSDMap(ctx context.Context) (OSDMap, error) {
+	var dump struct {
+		FSID string
+		OSDs []struct {
+			OSD, Up, In int
+			UUID        string
+			State       []string
+		}
+	}
+	if err := c.query(ctx, &dump, "osd", "dump"); err != nil {
+		return OSDMap{}, err
+	}
+	if dump.FSID == "" || dump.OSDs == nil {
+		return OSDMap{}, fmt.Errorf("ceph osd dump returned no OSD list for cluster %q", dump.FSID)
+	}
+	found := OSDMap{FSID: dump.FSID, Slots: map[int]Slot{}}
+	for _, osd := range dump.OSDs {
+		found.Slots[osd.OSD] = Slot{
+			Exists: true, Up: osd.Up == 1, In: osd.In == 1, UUID: osd.UUID,
+			Destroyed: slices.Contains(osd.State, "destroyed"), New: slices.Contains(osd.State, "new"),
+		}
+	}
+	return found, nil
+}
+
+// SafeToDestroy reports whether destroying the OSD would not reduce durability. Ceph also returns true for an ID that
+// is destroyed or does not exist.
+func (c Client) SafeToDestroy(ctx context.Context, id int) (bool, error) {
+	var answer struct {
+		Safe []int `json:"safe_to_destroy"`
+	}
+	// With JSON output the command also succeeds for an OSD that is not safe.
+	err := c.query(ctx, &answer, "osd", "safe-to-destroy", Name(id))
+	return err == nil && slices.Contains(answer.Safe, id), err
+}
+
+// Usage is an OSD's CRUSH settings and the number of placement groups that it stores.
+type Usage struct {
+	ID     int     `json:"id"`
+	Class  string  `json:"device_class"`
+	Weight float64 `json:"crush_weight"`
+	PGs    int     `json:"pgs"`
+}
+
+// Usage returns the OSD's row of "ceph osd df".
+func (c Client) Usage(ctx context.Context, id int) (Usage, error) {
+	var df struct{ Nodes, Stray []Usage }
+	if err := c.query(ctx, &df, "osd", "df"); err != nil {
+		return Usage{}, err
+	}
+	for _, row := range slices.Concat(df.Nodes, df.Stray) {
+		if row.ID == id {
+			return row, nil
+		}
+	}
+	return Usage{}, fmt.Errorf("ceph osd df does not list %s", Name(id))
+}
+
+// UncleanPGs returns the number of placement groups in the cluster that are not active and clean.
+func (c Client) UncleanPGs(ctx context.Context) (int, error) {
+	var stat struct {
+		Summary struct {
+			States []struct {
+				Name string
+				Num  int
+			} `json:"num_pg_by_state"`
+		} `json:"pg_summary"`
+	}
+	err := c.query(ctx, &stat, "pg", "stat")
+	unclean := 0
+	for _, state := range stat.Summary.States {
+		if !strings.HasPrefix(state.Name, "active+clean") {
+			unclean += state.Num
+		}
+	}
+	return unclean, err
+}
+
+// Metadata is what an OSD reported about its devices when it last started. The monitors keep it for a dead OSD.
+type Metadata struct {
+	// Disk is the kernel name of the disk that holds the data.
+	Disk string `json:"bluestore_bdev_devices"`
+	// DataPath is the block device that the OSD opened: the disk, a partition or a device-mapper device.
+	DataPath     string `json:"bluestore_bdev_partition_path"`
+	Bytes        int64  `json:"bluestore_bdev_size,string"`
+	Rotational   int    `json:"bluestore_bdev_rotational,string"`
+	DedicatedDB  int    `json:"bluefs_dedicated_db,string"`
+	DedicatedWAL int    `json:"bluefs_dedicated_wal,string"`
+	// DeviceIDs and DevicePaths are comma-separated lists of name=value.
+	DeviceIDs   string `json:"device_ids"`
+	DevicePaths string `json:"device_paths"`
+}
+
+// DiskID returns the data disk's VENDOR_MODEL_SERIAL, or "" if Ceph does not know it.
+func (m Metadata) DiskID() string { return valueOf(m.DeviceIDs, m.Disk) }
+
+// DiskPath returns the data disk's /dev/disk/by-path link, or "" if Ceph does not know it.
+func (m Metadata) DiskPath() string { return valueOf(m.DevicePaths, m.Disk) }
+
+func valueOf(list, name string) string {
+	for pair := range strings.SplitSeq(list, ",") {
+		if value, found := strings.CutPrefix(pair, name+"="); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// Metadata returns the OSD's metadata.
+func (c Client) Metadata(ctx context.Context, id int) (Metadata, error) {
+	var metadata Metadata
+	err := c.query(ctx, &metadata, "osd", "metadata", Name(id))
+	return metadata, err
+}
+
+// MarkOut makes Ceph move the OSD's data to other OSDs.
+func (c Client) MarkOut(ctx context.Context, id int) error {
+	return c.command(ctx, "osd", "out", Name(id))
+}
+
+// MarkIn reverses MarkOut. Ceph restores the OSD's previous reweight value.
+func (c Client) MarkIn(ctx context.Context, id int) error {
+	return c.command(ctx, "osd", "in", Name(id))
+}
+
+// Destroy deletes a stopped OSD's keys and reserves its ID. It omits --yes-i-really-mean-it, which is an alias of
+// --force, so the Ceph manager repeats the safe-to-destroy check as part of the command.
+func (c Client) Destroy(ctx context.Context, id int) error {
+	if err := c.command(ctx, "osd", "down", Name(id)); err != nil {
+		return err
+	}
+	return c.command(ctx, "osd", "destroy", Name(id))
+}
+
+// RemoveKey deletes the OSD's cephx key if it exists.
+func (c Client) RemoveKey(ctx context.Context, id int) error {
+	return c.command(ctx, "auth", "rm", Name(id))
+}
+
+// LUKSKey returns the passphrase of the encrypted OSD with the given UUID.
+func (c Client) LUKSKey(ctx context.Context, uuid string) ([]byte, error) {
+	return c(ctx, "config-key", "get", "dm-crypt/osd/"+uuid+"/luks")
+}

@@ -1,0 +1,52 @@
+package ceph_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph/fake"
+)
+
+func recorded(name string) ceph.Client {
+	return func(context.Context, ...string) ([]byte, error) { return fake.Recording(name) }
+}
+
+func printing(output string) ceph.Client {
+	return func(context.Context, ...string) ([]byte, error) { return []byte(output), nil }
+}
+
+func TestParsesRecordedOutput(t *testing.T) {
+	g, ctx := gomega.NewWithT(t), t.Context()
+	for name, want := range map[string]ceph.Slot{
+		"osd-dump":           {Exists: true, Up: true, In: true, UUID: "c3abbca7-ab03-4170-98e7-fe7e8d764d01"},
+		"osd-dump-destroyed": {Exists: true, Destroyed: true, UUID: "00000000-0000-0000-0000-000000000000"},
+		"osd-dump-claimed":   {Exists: true, New: true, UUID: "23e0895d-4546-48ef-9152-dad331d71912"},
+	} {
+		g.Expect(recorded(name).OSDMap(ctx)).To(gomega.HaveField("Slots", gomega.HaveKeyWithValue(1, want)))
+	}
+	g.Expect(recorded("safe").SafeToDestroy(ctx, 1)).To(gomega.BeTrue())
+	g.Expect(recorded("safe").SafeToDestroy(ctx, 2)).To(gomega.BeFalse())
+	g.Expect(recorded("not-safe").SafeToDestroy(ctx, 1)).To(gomega.BeFalse())
+	g.Expect(recorded("pg-stat").UncleanPGs(ctx)).To(gomega.BeZero())
+	g.Expect(recorded("osd-df").Usage(ctx, 1)).To(
+		gomega.Equal(ceph.Usage{ID: 1, Class: "hdd", Weight: 0.005889892578125, PGs: 6}))
+	g.Expect(recorded("osd-metadata").Metadata(ctx, 1)).To(
+		gomega.Equal(ceph.Metadata{Disk: "loop1", DataPath: "/dev/loop1", Bytes: 6 << 30, Rotational: 1}))
+}
+
+func TestScrubbingPGsAreClean(t *testing.T) {
+	client := printing(`{"pg_summary":{"num_pg_by_state":[
+		{"name":"active+clean+scrubbing","num":1},{"name":"active+remapped+backfilling","num":2}]}}`)
+	gomega.NewWithT(t).Expect(client.UncleanPGs(t.Context())).To(gomega.Equal(2))
+}
+
+func TestIncompleteOSDMapIsAnError(t *testing.T) {
+	for _, output := range []string{"", "{}", `{"fsid":"a"}`, `{"fsid":"a","osds":[`} {
+		if _, err := printing(output).OSDMap(t.Context()); err == nil {
+			t.Errorf("%q was accepted", output)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+// Package fake imitates the ceph CLI for a cluster with three OSDs. Its replies are output recorded from Ceph 18.2.7,
+// with the state of the OSDs substituted.
+package fake
+
+import (
+	"context"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+)
+
+//go:embed testdata
+var recordings embed.FS
+
+// Recording returns the recorded output with the given name, such as "osd-dump".
+func Recording(name string) ([]byte, error) { return recordings.ReadFile("testdata/" + name + ".json") }
+
+// An OSD is the state of one OSD ID.
+type OSD struct {
+	ceph.Slot
+	// PGs is the number of placement groups that the OSD stores. It changes only when the test changes it.
+	PGs int
+	// Metadata overrides keys of the recorded metadata.
+	Metadata map[string]any
+}
+
+// A Cluster is the state of the fake. It is not safe for concurrent use.
+type Cluster struct {
+	FSID string
+	OSDs [3]OSD
+}
+
+// Run is a ceph.Client. Unknown commands and flags, including --force, are errors.
+func (c *Cluster) Run(_ context.Context, args ...string) ([]byte, error) {
+	command, target, _ := strings.Cut(strings.TrimSuffix(strings.Join(args, " "), " --format json"), " osd.")
+	switch command {
+	case "osd dump":
+		return edit("osd-dump", c.dump)
+	case "osd df":
+		return edit("osd-df", func(df object) {
+			for id, row := range df["nodes"].([]any) {
+				row.(object)["pgs"] = c.OSDs[id].PGs
+			}
+		})
+	case "pg stat":
+		return Recording("pg-stat")
+	}
+	id, err := strconv.Atoi(target)
+	if err != nil {
+		return nil, fmt.Errorf("invalid command %q", args)
+	}
+	return c.OSDs[id].run(command, id)
+}
+
+func (o *OSD) run(command string, id int) ([]byte, error) {
+	safe := !o.In && o.PGs == 0
+	switch command {
+	case "osd metadata":
+		return edit("osd-metadata", func(metadata object) { maps.Copy(metadata, o.Metadata) })
+	case "osd safe-to-destroy":
+		if safe {
+			return edit("safe", func(answer object) { answer["safe_to_destroy"] = []int{id} })
+		}
+		return edit("not-safe", func(answer object) { answer["active"] = []int{id} })
+	case "osd in", "osd out":
+		o.In = command == "osd in"
+	case "osd down", "auth rm": // a running OSD marks itself up again
+	case "osd destroy":
+		if !safe || o.Up {
+			return nil, errors.New("EBUSY")
+		}
+		o.Destroyed, o.UUID = true, "00000000-0000-0000-0000-000000000000"
+	default:
+		return nil, fmt.Errorf("invalid command %q", command)
+	}
+	return nil, nil
+}
+
+func (c *Cluster) dump(dump object) {
+	bit, rows := map[bool]int{true: 1}, []object{}
+	for id, osd := range c.OSDs {
+		flags := map[string]bool{"exists": true, "up": osd.Up, "new": osd.New, "destroyed": osd.Destroyed}
+		maps.DeleteFunc(flags, func(_ string, set bool) bool { return !set })
+		row := dump["osds"].([]any)[id].(object)
+		row["uuid"], row["up"], row["in"], row["state"] = osd.UUID, bit[osd.Up], bit[osd.In], slices.Sorted(maps.Keys(flags))
+		if osd.Exists {
+			rows = append(rows, row)
+		}
+	}
+	dump["fsid"], dump["osds"] = c.FSID, rows
+}
+
+type object = map[string]any
+
+func edit(name string, change func(object)) ([]byte, error) {
+	var content object
+	recorded, err := Recording(name)
+	if err := errors.Join(err, json.Unmarshal(recorded, &content)); err != nil {
+		return nil, err
+	}
+	change(content)
+	return json.Marshal(content)
+}

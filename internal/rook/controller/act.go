@@ -1,0 +1,123 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+var errDeploymentChanged = errors.New("the Deployment changed during the step")
+
+// act runs the plan's action and reports its status.
+func (o *operation) act(ctx context.Context, plan replace.Plan) error {
+	if plan.Action != replace.None {
+		log.FromContext(ctx).Info("Running a replacement step", "osd", o.id, "action", plan.Action)
+	}
+	if err := o.run(ctx, plan); err != nil {
+		return err
+	}
+	change := deploymentChange(plan)
+	err := o.patchDeployment(ctx, plan.Status, change)
+	if err == nil || change == nil { // the action has happened even if the status annotation could not be written
+		o.report(plan.Status)
+	}
+	if err == nil && plan.Action == replace.Forget {
+		return o.journal.forget(ctx, o.id)
+	}
+	return err
+}
+
+// run performs the part of an action that is not an edit of the Deployment.
+func (o *operation) run(ctx context.Context, plan replace.Plan) error {
+	switch record := plan.Record; plan.Action {
+	case replace.MarkOut:
+		return o.ceph().MarkOut(ctx, o.id)
+	case replace.MarkIn:
+		return o.ceph().MarkIn(ctx, o.id)
+	case replace.Destroy:
+		return o.destroy(ctx, record)
+	case replace.Announce:
+		o.deactivate(ctx, record)
+		return nil
+	case replace.Prepare:
+		return o.Client.Create(ctx, o.builder.Prepare(record.Attempt.Job, record.PrepareRequest()))
+	case replace.Recreate:
+		d := o.deployment
+		o.deployment = nil
+		return o.Client.Delete(ctx, d, client.Preconditions{UID: &d.UID, ResourceVersion: &d.ResourceVersion})
+	default:
+		return nil
+	}
+}
+
+func (o *operation) destroy(ctx context.Context, record replace.Record) error {
+	if record.Layout.Encrypted {
+		if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), DB: record.Layout.DB}); err != nil {
+			return fmt.Errorf("closing the dm-crypt mappings: %w", err)
+		}
+	}
+	// Observing takes seconds, during which the user may have cancelled.
+	current, err := o.readDeployment(ctx)
+	if err != nil {
+		return err
+	}
+	if rookapi.Describe(current) != rookapi.Describe(o.deployment) {
+		return errDeploymentChanged
+	}
+	return o.ceph().Destroy(ctx, o.id)
+}
+
+// deactivate only frees the disk's kernel name. It can fail on a dead disk, which must not prevent the swap.
+func (o *operation) deactivate(ctx context.Context, record replace.Record) {
+	if !record.Layout.LVM {
+		return
+	}
+	if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), Deactivate: true}); err != nil {
+		log.FromContext(ctx).Error(err, "Could not deactivate the old data volume", "osd", o.id)
+	}
+}
+
+// deploymentChange returns the plan's edit of the Deployment, or nil.
+func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
+	return map[replace.Action]func(*appsv1.Deployment){
+		replace.Mark: rookapi.Mark,
+		replace.Stop: func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) },
+		replace.Announce: func(d *appsv1.Deployment) {
+			metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReadyForSwap, "true")
+		},
+		replace.HandBack: func(d *appsv1.Deployment) {
+			rookapi.SetDisk(d, plan.Record.Prepared.UUID, plan.Record.Prepared.BlockPath)
+			rookapi.Unmark(d, 1)
+		},
+		replace.Restore: func(d *appsv1.Deployment) { rookapi.Unmark(d, plan.Record.Replicas) },
+	}[plan.Action]
+}
+
+// patchDeployment writes the optional change and the status in one request. It fails if the Deployment is no longer
+// the one that was observed.
+func (o *operation) patchDeployment(ctx context.Context, status replace.Status, change func(*appsv1.Deployment)) error {
+	if _, accepted := o.journal.records[o.id]; !accepted || o.deployment == nil {
+		return nil
+	}
+	next := o.deployment.DeepCopy()
+	if change != nil {
+		change(next)
+	}
+	if status.Reason != "" && rookapi.Describe(next).InProgress {
+		next.Annotations[rookapi.AnnotationStatus] = status.Reason + ": " + status.Message
+	}
+	if equality.Semantic.DeepEqual(next, o.deployment) {
+		return nil
+	}
+	return o.Client.Patch(ctx, next, client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{}))
+}

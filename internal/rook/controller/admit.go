@@ -1,0 +1,111 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+// admit validates a request and creates its record.
+func (o *operation) admit(ctx context.Context) (time.Duration, error) {
+	if o.deployment == nil || !rookapi.HasRequest(o.deployment) || o.isAlreadyRejected() {
+		return 0, nil
+	}
+	if err := o.readOwner(ctx); err != nil {
+		return 0, err
+	}
+	if o.support == rookapi.Native {
+		o.report(replace.LeftToRook)
+		return 0, nil
+	}
+	record, rejection, err := o.validate(ctx)
+	switch {
+	case err != nil:
+		return 0, err
+	case rejection == "":
+		_, err := o.journal.save(ctx, record)
+		return nextStep, err
+	case rookapi.Describe(o.deployment).InProgress:
+		o.report(replace.Statusf(replace.ReasonBlocked, "The journal record cannot be rebuilt. %s", rejection))
+		return o.PollPeriod, nil
+	}
+	o.report(replace.Statusf(replace.ReasonRejected, "%s To retry, remove the annotation and add it again.", rejection))
+	return nextStep, nil // to delete the Jobs
+}
+
+func (o *operation) readOwner(ctx context.Context) error {
+	owner := metav1.GetControllerOf(o.deployment)
+	if owner == nil || owner.Kind != rookapi.ClusterKind.Kind {
+		return nil
+	}
+	return o.readCluster(ctx, owner.Name)
+}
+
+// validate first runs the checks that need no Job.
+func (o *operation) validate(ctx context.Context) (record replace.Record, rejection string, err error) {
+	nodes := slices.DeleteFunc(slices.Clone(o.nodes), func(n corev1.Node) bool { return !runsOn(o.deployment, &n) })
+	request := replace.Request{
+		ID: o.id, OSD: rookapi.Describe(o.deployment), Support: o.support, Nodes: len(nodes),
+		InMaintenance: slices.ContainsFunc(o.deployments, func(d appsv1.Deployment) bool {
+			return d.Labels[rookapi.LabelOSD] == strconv.Itoa(o.id) && d.Name != o.deployment.Name
+		}),
+	}
+	if o.cluster != nil {
+		request.Cluster = &o.cluster.Cluster
+	}
+	if rejection := request.Rejection(); rejection != "" {
+		return record, rejection, nil
+	}
+	record = replace.Record{
+		OSD: o.id, Cluster: o.cluster.object.GetName(), Node: nodes[0].Name, Pod: jobs.SettingsOf(o.deployment),
+	}
+	// The only entry is the hostname label, whose key is configurable in Rook.
+	for _, hostname := range o.deployment.Spec.Template.Spec.NodeSelector {
+		record.Hostname = hostname
+	}
+	if err := o.startJobs(ctx, record); err != nil {
+		return record, "", err
+	}
+	return o.inspect(ctx, record, request.OSD)
+}
+
+func (o *operation) inspect(
+	ctx context.Context, record replace.Record, osd rookapi.OSD,
+) (_ replace.Record, rejection string, err error) {
+	osdMap, err := o.ceph().OSDMap(ctx)
+	if err != nil {
+		return record, "", err
+	}
+	if rejection := replace.SlotRejection(osd, osdMap.Slots[o.id]); rejection != "" {
+		return record, rejection, nil
+	}
+	hardware := replace.Hardware{Selector: o.cluster.Selector(record.Node, record.Hostname)}
+	if hardware.Inventory, err = o.scan(ctx); err != nil {
+		return record, "", err
+	}
+	if hardware.Metadata, err = o.ceph().Metadata(ctx, o.id); err != nil {
+		return record, "", err
+	}
+	usage, err := o.ceph().Usage(ctx, o.id)
+	if err != nil {
+		return record, "", err
+	}
+	record.FSID, record.Class = osdMap.FSID, usage.Class
+	record, rejection = replace.Inspect(record, osd, hardware)
+	return record, rejection, nil
+}
+
+func runsOn(d *appsv1.Deployment, node *corev1.Node) bool {
+	selector := d.Spec.Template.Spec.NodeSelector
+	return len(selector) > 0 && labels.SelectorFromSet(selector).Matches(labels.Set(node.Labels))
+}

@@ -1,0 +1,146 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+)
+
+// A jobPendingError means that a Job has no ready Pod yet.
+type jobPendingError struct{ namespace, name string }
+
+// Error returns the status message.
+func (e jobPendingError) Error() string {
+	return fmt.Sprintf("Waiting for a Pod to start. If this lasts, run: kubectl describe -n %s job %s",
+		e.namespace, e.name)
+}
+
+// startJobs creates the Jobs in which the controller runs commands for the OSD.
+func (o *operation) startJobs(ctx context.Context, record replace.Record) error {
+	o.builder = jobs.Builder{Settings: record.Pod, Namespace: o.namespace, Node: record.Node, AgentImage: o.AgentImage}
+	return errors.Join(o.ensureJob(ctx, o.builder.Ceph()), o.ensureJob(ctx, o.builder.Host()))
+}
+
+func (s *scope) ensureJob(ctx context.Context, job *batchv1.Job) error {
+	if s.neededJobs[job.Name] {
+		return nil
+	}
+	s.neededJobs[job.Name] = true
+	switch existing := s.job(job.Name); {
+	case existing == nil:
+		return client.IgnoreAlreadyExists(s.Client.Create(ctx, job))
+	case jobs.IsFinished(existing): // its Pod was evicted; the next reconcile creates the Job again
+		return s.deleteJob(ctx, existing)
+	}
+	return nil
+}
+
+func (s *scope) job(name string) *batchv1.Job {
+	if i := slices.IndexFunc(s.jobs, func(job batchv1.Job) bool { return job.Name == name }); i >= 0 {
+		return &s.jobs[i]
+	}
+	return nil
+}
+
+func (s *scope) deleteJob(ctx context.Context, job *batchv1.Job) error {
+	return client.IgnoreNotFound(s.Client.Delete(ctx, job, client.Preconditions{UID: &job.UID},
+		client.PropagationPolicy(metav1.DeletePropagationBackground)))
+}
+
+// deleteUnneededJobs keeps prepare Jobs until their replacement ends, so that the user can read their logs.
+func (s *scope) deleteUnneededJobs(ctx context.Context) (err error) {
+	recorded := map[string]bool{}
+	for id := range s.journal.records {
+		recorded[strconv.Itoa(id)] = true
+	}
+	for _, job := range s.jobs {
+		if !s.neededJobs[job.Name] && !recorded[job.Labels[jobs.LabelOSD]] {
+			err = errors.Join(err, s.deleteJob(ctx, &job))
+		}
+	}
+	return err
+}
+
+func (s *scope) podsOf(ctx context.Context, job string) ([]corev1.Pod, error) {
+	var list corev1.PodList
+	err := s.Live.List(ctx, &list, client.InNamespace(s.namespace), client.MatchingLabels{batchv1.JobNameLabel: job})
+	return list.Items, err
+}
+
+func hasTerminated(pod corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+}
+
+// observePrepareJob also considers the Pods, which can outlive a deleted Job.
+func (s *scope) observePrepareJob(ctx context.Context, name string) (replace.Job, error) {
+	found, err := s.podsOf(ctx, name)
+	if err != nil {
+		return replace.Job{}, err
+	}
+	var result agent.Result
+	for _, pod := range found {
+		if !hasTerminated(pod) {
+			return replace.Job{Running: true}, nil
+		}
+		if container := pods.Container(&pod, jobs.Container); container != nil && container.State.Terminated != nil {
+			_ = json.Unmarshal([]byte(container.State.Terminated.Message), &result) // a killed Pod leaves no result
+		}
+	}
+	if job := s.job(name); len(found) == 0 && (job == nil || !jobs.IsFinished(job)) {
+		return replace.Job{Running: job != nil}, nil
+	}
+	if result.UUID == "" {
+		result.Error = cmp.Or(result.Error, "the Pod ended without a result")
+	}
+	return replace.Job{Result: &result}, nil
+}
+
+// execIn runs a command in the Job's Pod.
+func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte, error) {
+	found, err := s.podsOf(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	job := s.job(name)
+	for _, pod := range found {
+		if job != nil && metav1.IsControlledBy(&pod, job) && pods.Ready(&pod) && pod.DeletionTimestamp == nil {
+			return s.Exec(ctx, &pod, argv)
+		}
+	}
+	return nil, jobPendingError{s.namespace, name}
+}
+
+func (o *operation) ceph() ceph.Client {
+	return func(ctx context.Context, args ...string) ([]byte, error) {
+		return o.execIn(ctx, o.builder.Ceph().Name, append([]string{agent.Ceph}, args...)...)
+	}
+}
+
+func (o *operation) scan(ctx context.Context) (inventory disks.Inventory, err error) {
+	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandScan)
+	if err == nil {
+		err = json.Unmarshal(out, &inventory)
+	}
+	return inventory, err
+}
+
+func (o *operation) release(ctx context.Context, request agent.ReleaseRequest) error {
+	_, err := o.execIn(ctx, o.builder.Host().Name, agent.CommandLine(agent.CommandRelease, request)...)
+	return err
+}

@@ -1,0 +1,162 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+type cluster struct {
+	rookapi.Cluster
+	object unstructured.Unstructured
+}
+
+func (o *operation) readDeployment(ctx context.Context) (*appsv1.Deployment, error) {
+	d := &appsv1.Deployment{}
+	if err := o.Live.Get(ctx, o.key(rookapi.DeploymentName(o.id)), d); err != nil {
+		return nil, client.IgnoreNotFound(err)
+	}
+	return d, nil
+}
+
+func (o *operation) readCluster(ctx context.Context, name string) error {
+	c := &cluster{}
+	c.object.SetGroupVersionKind(rookapi.ClusterKind)
+	if err := o.Live.Get(ctx, o.key(name), &c.object); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	encoded, err := c.object.MarshalJSON()
+	if err := errors.Join(err, json.Unmarshal(encoded, &c.Cluster)); err != nil {
+		return fmt.Errorf("parsing CephCluster %s: %w", name, err)
+	}
+	o.cluster = c
+	return nil
+}
+
+// plan observes an accepted replacement and decides its next step.
+func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Plan, error) {
+	in := replace.Input{Record: record, OSD: rookapi.Describe(o.deployment), Now: o.Clock.Now()}
+	if err := o.observeKubernetes(ctx, &in); err != nil {
+		return replace.Plan{}, err
+	}
+	end := replace.Plan{
+		Record: record, Action: replace.Forget,
+		Status: replace.Statusf(replace.ReasonAbandoned, "The Ceph cluster was deleted."),
+	}
+	if o.cluster == nil {
+		return end, nil
+	}
+	if o.support == rookapi.Native && record.Attempt == nil && record.Prepared == nil {
+		end.Status = replace.LeftToRook
+		return end, nil
+	}
+	if err := o.startJobs(ctx, record); err != nil {
+		return replace.Plan{}, err
+	}
+	// The OSD map must be newer than the state of the prepare Job, or a success would look like a failure.
+	osdMap, err := o.ceph().OSDMap(ctx)
+	if err != nil || osdMap.FSID != record.FSID {
+		return end, err
+	}
+	in.Slot, in.Hazard = osdMap.Slots[o.id], o.cluster.Hazard()
+	if err := errors.Join(o.observeDrain(ctx, &in), o.observeDisks(ctx, &in)); err != nil {
+		return replace.Plan{}, err
+	}
+	return replace.Decide(in), nil
+}
+
+// observeKubernetes reads the node, then the CephCluster, then Rook's Jobs. If Rook is idle at that point, its later
+// reconciles see the markers and the taint.
+func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (err error) {
+	var (
+		node     corev1.Node
+		rookJobs batchv1.JobList
+		osdPods  corev1.PodList
+	)
+	namespace := client.InNamespace(o.namespace)
+	if err := errors.Join(
+		client.IgnoreNotFound(o.Live.Get(ctx, client.ObjectKey{Name: in.Record.Node}, &node)),
+		o.readCluster(ctx, in.Record.Cluster),
+		o.Live.List(ctx, &rookJobs, namespace, client.MatchingLabels{"app": "rook-ceph-osd-prepare"}),
+		o.Live.List(ctx, &osdPods, namespace, client.MatchingLabels{rookapi.LabelOSD: strconv.Itoa(o.id)}),
+	); err != nil || o.cluster == nil {
+		return err
+	}
+	preparing := slices.ContainsFunc(rookJobs.Items, func(job batchv1.Job) bool {
+		selected := slices.Collect(maps.Values(job.Spec.Template.Spec.NodeSelector))
+		return slices.Contains(selected, in.Record.Hostname) && !jobs.IsFinished(&job)
+	})
+	in.Tainted, in.RookIdle = fenceOwner(&node) == o.namespace, !o.cluster.IsReconciling() && !preparing
+	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
+	for id, other := range o.journal.records {
+		if id != o.id && other.Node == in.Record.Node && other.Attempt != nil {
+			in.NodeBusy = true
+		}
+	}
+	if attempt := in.Record.Attempt; attempt != nil {
+		in.Job, err = o.observePrepareJob(ctx, attempt.Job)
+	}
+	return err
+}
+
+func (o *operation) observeDrain(ctx context.Context, in *replace.Input) (err error) {
+	if !in.NeedsDrain() {
+		return nil
+	}
+	if in.Drain.Safe, err = o.ceph().SafeToDestroy(ctx, o.id); err != nil || in.Drain.Safe {
+		return err
+	}
+	usage, err := o.ceph().Usage(ctx, o.id)
+	if err != nil {
+		return err
+	}
+	in.Drain.Stored = usage.PGs
+	in.Drain.Unclean, err = o.ceph().UncleanPGs(ctx)
+	return err
+}
+
+func (o *operation) observeDisks(ctx context.Context, in *replace.Input) error {
+	if !in.NeedsScan() {
+		return nil
+	}
+	inventory, err := o.scan(ctx)
+	if err != nil {
+		return err
+	}
+	record := in.Record
+	vacancies := []disks.Vacancy{record.Vacancy(true, in.OSD.AllowSmaller)}
+	for id, other := range o.journal.records {
+		if id != o.id && other.Node == record.Node {
+			osd := o.cachedOSD(id)
+			vacancies = append(vacancies, other.Vacancy(osd.ReadyForSwap && other.Prepared == nil, osd.AllowSmaller))
+		}
+	}
+	in.Match = disks.Pair(vacancies, inventory.Disks, o.cluster.Selector(record.Node, record.Hostname))[o.id]
+	_, hasDB := inventory.Volume(record.Layout.DB)
+	in.DBMissing = record.Layout.DB != "" && !hasDB
+	return nil
+}
+
+func (s *scope) cachedOSD(id int) rookapi.OSD {
+	for _, d := range s.deployments {
+		if d.Name == rookapi.DeploymentName(id) {
+			return rookapi.Describe(&d)
+		}
+	}
+	return rookapi.OSD{}
+}

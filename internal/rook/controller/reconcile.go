@@ -1,0 +1,169 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+const (
+	// nextStep is the delay after a step that changed something.
+	nextStep = 100 * time.Millisecond
+	// shortPoll is the interval between checks while waiting for a Pod or for Rook.
+	shortPoll = 2 * time.Second
+)
+
+// A scope is the state that the replacements of one namespace share during a reconcile.
+type scope struct {
+	*Reconciler
+	namespace   string
+	deployments []appsv1.Deployment
+	nodes       []corev1.Node
+	jobs        []batchv1.Job
+	journal     *journal
+	support     rookapi.Support
+	reported    map[int]report
+	// neededJobs has the names of the Jobs that this reconcile used.
+	neededJobs map[string]bool
+}
+
+// Reconcile advances every replacement in the request's namespace by one step.
+func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	s, err := r.load(ctx, request.Namespace)
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	var result reconcile.Result
+	ids, failed := s.activeOSDs(), false
+	for _, id := range ids {
+		op := &operation{scope: s, id: id}
+		delay, err := op.step(ctx)
+		if err != nil {
+			delay, failed = op.handleError(ctx, err), true
+		}
+		if delay > 0 && (result.IsZero() || delay < result.RequeueAfter) {
+			result.RequeueAfter = delay
+		}
+	}
+	s.forgetReportsExcept(ids)
+	err = s.syncFences(ctx)
+	if !failed { // a failed step may not have named its Jobs
+		err = errors.Join(err, s.deleteUnneededJobs(ctx))
+	}
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	return result, nil
+}
+
+// load reads the journal last. A record is saved before its taint or prepare Job is created, so even a stale leader
+// cannot mistake either for a leftover.
+func (r *Reconciler) load(ctx context.Context, namespace string) (*scope, error) {
+	var (
+		deployments appsv1.DeploymentList
+		nodes       corev1.NodeList
+		jobList     batchv1.JobList
+		operator    appsv1.Deployment
+	)
+	in := client.InNamespace(namespace)
+	if err := errors.Join(
+		r.Client.List(ctx, &deployments, in),
+		r.Client.List(ctx, &nodes),
+		r.Live.List(ctx, &jobList, in, client.HasLabels{jobs.LabelComponent}),
+		client.IgnoreNotFound(r.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "rook-ceph-operator"}, &operator)),
+	); err != nil {
+		return nil, err
+	}
+	reported, _ := r.reports.LoadOrStore(namespace, map[int]report{})
+	journal, err := loadJournal(ctx, r.Live, r.Client, namespace)
+	return &scope{
+		Reconciler: r, namespace: namespace, deployments: deployments.Items, nodes: nodes.Items, jobs: jobList.Items,
+		journal: journal, support: rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items)),
+		reported: reported.(map[int]report), neededJobs: map[string]bool{},
+	}, err
+}
+
+func (s *scope) key(name string) client.ObjectKey {
+	return client.ObjectKey{Namespace: s.namespace, Name: name}
+}
+
+// activeOSDs returns the sorted IDs of the OSDs with a request or a record.
+func (s *scope) activeOSDs() []int {
+	ids := slices.Collect(maps.Keys(s.journal.records))
+	for _, d := range s.deployments {
+		if id, ok := rookapi.IDOf(&d); ok && rookapi.HasRequest(&d) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// An operation is one step of one OSD's replacement.
+type operation struct {
+	*scope
+	id int
+	// deployment and cluster are nil if the object does not exist.
+	deployment *appsv1.Deployment
+	cluster    *cluster
+	builder    jobs.Builder
+}
+
+// step returns the delay before the next step, or zero if only a change to the Deployment can lead to one.
+func (o *operation) step(ctx context.Context) (time.Duration, error) {
+	var err error
+	if o.deployment, err = o.readDeployment(ctx); err != nil {
+		return 0, err
+	}
+	record, accepted := o.journal.records[o.id]
+	if !accepted {
+		return o.admit(ctx)
+	}
+	plan, err := o.plan(ctx, record)
+	if err != nil {
+		return 0, err
+	}
+	changed, err := o.journal.save(ctx, plan.Record)
+	if err == nil {
+		err = o.act(ctx, plan)
+	}
+	if changed || plan.Action != replace.None {
+		return nextStep, err
+	}
+	return o.pollPeriod(plan.Status), err
+}
+
+func (o *operation) pollPeriod(status replace.Status) time.Duration {
+	if status.IsWarning() || status.Reason == replace.ReasonDraining || status.Reason == replace.ReasonReadyForSwap {
+		return o.PollPeriod
+	}
+	return min(shortPoll, o.PollPeriod)
+}
+
+// handleError reports a failed step and returns the delay before the retry. One OSD's failure must not slow the others
+// down, so it does not fail the reconcile.
+func (o *operation) handleError(ctx context.Context, err error) time.Duration {
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || errors.Is(err, errDeploymentChanged) {
+		return nextStep
+	}
+	status := replace.Statusf(replace.ReasonRetrying, "The last step failed and will be retried: %v", err)
+	if pending, ok := errors.AsType[jobPendingError](err); ok {
+		status = replace.Statusf(replace.ReasonWaitingForJob, "%s", pending)
+	}
+	o.report(status)
+	_ = o.patchDeployment(ctx, status, nil) // the event has the same text, and the next step writes the status again
+	return o.pollPeriod(status)
+}

@@ -1,0 +1,82 @@
+package controller
+
+import (
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/replace"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+const (
+	// EventPrefix precedes the status reason in the reason of an event.
+	EventPrefix = "OSDReplace"
+	metricKind  = "Deployment"
+)
+
+// A report is the last status of an OSD, and the version of the Deployment that led to it.
+type report struct {
+	replace.Status
+	uid        types.UID
+	generation int64
+}
+
+// isAlreadyRejected reports whether this request was rejected. Editing an annotation increments a Deployment's
+// generation.
+func (o *operation) isAlreadyRejected() bool {
+	last := o.reported[o.id]
+	return last.Reason == replace.ReasonRejected && last.uid == o.deployment.UID &&
+		last.generation == o.deployment.Generation
+}
+
+// report updates the metric, and emits an event on the Deployment and the CephCluster if the status is new.
+func (o *operation) report(status replace.Status) {
+	if status.Reason == "" {
+		return
+	}
+	d := o.deployment
+	if d == nil {
+		d = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: o.namespace, Name: rookapi.DeploymentName(o.id)}}
+	}
+	last := o.reported[o.id]
+	o.reported[o.id] = report{status, d.UID, d.Generation}
+	emit, progressing := events.Recorder.Action, metav1.ConditionTrue
+	if status.IsWarning() {
+		emit, progressing = events.Recorder.Warning, metav1.ConditionFalse
+	}
+	o.Metrics.Conditions(metricKind, o.key(d.Name),
+		[]metav1.Condition{{Type: "Progressing", Status: progressing, Reason: status.Reason}})
+	if !needsEvent(last.Status, status) {
+		return
+	}
+	reason, note := EventPrefix+status.Reason, ceph.Name(o.id)+": "+status.Message
+	emit(o.Events, d, nil, reason, "Replace", note)
+	if o.cluster != nil {
+		unlogged := events.Recorder{Events: o.Events.Events}
+		emit(unlogged, &o.cluster.object, d, reason, "Replace", note)
+	}
+}
+
+func needsEvent(last, next replace.Status) bool {
+	switch next.Reason {
+	case replace.ReasonRejected:
+		return true // each request is validated once
+	case replace.ReasonDraining, replace.ReasonRetrying:
+		return last.Reason != next.Reason // these messages change with every poll
+	}
+	return last != next
+}
+
+func (s *scope) forgetReportsExcept(active []int) {
+	for id := range s.reported {
+		if !slices.Contains(active, id) {
+			delete(s.reported, id)
+			s.Metrics.Forget(metricKind, s.key(rookapi.DeploymentName(id)))
+		}
+	}
+}

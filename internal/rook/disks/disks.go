@@ -1,0 +1,141 @@
+// Package disks describes the disks of a Kubernetes node and pairs blank disks with destroyed OSDs. It does no I/O.
+package disks
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A Disk is a whole block device.
+type Disk struct {
+	// ID identifies the physical disk, whatever its name.
+	ID string `json:"id,omitempty"`
+	// Name is the kernel name, such as "sdf".
+	Name   string `json:"name"`
+	Serial string `json:"serial,omitempty"`
+	Bytes  int64  `json:"bytes"`
+	// Media is hdd, ssd or nvme.
+	Media string `json:"media"`
+	// Links are the disk's symbolic links under /dev/disk.
+	Links []string `json:"links,omitempty"`
+	// Blank is true if the disk is readable, unused and free of signatures. Otherwise Unavailable has the reason.
+	Blank       bool   `json:"blank,omitempty"`
+	Unavailable string `json:"unavailable,omitempty"`
+	// OSDs lists the UUIDs of the OSDs whose data is on the disk.
+	OSDs []string `json:"osds,omitempty"`
+}
+
+// MediaOf returns the Media of a disk.
+func MediaOf(name string, rotational bool) string {
+	switch {
+	case rotational:
+		return "hdd"
+	case strings.HasPrefix(name, "nvme"):
+		return "nvme"
+	}
+	return "ssd"
+}
+
+// Path returns the device node.
+func (d Disk) Path() string { return "/dev/" + d.Name }
+
+// Bay returns the link that names the port to which the disk is attached, or "" if there is none.
+func (d Disk) Bay() string {
+	for _, link := range d.Links {
+		if strings.HasPrefix(link, "/dev/disk/by-path/") {
+			return link
+		}
+	}
+	return ""
+}
+
+// IsNamed reports whether a device reference of a CephCluster resolves to the disk.
+func (d Disk) IsNamed(reference string) bool {
+	return reference == d.Name || reference == d.Path() || slices.Contains(d.Links, reference)
+}
+
+// String returns the device node and the Details.
+func (d Disk) String() string { return d.Path() + " (" + d.Details() + ")" }
+
+// Details describes the disk for the person who has to find it.
+func (d Disk) Details() string {
+	details := []string{fmt.Sprintf("%.0f GB %s", float64(d.Bytes)/1e9, d.Media)}
+	if d.Serial != "" {
+		details = append(details, "serial "+d.Serial)
+	}
+	if bay := d.Bay(); bay != "" {
+		details = append(details, bay)
+	}
+	return strings.Join(details, ", ")
+}
+
+// The roles of a Volume.
+const (
+	RoleData = "block"
+	RoleDB   = "db"
+)
+
+// A Volume is an LVM logical volume. Role and the fields after it come from ceph-volume's tags and may be empty.
+type Volume struct {
+	// Name has the form "group/volume".
+	Name      string `json:"name"`
+	UUID      string `json:"uuid"`
+	Role      string `json:"role,omitempty"`
+	FSID      string `json:"fsid,omitempty"`
+	OSD       string `json:"osd,omitempty"`
+	OSDUUID   string `json:"osdUUID,omitempty"`
+	Encrypted bool   `json:"encrypted,omitempty"`
+}
+
+// IsDBOf reports whether the volume is tagged as the DB volume of an OSD ID in the Ceph cluster.
+func (v Volume) IsDBOf(fsid string, osd int) bool {
+	return v.Role == RoleDB && v.FSID == fsid && v.OSD == strconv.Itoa(osd)
+}
+
+// An Inventory is the result of scanning a Kubernetes node.
+type Inventory struct {
+	Disks   []Disk   `json:"disks"`
+	Volumes []Volume `json:"volumes,omitempty"`
+}
+
+// Disk returns the disk with the given ID.
+func (i Inventory) Disk(id string) (Disk, bool) {
+	return find(i.Disks, func(d Disk) bool { return d.ID == id })
+}
+
+// DiskOf returns the disk that holds the data of the OSD with the given UUID.
+func (i Inventory) DiskOf(osdUUID string) (Disk, bool) {
+	return find(i.Disks, func(d Disk) bool { return slices.Contains(d.OSDs, osdUUID) })
+}
+
+// Volume returns the logical volume with the given LVM UUID.
+func (i Inventory) Volume(uuid string) (Volume, bool) {
+	return find(i.Volumes, func(v Volume) bool { return v.UUID == uuid })
+}
+
+// DBOf returns the DB volume of an OSD ID in the Ceph cluster, whatever UUID the OSD had.
+func (i Inventory) DBOf(fsid string, osd int) (Volume, bool) {
+	return find(i.Volumes, func(v Volume) bool { return v.IsDBOf(fsid, osd) })
+}
+
+// VolumeOf returns the logical volume that has the role for the OSD with the given UUID.
+func (i Inventory) VolumeOf(osdUUID, role string) (Volume, bool) {
+	return find(i.Volumes, func(v Volume) bool { return v.OSDUUID == osdUUID && v.Role == role })
+}
+
+func find[T any](list []T, matches func(T) bool) (found T, ok bool) {
+	if i := slices.IndexFunc(list, matches); i >= 0 {
+		return list[i], true
+	}
+	return found, false
+}
+
+// A Layout is the way an OSD uses its disks. The zero value is a raw OSD.
+type Layout struct {
+	LVM       bool `json:"lvm,omitempty"`
+	Encrypted bool `json:"encrypted,omitempty"`
+	// DB is the LVM UUID of the OSD's volume on a metadata device, if it has one.
+	DB string `json:"db,omitempty"`
+}

@@ -1,0 +1,121 @@
+package disks
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func bay(n int) string { return "/dev/disk/by-path/bay" + strconv.Itoa(n) }
+
+func blank(name string, in int, bytes int64) Disk {
+	return Disk{
+		ID: name, Name: name, Bytes: bytes, Media: "hdd", Blank: true, Links: []string{"/dev/disk/by-id/" + name, bay(in)},
+	}
+}
+
+func used(d Disk, osds ...string) Disk {
+	d.Blank, d.OSDs = false, osds
+	return d
+}
+
+func vacancy(id int, bytes int64) Vacancy {
+	name := "old" + strconv.Itoa(id)
+	return Vacancy{OSD: id, Open: true, Old: blank(name, id, bytes), Class: "hdd", StaleUUIDs: []string{name}}
+}
+
+func TestPair(t *testing.T) {
+	ssd := func(d Disk) Disk { d.Media = "ssd"; return d }
+	one, two := vacancy(1, 100), vacancy(2, 100)
+	closed, lenient, retried := two, one, one
+	closed.Open, lenient.AllowSmaller, retried.Faulty = false, true, []string{"a"}
+	type (
+		vs   = []Vacancy
+		ds   = []Disk
+		want = map[int]string
+	)
+	for name, tc := range map[string]struct {
+		vacancies vs
+		present   ds
+		want      want
+	}{
+		"each bay keeps its OSD":      {vs{one, two}, ds{blank("a", 2, 100), blank("b", 1, 100)}, want{1: "b", 2: "a"}},
+		"bay before a better fit":     {vs{one}, ds{blank("a", 8, 100), blank("b", 1, 200)}, want{1: "b"}},
+		"bay of a draining OSD":       {vs{one, closed}, ds{blank("a", 2, 100)}, want{}},
+		"one disk for two OSDs":       {vs{two, one}, ds{blank("a", 8, 100)}, want{1: "a"}},
+		"two disks for two OSDs":      {vs{two, one}, ds{blank("a", 9, 100), blank("b", 8, 100)}, want{1: "b", 2: "a"}},
+		"largest OSD first":           {vs{one, vacancy(2, 200)}, ds{blank("a", 8, 200)}, want{2: "a"}},
+		"smallest disk that fits":     {vs{one}, ds{blank("a", 7, 200), blank("b", 8, 95), blank("c", 9, 94)}, want{1: "b"}},
+		"too small, even in the bay":  {vs{one}, ds{blank("a", 1, 94)}, want{}},
+		"smaller disk allowed":        {vs{lenient}, ds{blank("a", 1, 50)}, want{1: "a"}},
+		"other media in the bay":      {vs{one}, ds{ssd(blank("a", 1, 100))}, want{1: "a"}},
+		"other media elsewhere":       {vs{one}, ds{ssd(blank("a", 8, 100))}, want{}},
+		"not blank":                   {vs{one}, ds{used(blank("a", 1, 100)), used(blank("b", 8, 100))}, want{}},
+		"not selected":                {vs{one}, ds{blank("z", 1, 100)}, want{}},
+		"listed with another class":   {vs{one}, ds{blank("d", 8, 100)}, want{}},
+		"faulty disk skipped":         {vs{retried}, ds{blank("a", 1, 100), blank("b", 8, 100)}, want{1: "b"}},
+		"old disk unreadable":         {vs{one}, ds{used(one.Old), blank("a", 8, 100)}, want{}},
+		"old disk under another name": {vs{one}, ds{used(blank("b", 9, 100), "old1"), blank("a", 1, 100)}, want{}},
+		"old disk wiped for reuse":    {vs{one}, ds{one.Old}, want{1: "old1"}},
+	} {
+		selector := Selector{Devices: []Device{{"a", ""}, {"b", "hdd"}, {"c", ""}, {"d", "archive"}, {"old1", ""}}}
+		got := want{}
+		for id, match := range Pair(tc.vacancies, tc.present, selector) {
+			if match.Disk != nil {
+				got[id] = match.Disk.Name
+			}
+		}
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func list(references ...string) (s Selector) {
+	for _, reference := range references {
+		s.Devices = append(s.Devices, Device{Reference: reference})
+	}
+	return s
+}
+
+func TestSelects(t *testing.T) {
+	for want, selectors := range map[bool][]Selector{
+		true: {
+			{All: true}, {NameFilter: "^sd", PathFilter: "x"}, {PathFilter: "bay1$"}, {PathFilter: "^/dev/sdb"},
+			list("sdb"), list("/dev/sdb"), list("sdc", bay(1)),
+		},
+		false: {
+			{}, {All: true, NameFilter: "^nvme"}, {All: true, PathFilter: "bay2"}, {NameFilter: "("},
+			{All: true, Devices: list("sdc").Devices}, {All: true, MetadataDevices: []string{"sdb"}},
+		},
+	} {
+		for _, selector := range selectors {
+			if selector.Selects(blank("sdb", 1, 1)) != want {
+				t.Errorf("%+v: want %t", selector, want)
+			}
+		}
+	}
+	if loop := blank("loop0", 1, 1); (Selector{All: true}).Selects(loop) || !list("loop0").Selects(loop) {
+		t.Error("a loop device must be selected only by name")
+	}
+}
+
+func TestCanSelectReplacement(t *testing.T) {
+	old := used(blank("sdb", 1, 1))
+	old.Serial = "X1"
+	present := []Disk{old, used(blank("sdc", 2, 1)), blank("sdd", 3, 1)}
+	for want, selectors := range map[bool][]Selector{
+		true: {
+			{All: true}, {NameFilter: "sd"}, {PathFilter: "sd"}, list("sdb"), list(bay(1)), list("sdd"),
+			list("/dev/disk/by-id/sdb", "/dev/disk/by-id/future"),
+		},
+		false: {{}, list("/dev/disk/by-id/sdb", "sdc"), list("/dev/disk/by-id/ata-X1")},
+	} {
+		for _, selector := range selectors {
+			if selector.CanSelectReplacement(old, present) != want {
+				t.Errorf("%+v: want %t", selector, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package disks
+
+import (
+	"cmp"
+	"slices"
+)
+
+// minSizePercent tolerates the small differences between models of one nominal size.
+const minSizePercent = 95
+
+// A Vacancy is an OSD whose disk is being replaced.
+type Vacancy struct {
+	OSD int
+	// Open is false while the OSD cannot accept a disk. Its bay is still reserved.
+	Open bool
+	Old  Disk
+	// Class is the OSD's CRUSH device class.
+	Class string
+	// StaleUUIDs are the UUIDs that the OSD ID has had. No disk may still carry one, because Rook would find two OSDs
+	// with the same ID.
+	StaleUUIDs []string
+	// Faulty lists the IDs of disks on which provisioning has failed for good.
+	Faulty       []string
+	AllowSmaller bool
+}
+
+// A Match is the result of pairing for one vacancy.
+type Match struct {
+	// Disk is the disk to provision, if there is one.
+	Disk *Disk
+	// Stale is a disk that must be removed or wiped first.
+	Stale *Disk
+	// Refused explains why disks that look like replacements were not chosen.
+	Refused []string
+}
+
+// Pair assigns blank, selected disks to the open vacancies of one Kubernetes node, and returns the matches by OSD ID.
+//
+// A disk in the bay of a vacancy belongs to that vacancy. Other disks must have the old disk's media type. The largest
+// vacancy chooses first and takes the smallest disk that fits.
+func Pair(vacancies []Vacancy, present []Disk, selector Selector) map[int]Match {
+	vacancies = slices.SortedFunc(slices.Values(vacancies), func(a, b Vacancy) int {
+		return cmp.Or(cmp.Compare(b.Old.Bytes, a.Old.Bytes), cmp.Compare(a.OSD, b.OSD))
+	})
+	free := slices.SortedFunc(slices.Values(present), func(a, b Disk) int {
+		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Bay(), b.Bay()), cmp.Compare(a.Name, b.Name))
+	})
+	free = slices.DeleteFunc(free, func(d Disk) bool {
+		return !d.Blank || slices.ContainsFunc(vacancies, func(v Vacancy) bool { return v.isInBay(d) })
+	})
+	matches := map[int]Match{}
+	for _, v := range vacancies {
+		if !v.Open {
+			continue
+		}
+		match := v.choose(present, free, selector)
+		if match.Disk != nil {
+			free = slices.DeleteFunc(free, func(d Disk) bool { return d.ID == match.Disk.ID })
+		}
+		matches[v.OSD] = match
+	}
+	return matches
+}
+
+func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
+	if stale, found := find(present, v.isStale); found {
+		return Match{Stale: &stale}
+	}
+	if inBay, found := find(present, v.isInBay); found {
+		free = append([]Disk{inBay}, free...)
+	}
+	for _, d := range free {
+		refusal := v.refusal(d, selector)
+		if refusal == "" {
+			return Match{Disk: &d}
+		}
+		match.Refused = append(match.Refused, d.Path()+" "+refusal)
+	}
+	return match
+}
+
+func (v Vacancy) isInBay(d Disk) bool { return slices.Contains(d.Links, v.Old.Bay()) }
+
+func (v Vacancy) isStale(d Disk) bool {
+	return d.ID == v.Old.ID && !d.Blank ||
+		slices.ContainsFunc(d.OSDs, func(uuid string) bool { return slices.Contains(v.StaleUUIDs, uuid) })
+}
+
+// refusal returns the reason why the disk cannot fill the vacancy, or "" if it can.
+func (v Vacancy) refusal(d Disk, selector Selector) string {
+	entry, _ := selector.entry(d)
+	switch {
+	case slices.Contains(v.Faulty, d.ID):
+		return "failed provisioning"
+	case !d.Blank:
+		return "is unavailable: " + d.Unavailable
+	case !selector.Selects(d):
+		return "is not selected by spec.storage of the CephCluster"
+	case !v.AllowSmaller && d.Bytes*100 < v.Old.Bytes*minSizePercent:
+		return "is smaller than the old disk"
+	case v.isInBay(d):
+		return ""
+	case d.Media != v.Old.Media:
+		return "is " + d.Media + ", but the old disk was " + v.Old.Media
+	case entry.Class != "" && entry.Class != v.Class:
+		return "is configured for device class " + entry.Class
+	}
+	return ""
+}

@@ -1,0 +1,186 @@
+// Package jobs builds the Jobs that run the agent in the namespace of a CephCluster.
+package jobs
+
+import (
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+const (
+	// LabelComponent is on every object that the controller creates. Rook's own labels would expose the objects to
+	// Rook's cleanup.
+	LabelComponent = "osd.rook.io/replace-component"
+	// LabelOSD holds the OSD ID of a prepare Job.
+	LabelOSD = "osd.rook.io/replace-osd"
+	// Container is the name of the main container.
+	Container = "agent"
+
+	multusNetworks = "k8s.v1.cni.cncf.io/networks"
+	nonRootUser    = int64(65532)
+)
+
+// Settings are the parts of an OSD's Pod that the Jobs copy, to use the same Ceph version and network.
+type Settings struct {
+	Image          string                        `json:"image"`
+	ServiceAccount string                        `json:"serviceAccount,omitempty"`
+	PullSecrets    []corev1.LocalObjectReference `json:"pullSecrets,omitempty"`
+	Tolerations    []corev1.Toleration           `json:"tolerations,omitempty"`
+	HostNetwork    bool                          `json:"hostNetwork,omitempty"`
+	Networks       string                        `json:"networks,omitempty"`
+}
+
+// SettingsOf returns the settings of an OSD's Deployment.
+func SettingsOf(d *appsv1.Deployment) Settings {
+	pod := d.Spec.Template
+	return Settings{
+		Image: rookapi.Daemon(d).Image, ServiceAccount: pod.Spec.ServiceAccountName,
+		PullSecrets: pod.Spec.ImagePullSecrets, Tolerations: pod.Spec.Tolerations,
+		HostNetwork: pod.Spec.HostNetwork, Networks: pod.Annotations[multusNetworks],
+	}
+}
+
+// A Builder builds the Jobs for one OSD.
+type Builder struct {
+	Settings
+	Namespace, Node string
+	// AgentImage is the controller's own image.
+	AgentImage string
+}
+
+// Ceph returns the Job in which the controller runs ceph commands. It is unprivileged and can run on any Kubernetes
+// node, so a replacement can be cancelled while the OSD's node is down.
+func (b Builder) Ceph() *batchv1.Job {
+	job := b.job("ceph", agent.Program, agent.CommandWait)
+	b.connect(&job.Spec.Template)
+	return named(job)
+}
+
+// Host returns the Job in which the controller scans the node's disks and closes mappings. It has no Ceph credentials.
+func (b Builder) Host() *batchv1.Job {
+	job := b.job("host", agent.Program, agent.CommandWait)
+	b.attach(&job.Spec.Template.Spec)
+	return named(job)
+}
+
+// Prepare returns a Job that runs the request once.
+func (b Builder) Prepare(name string, request agent.PrepareRequest) *batchv1.Job {
+	job := b.job("prepare", agent.CommandLine(agent.CommandPrepare, request)...)
+	job.Name, job.Labels[LabelOSD] = name, strconv.Itoa(request.OSD)
+	pod := &job.Spec.Template.Spec
+	b.connect(&job.Spec.Template)
+	b.attach(pod)
+	// ceph-osd drops its privileges and then aborts if it cannot create this directory.
+	mount(pod, corev1.VolumeMount{Name: "run", MountPath: "/run/ceph"},
+		corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
+	pod.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{
+		LocalObjectReference: corev1.LocalObjectReference{Name: "rook-ceph-osd-env-override"}, Optional: new(true),
+	}}}
+	pod.HostIPC = request.Layout.Encrypted // cryptsetup synchronizes with udev through semaphores
+	if request.Layout.LVM {
+		// ceph-volume enters the host's namespaces through /rootfs to run LVM.
+		mount(pod, corev1.VolumeMount{Name: "rootfs", MountPath: "/rootfs", ReadOnly: true}, hostPath("/"))
+	}
+	return job
+}
+
+// named derives the name from the spec, so that OSDs with equal settings share a Job and an upgrade replaces it.
+func named(job *batchv1.Job) *batchv1.Job {
+	job.Name = "osd-replace-" + job.Labels[LabelComponent] + "-" + digest.Of(job.Spec)[:10]
+	return job
+}
+
+func (b Builder) job(component string, command ...string) *batchv1.Job {
+	base := corev1.Container{
+		VolumeMounts: []corev1.VolumeMount{{Name: "agent", MountPath: agent.Dir}},
+		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{
+			corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
+		}},
+		SecurityContext: &corev1.SecurityContext{
+			RunAsUser: new(nonRootUser), RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false),
+			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+		},
+	}
+	install, main := base, *base.DeepCopy()
+	install.Name, install.Image, install.Args = "install", b.AgentImage, []string{agent.CommandInstall}
+	main.Name, main.Image, main.Command = Container, b.Image, command
+	main.TerminationMessagePath = agent.ResultFile // the default would create a file in the host's /dev
+	labels := map[string]string{LabelComponent: component, "app.kubernetes.io/part-of": "holdfast"}
+	return &batchv1.Job{
+		ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Labels: labels},
+		Spec: batchv1.JobSpec{
+			BackoffLimit: new(int32(0)),
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				Spec: corev1.PodSpec{
+					RestartPolicy:                corev1.RestartPolicyNever,
+					ServiceAccountName:           b.ServiceAccount,
+					AutomountServiceAccountToken: new(false),
+					ImagePullSecrets:             slices.Clone(b.PullSecrets),
+					Tolerations:                  slices.Clone(b.Tolerations),
+					InitContainers:               []corev1.Container{install},
+					Containers:                   []corev1.Container{main},
+					Volumes: []corev1.Volume{
+						{Name: "agent", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+					},
+				},
+			},
+		},
+	}
+}
+
+// connect gives the Pod Ceph's network and admin key.
+func (b Builder) connect(pod *corev1.PodTemplateSpec) {
+	pod.Spec.HostNetwork = b.HostNetwork
+	if b.Networks != "" {
+		pod.Annotations = map[string]string{multusNetworks: b.Networks}
+	}
+	secret := func(name, key string) corev1.VolumeProjection {
+		return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
+			LocalObjectReference: corev1.LocalObjectReference{Name: name},
+			Items:                []corev1.KeyToPath{{Key: key, Path: key}},
+		}}
+	}
+	mount(&pod.Spec, corev1.VolumeMount{Name: "ceph", MountPath: agent.ConfigDir, ReadOnly: true},
+		corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
+			secret("rook-ceph-admin-keyring", "keyring"),
+			secret("rook-ceph-config", "mon_host"),
+			{ConfigMap: &corev1.ConfigMapProjection{
+				LocalObjectReference: corev1.LocalObjectReference{Name: "rook-config-override"}, Optional: new(true),
+			}},
+		}}})
+}
+
+// attach gives the Pod access to the disks of the OSD's node, even if the node is cordoned or tainted.
+func (b Builder) attach(pod *corev1.PodSpec) {
+	pod.NodeName = b.Node
+	pod.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	pod.Containers[0].SecurityContext = &corev1.SecurityContext{Privileged: new(true), RunAsUser: new(int64(0))}
+	mount(pod, corev1.VolumeMount{Name: "dev", MountPath: "/dev"}, hostPath("/dev"))
+	mount(pod, corev1.VolumeMount{Name: "udev", MountPath: "/run/udev", ReadOnly: true}, hostPath("/run/udev"))
+}
+
+func hostPath(path string) corev1.VolumeSource {
+	return corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path}}
+}
+
+func mount(pod *corev1.PodSpec, at corev1.VolumeMount, source corev1.VolumeSource) {
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: at.Name, VolumeSource: source})
+	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, at)
+}
+
+// IsFinished reports whether the Job has completed or failed.
+func IsFinished(job *batchv1.Job) bool {
+	return slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) && c.Status == corev1.ConditionTrue
+	})
+}

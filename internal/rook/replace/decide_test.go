@@ -1,0 +1,205 @@
+package replace
+
+import (
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+// drained returns an input that allows the destroy, while Rook is busy again.
+func drained() Input {
+	return Input{
+		Record: Record{UUID: "old", MarkedOut: true, MarkSettled: true, Fenced: true, FenceSettled: true},
+		OSD:    rookapi.OSD{Exists: true, Requested: true, InProgress: true, Paused: true, Rewritable: true, UUID: "old"},
+		Slot:   ceph.Slot{Exists: true, UUID: "old"}, Tainted: true, Drain: Drain{Safe: true}, Now: time.Unix(1000, 0),
+	}
+}
+
+func cancelled() Input {
+	in := drained()
+	in.OSD.Requested = false
+	return in
+}
+
+func destroyed() Input {
+	in := drained()
+	in.Slot = ceph.Slot{Exists: true, Destroyed: true}
+	return in
+}
+
+// swapped returns an input that allows the prepare Job.
+func swapped() Input {
+	in := destroyed()
+	in.OSD.ReadyForSwap, in.Match.Disk = true, &disks.Disk{ID: "disk"}
+	in.Record.Attempt = &Attempt{Disk: *in.Match.Disk, NotBefore: in.Now}
+	return in
+}
+
+func failedAfterClaim() Input {
+	in := swapped()
+	in.Slot, in.Job.Result = ceph.Slot{Exists: true, New: true, UUID: "new"}, &agent.Result{Error: "failed"}
+	return in
+}
+
+func prepared() Input {
+	in := failedAfterClaim()
+	in.Job, in.Record.Attempt, in.Record.Prepared = Job{}, nil, &agent.Result{UUID: "new"}
+	return in
+}
+
+func running() Input {
+	in := prepared()
+	in.OSD, in.Slot = rookapi.OSD{Exists: true, UUID: "new"}, ceph.Slot{Exists: true, Up: true, In: true, UUID: "new"}
+	return in
+}
+
+type cases map[string]struct {
+	change func(*Input)
+	action Action
+	reason string
+}
+
+func (c cases) check(t *testing.T, base func() Input) {
+	t.Helper()
+	for name, tc := range c {
+		in := base()
+		if tc.change != nil {
+			tc.change(&in)
+		}
+		if !in.NeedsDrain() {
+			in.Drain = Drain{}
+		}
+		if !in.NeedsScan() {
+			in.Match = disks.Match{}
+		}
+		if plan := Decide(in); plan.Action != tc.action || plan.Status.Reason != tc.reason {
+			t.Errorf("%s: got %q, %+v; want %q, %s", name, plan.Action, plan.Status, tc.action, tc.reason)
+		}
+	}
+}
+
+func TestDestroyNeedsEveryPrecondition(t *testing.T) {
+	cases{
+		"all met":         {nil, Destroy, ReasonDestroyed},
+		"unsafe setting":  {func(in *Input) { in.Hazard = "x" }, None, ReasonBlocked},
+		"foreign label":   {func(in *Input) { in.OSD.InProgress = false }, None, ReasonBlocked},
+		"label removed":   {func(in *Input) { in.OSD.Paused = false }, Mark, ReasonStarted},
+		"mark unsettled":  {func(in *Input) { in.Record.MarkSettled = false }, None, ReasonWaitingForRook},
+		"fence unsettled": {func(in *Input) { in.Record.FenceSettled = false }, None, ReasonWaitingForRook},
+		"Rook turns idle": {func(in *Input) { in.Record, in.RookIdle = Record{UUID: "old"}, true }, Destroy, ReasonDestroyed},
+		"taint removed":   {func(in *Input) { in.Tainted, in.RookIdle = false, true }, None, ReasonWaitingForRook},
+		"still in":        {func(in *Input) { in.Slot.In = true }, MarkOut, ReasonDraining},
+		"not safe":        {func(in *Input) { in.Drain.Safe = false }, None, ReasonDraining},
+		"not scaled down": {func(in *Input) { in.OSD.Replicas = 1 }, Stop, ReasonStopping},
+		"Pod remains":     {func(in *Input) { in.Pods = 1 }, None, ReasonStopping},
+		"ID reused":       {func(in *Input) { in.Slot.UUID = "other" }, None, ReasonBlocked},
+		"purged":          {func(in *Input) { in.Slot, in.OSD = ceph.Slot{}, rookapi.OSD{} }, Forget, ReasonAbandoned},
+	}.check(t, drained)
+}
+
+func TestCancelReversesOnlyItsOwnChanges(t *testing.T) {
+	cases{
+		"marked out":     {nil, MarkIn, ""},
+		"unsafe setting": {func(in *Input) { in.Hazard = "x" }, MarkIn, ""},
+		"was out before": {func(in *Input) { in.Record.MarkedOut = false }, Restore, ""},
+		"back in":        {func(in *Input) { in.Slot.In = true }, Restore, ""},
+		"foreign label":  {func(in *Input) { in.Slot.In, in.OSD.InProgress = true, false }, Forget, ReasonCancelled},
+	}.check(t, cancelled)
+}
+
+func TestReadyForSwapNeedsAWorkingFence(t *testing.T) {
+	cases{
+		"all met":         {nil, Announce, ReasonReadyForSwap},
+		"unsafe setting":  {func(in *Input) { in.Hazard = "x" }, None, ReasonBlocked},
+		"taint removed":   {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
+		"markers removed": {func(in *Input) { in.OSD.Paused = false }, Mark, ""},
+		"scaled up":       {func(in *Input) { in.OSD.Replicas = 1 }, Stop, ReasonStopping},
+	}.check(t, destroyed)
+}
+
+func TestPrepareNeedsEveryPrecondition(t *testing.T) {
+	cases{
+		"all met":        {nil, Prepare, ReasonProvisioning},
+		"no Deployment":  {func(in *Input) { in.OSD = rookapi.OSD{} }, Prepare, ReasonProvisioning},
+		"first scan":     {func(in *Input) { in.Record.Attempt = nil }, None, ReasonProvisioning},
+		"too early":      {func(in *Input) { in.Now = in.Now.Add(-1) }, None, ReasonProvisioning},
+		"another disk":   {func(in *Input) { in.Match.Disk.ID = "other" }, None, ReasonProvisioning},
+		"Job running":    {func(in *Input) { in.Job.Running = true }, None, ReasonProvisioning},
+		"Job failed":     {func(in *Input) { in.Job.Result = &agent.Result{} }, None, ReasonProvisionFailed},
+		"disk removed":   {func(in *Input) { in.Match.Disk = nil }, None, ReasonReadyForSwap},
+		"disk refused":   {func(in *Input) { in.Match = disks.Match{Refused: []string{"x"}} }, None, ReasonDiskRefused},
+		"DB missing":     {func(in *Input) { in.DBMissing = true }, None, ReasonBlocked},
+		"node busy":      {func(in *Input) { in.NodeBusy = true }, None, ""},
+		"taint removed":  {func(in *Input) { in.Tainted = false }, None, ReasonWaitingForRook},
+		"unsafe setting": {func(in *Input) { in.Match.Disk, in.Hazard = nil, "x" }, None, ReasonBlocked},
+		"late cancel":    {func(in *Input) { in.Match.Disk, in.OSD.Requested = nil, false }, None, ReasonCancelRefused},
+	}.check(t, swapped)
+}
+
+func TestOnlyAFailedAttemptIsDestroyedAgain(t *testing.T) {
+	cases{
+		"failed":        {nil, Destroy, ""},
+		"Job deleted":   {func(in *Input) { in.Job = Job{} }, Destroy, ""},
+		"marked in":     {func(in *Input) { in.Slot.In = true }, MarkOut, ""},
+		"Job running":   {func(in *Input) { in.Job = Job{Running: true} }, None, ReasonProvisioning},
+		"succeeded":     {func(in *Input) { in.Job.Result.UUID = "new" }, None, ""},
+		"foreign claim": {func(in *Input) { in.Record.Attempt = nil }, None, ReasonBlocked},
+		"has run":       {func(in *Input) { in.Slot.New = false }, None, ReasonBlocked},
+		"is up":         {func(in *Input) { in.Slot.Up = true }, None, ReasonBlocked},
+	}.check(t, failedAfterClaim)
+}
+
+func TestHandBack(t *testing.T) {
+	cases{
+		"known template":  {nil, HandBack, ReasonStarting},
+		"foreign claim":   {func(in *Input) { in.Slot.UUID = "other" }, None, ReasonBlocked},
+		"unknown, fenced": {func(in *Input) { in.OSD.Rewritable = false }, None, ReasonWaitingForRook},
+		"unknown template": {
+			func(in *Input) { in.OSD.Rewritable, in.Tainted = false, false }, Recreate, ReasonWaitingForRook,
+		},
+		"no Deployment": {func(in *Input) { in.OSD, in.Tainted = rookapi.OSD{}, false }, None, ReasonWaitingForRook},
+	}.check(t, prepared)
+	cases{
+		"up and in": {nil, Forget, ReasonCompleted},
+		"down":      {func(in *Input) { in.Slot.Up = false }, None, ReasonStarting},
+		"out":       {func(in *Input) { in.Slot.In = false }, None, ReasonStarting},
+	}.check(t, running)
+}
+
+func TestRetriesBackOffAndEndUntilTheUserResetsThem(t *testing.T) {
+	g, in := gomega.NewWithT(t), swapped()
+	in.Record.Attempt = nil
+	for _, delay := range []time.Duration{4 * time.Second, 34 * time.Second, 64 * time.Second} {
+		g.Expect(in.Record.Vacancy(true, false).Faulty).To(gomega.BeEmpty())
+		in.Record = Decide(in).Record
+		g.Expect(in.Record.Attempt.NotBefore.Sub(in.Now)).To(gomega.Equal(delay))
+		in.Job.Result = &agent.Result{}
+		in.Record = Decide(in).Record
+		in.Job = Job{}
+	}
+	g.Expect(in.Record.Vacancy(true, false).Faulty).To(gomega.ConsistOf("disk"))
+	in.OSD.ReadyForSwap = false
+	g.Expect(Decide(in).Record.Failures).To(gomega.BeEmpty())
+}
+
+func TestDestroyingTheNewOSDReopensTheSlot(t *testing.T) {
+	g, in := gomega.NewWithT(t), running()
+	in.Slot = destroyed().Slot
+	in.Record = Decide(in).Record
+	g.Expect(in.Record.StaleUUIDs()).To(gomega.ConsistOf("old", "new"))
+	g.Expect(Decide(in).Action).To(gomega.Equal(Mark))
+}
+
+func TestSwapInstructionUsesTheCurrentKernelName(t *testing.T) {
+	g, in := gomega.NewWithT(t), swapped()
+	in.Record.Disk, in.Match = disks.Disk{ID: "a", Name: "sdb"}, disks.Match{Stale: &disks.Disk{ID: "a", Name: "sdc"}}
+	g.Expect(Decide(in).Status.Message).To(gomega.MatchRegexp(`^Replace /dev/sdc .* blank disk\.$`))
+	in.Match.Stale = nil
+	g.Expect(Decide(in).Status.Message).To(gomega.ContainSubstring("no longer visible"))
+}

@@ -1,0 +1,88 @@
+// Package replace decides the next step of an OSD replacement. It does no I/O.
+//
+// The step is derived from the OSD's Deployment, the OSD map and a journalled Record. A Plan's record is saved before
+// its action runs, and every action can be repeated, so a crash at any point resumes safely. The two irreversible
+// actions are checked again where they take effect, which makes them safe with a stale leader: Ceph refuses to destroy
+// an OSD that is up or still needed, and the prepare Job refuses a disk that is not blank or an ID that is not
+// destroyed.
+package replace
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+)
+
+// A Record holds the facts that disappear with the old disk or the Deployment, and the decisions made so far.
+type Record struct {
+	OSD int `json:"osd"`
+	// Cluster is the name of the CephCluster, and FSID is Ceph's ID for it.
+	Cluster string `json:"cluster"`
+	FSID    string `json:"fsid"`
+	// Node is the name of the Kubernetes node, and Hostname is Rook's name for it.
+	Node     string        `json:"node"`
+	Hostname string        `json:"hostname"`
+	Pod      jobs.Settings `json:"pod"`
+	// UUID identifies the old OSD.
+	UUID   string       `json:"uuid"`
+	Disk   disks.Disk   `json:"disk"`
+	Layout disks.Layout `json:"layout"`
+	Class  string       `json:"class,omitempty"`
+
+	// Replicas and MarkedOut are what a cancellation restores.
+	Replicas  int32 `json:"replicas"`
+	MarkedOut bool  `json:"markedOut,omitempty"`
+	// MarkSettled is true once Rook was idle after the Deployment was marked. A reconcile that began earlier could
+	// still overwrite the Deployment.
+	MarkSettled bool `json:"markSettled,omitempty"`
+	// Fenced requests the taint on the node. FenceSettled is true once Rook was idle after the taint was added.
+	Fenced       bool `json:"fenced,omitempty"`
+	FenceSettled bool `json:"fenceSettled,omitempty"`
+
+	Attempt *Attempt `json:"attempt,omitempty"`
+	// Failures counts the failed attempts by disk ID.
+	Failures map[string]int `json:"failures,omitempty"`
+	// FailedUUIDs are the UUIDs with which failed attempts claimed the OSD ID.
+	FailedUUIDs []string `json:"failedUUIDs,omitempty"`
+	// Prepared describes the new OSD.
+	Prepared *agent.Result `json:"prepared,omitempty"`
+}
+
+// An Attempt is one run of the prepare Job.
+type Attempt struct {
+	Job       string     `json:"job"`
+	Disk      disks.Disk `json:"disk"`
+	NotBefore time.Time  `json:"notBefore"`
+}
+
+// StaleUUIDs returns the UUIDs that the OSD ID has had.
+func (r Record) StaleUUIDs() []string { return append([]string{r.UUID}, r.FailedUUIDs...) }
+
+func (r *Record) addFailedUUID(uuid string) {
+	if !slices.Contains(r.FailedUUIDs, uuid) {
+		r.FailedUUIDs = append(slices.Clone(r.FailedUUIDs), uuid)
+	}
+}
+
+// Vacancy returns the input for disks.Pair.
+func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
+	vacancy := disks.Vacancy{
+		OSD: r.OSD, Open: open, Old: r.Disk, Class: r.Class, StaleUUIDs: r.StaleUUIDs(), AllowSmaller: allowSmaller,
+	}
+	for disk, failures := range r.Failures {
+		if failures >= maxFailures {
+			vacancy.Faulty = append(vacancy.Faulty, disk)
+		}
+	}
+	return vacancy
+}
+
+// PrepareRequest returns the request for the current attempt.
+func (r Record) PrepareRequest() agent.PrepareRequest {
+	return agent.PrepareRequest{
+		FSID: r.FSID, OSD: r.OSD, Disk: r.Attempt.Disk.ID, Layout: r.Layout, Class: r.Class, StaleUUIDs: r.StaleUUIDs(),
+	}
+}

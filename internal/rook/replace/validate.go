@@ -1,0 +1,151 @@
+package replace
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+const manualProcedure = " Follow Rook's manual procedure to remove the OSD."
+
+// A Request is what Kubernetes knows about a replacement that has no Record.
+type Request struct {
+	ID  int
+	OSD rookapi.OSD
+	// Cluster is the Deployment's owner, or nil.
+	Cluster *rookapi.Cluster
+	Support rookapi.Support
+	// Nodes is the number of Kubernetes nodes that match the Deployment's node selector.
+	Nodes int
+	// InMaintenance is true if another Deployment has the same OSD ID.
+	InMaintenance bool
+}
+
+// Rejection returns why the request is invalid, or "" if Inspect should follow.
+func (r Request) Rejection() string {
+	// A Deployment that is already in progress has lost its record. It must resume, if only to be cancelled.
+	if rejection := r.unsupported(); rejection != "" || r.OSD.InProgress {
+		return rejection
+	}
+	switch {
+	case !r.OSD.Requested:
+		return fmt.Sprintf("The annotation %s must have the value %s.",
+			rookapi.AnnotationReplace, rookapi.Confirmation(r.ID))
+	case r.OSD.Paused || r.InMaintenance:
+		return "The OSD is under maintenance. End the maintenance and remove the label " +
+			rookapi.LabelDoNotReconcile + "."
+	}
+	return r.Cluster.Hazard()
+}
+
+func (r Request) unsupported() string {
+	switch {
+	case r.Support != rookapi.Supported:
+		return "The Rook version is unknown or older than 1.18. Upgrade to a release of Rook 1.18 or later."
+	case r.Cluster == nil:
+		return "The Deployment does not belong to a CephCluster."
+	case r.OSD.OnPVC:
+		return "OSDs on PVCs are not supported." + manualProcedure
+	case r.OSD.UUID == "" || r.OSD.Mode != "lvm" && (r.OSD.Mode != "raw" || r.OSD.Encrypted):
+		return "The Deployment does not describe an LVM OSD or an unencrypted raw OSD." + manualProcedure
+	case r.Nodes != 1:
+		return fmt.Sprintf("The Deployment's node selector matches %d Kubernetes nodes instead of one.", r.Nodes)
+	}
+	return ""
+}
+
+// SlotRejection returns why the OSD map does not allow the request, or "".
+func SlotRejection(osd rookapi.OSD, slot ceph.Slot) string {
+	switch {
+	case !slot.Exists:
+		return "The OSD does not exist in Ceph. Delete its Deployment."
+	case slot.Destroyed && !osd.InProgress:
+		return "The OSD is already destroyed." + manualProcedure
+	case !slot.Destroyed && slot.UUID != osd.UUID && !osd.InProgress:
+		return "The Deployment and Ceph have different UUIDs for this OSD ID. Check which disk holds the OSD."
+	}
+	return ""
+}
+
+// Hardware is what Ceph, the node and the CephCluster know about an OSD's disks.
+type Hardware struct {
+	Metadata  ceph.Metadata
+	Inventory disks.Inventory
+	Selector  disks.Selector
+}
+
+// Inspect adds the old disk and the layout to the record. It also returns why the OSD cannot be replaced, or "".
+func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
+	data, _ := h.Inventory.VolumeOf(osd.UUID, disks.RoleData)
+	db, hasDB := h.Inventory.VolumeOf(osd.UUID, disks.RoleDB)
+	if !hasDB && osd.ReadyForSwap {
+		db, _ = h.Inventory.DBOf(record.FSID, record.OSD) // a failed attempt has retagged the volume
+	}
+	record.UUID, record.Disk, record.Replicas = osd.UUID, h.oldDisk(osd.UUID), osd.Replicas
+	record.Layout = disks.Layout{
+		LVM: osd.Mode == "lvm", Encrypted: osd.Encrypted || data.Encrypted || db.Encrypted, DB: db.UUID,
+	}
+	if osd.InProgress {
+		// The original state was lost with the record. Assume that the OSD was running.
+		record.Replicas, record.MarkedOut, record.Fenced = 1, true, osd.Replicas == 0
+	}
+	if problem := h.unsupported(record); problem != "" {
+		return record, problem + manualProcedure
+	}
+	if !osd.InProgress && !h.Selector.CanSelectReplacement(record.Disk, h.Inventory.Disks) {
+		return record, fmt.Sprintf("No entry in spec.storage can select a disk that replaces %s on %s. "+
+			"Add the new disk or its /dev/disk/by-path link to the CephCluster.", record.Disk, record.Node)
+	}
+	return record, ""
+}
+
+func (h Hardware) unsupported(record Record) string {
+	switch {
+	case h.Metadata.Bytes == 0:
+		return "Ceph has no record of the OSD's devices."
+	case h.Metadata.DedicatedWAL != 0:
+		return "OSDs with a separate WAL device are not supported."
+	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "":
+		return "The OSD has a separate DB device, but the node has no logical volume for it."
+	case len(record.Disk.OSDs) > 1 || len(record.Disk.OSDs) == 0 && h.Selector.Split:
+		return "Disks with several OSDs are not supported."
+	case !h.isWholeDisk(record):
+		return "OSDs on partitions, multipath devices and pre-created logical volumes are not supported."
+	}
+	return ""
+}
+
+func (h Hardware) isWholeDisk(record Record) bool {
+	found := len(record.Disk.OSDs) > 0
+	if !record.Layout.LVM {
+		return found || h.Metadata.DataPath == "/dev/"+h.Metadata.Disk
+	}
+	if data, readable := h.Inventory.VolumeOf(record.UUID, disks.RoleData); readable {
+		return found && strings.HasSuffix(data.Name, "/osd-block-"+record.UUID)
+	}
+	return !strings.Contains(h.Metadata.Disk, ",")
+}
+
+// oldDisk finds the OSD's disk by its content or serial number. The kernel name that Ceph recorded may since have
+// passed to another disk.
+func (h Hardware) oldDisk(uuid string) disks.Disk {
+	if disk, found := h.Inventory.DiskOf(uuid); found {
+		return disk
+	}
+	m := h.Metadata
+	disk := disks.Disk{Name: m.Disk, Serial: m.DiskID(), Media: disks.MediaOf(m.Disk, m.Rotational != 0)}
+	if path := m.DiskPath(); path != "" {
+		disk.Links = []string{path}
+	}
+	if i := slices.IndexFunc(h.Inventory.Disks, func(d disks.Disk) bool {
+		return d.Serial != "" && len(d.OSDs) == 0 && strings.HasSuffix("_"+m.DiskID(), "_"+d.Serial)
+	}); i >= 0 {
+		disk = h.Inventory.Disks[i]
+	}
+	disk.Bytes = m.Bytes // a dead disk can report a size of zero
+	return disk
+}

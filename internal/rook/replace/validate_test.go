@@ -1,0 +1,130 @@
+package replace
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+func expectRejection(t *testing.T, name, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) || want == "" && got != "" {
+		t.Errorf("%s: got %q, want %q", name, got, want)
+	}
+}
+
+func TestRequestRejection(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*Request)
+		want   string
+	}{
+		"raw":              {func(*Request) {}, ""},
+		"encrypted LVM":    {func(r *Request) { r.OSD.Mode, r.OSD.Encrypted = "lvm", true }, ""},
+		"lost record":      {func(r *Request) { r.OSD.InProgress, r.OSD.Paused, r.OSD.Requested = true, true, false }, ""},
+		"wrong value":      {func(r *Request) { r.OSD.Requested = false }, "yes-really-replace-osd-5"},
+		"foreign label":    {func(r *Request) { r.OSD.Paused = true }, "maintenance"},
+		"maintenance copy": {func(r *Request) { r.InMaintenance = true }, "maintenance"},
+		"old Rook":         {func(r *Request) { r.Support = rookapi.Unsupported }, "Rook version"},
+		"no owner":         {func(r *Request) { r.Cluster = nil }, "CephCluster"},
+		"unsafe setting":   {func(r *Request) { r.Cluster.Spec.External.Enable = true }, "external"},
+		"PVC":              {func(r *Request) { r.OSD.OnPVC = true }, "PVC"},
+		"no UUID":          {func(r *Request) { r.OSD.UUID = "" }, "does not describe"},
+		"no mode":          {func(r *Request) { r.OSD.Mode = "" }, "does not describe"},
+		"encrypted raw":    {func(r *Request) { r.OSD.Encrypted = true }, "does not describe"},
+		"no node":          {func(r *Request) { r.Nodes = 0 }, "node selector"},
+	} {
+		request := Request{
+			ID: 5, Cluster: &rookapi.Cluster{}, Support: rookapi.Supported, Nodes: 1,
+			OSD: rookapi.OSD{Requested: true, UUID: "u", Mode: "raw"},
+		}
+		tc.change(&request)
+		expectRejection(t, name, request.Rejection(), tc.want)
+	}
+}
+
+func TestSlotRejection(t *testing.T) {
+	for want, slot := range map[string]ceph.Slot{
+		"": {Exists: true, UUID: "u"}, "does not exist": {},
+		"already destroyed": {Exists: true, Destroyed: true}, "different UUIDs": {Exists: true, UUID: "other"},
+	} {
+		expectRejection(t, "new request", SlotRejection(rookapi.OSD{UUID: "u"}, slot), want)
+		if slot.Exists {
+			expectRejection(t, "lost record", SlotRejection(rookapi.OSD{UUID: "u", InProgress: true}, slot), "")
+		}
+	}
+}
+
+// hardware describes an OSD whose disk was sdb when it started and is now sdc. The node has two metadata devices.
+func hardware() Hardware {
+	return Hardware{
+		Selector: disks.Selector{All: true},
+		Metadata: ceph.Metadata{
+			Disk: "sdb", DataPath: "/dev/sdb", Bytes: 100, Rotational: 1,
+			DeviceIDs: "nvme0n1=N,sdb=ACME_S1", DevicePaths: "sdb=/dev/disk/by-path/1",
+		},
+		Inventory: disks.Inventory{
+			Disks: []disks.Disk{{Name: "sdc", Serial: "S1", OSDs: []string{"u"}}, {Name: "sdb", Serial: "1"}},
+			Volumes: []disks.Volume{
+				{Name: "vg/osd-block-u", Role: disks.RoleData, OSDUUID: "u"},
+				{Name: "meta0/db", UUID: "other-cluster", Role: disks.RoleDB, OSDUUID: "v", FSID: "g", OSD: "5"},
+				{Name: "meta1/db", UUID: "db", Role: disks.RoleDB, OSDUUID: "u", FSID: "f", OSD: "5", Encrypted: true},
+			},
+		},
+	}
+}
+
+func TestInspectRejectsUnsupportedLayouts(t *testing.T) {
+	for name, tc := range map[string]struct {
+		mode   string
+		change func(*Hardware)
+		want   string
+	}{
+		"raw":             {"raw", func(*Hardware) {}, ""},
+		"shared DB":       {"lvm", func(h *Hardware) { h.Metadata.DedicatedDB = 1 }, ""},
+		"dead raw":        {"raw", func(h *Hardware) { h.Inventory = disks.Inventory{} }, ""},
+		"dead LVM":        {"lvm", func(h *Hardware) { h.Inventory = disks.Inventory{} }, ""},
+		"never started":   {"raw", func(h *Hardware) { h.Metadata = ceph.Metadata{} }, "no record"},
+		"WAL":             {"lvm", func(h *Hardware) { h.Metadata.DedicatedWAL = 1 }, "WAL"},
+		"DB lost":         {"lvm", func(h *Hardware) { h.Metadata.DedicatedDB, h.Inventory.Volumes = 1, nil }, "DB device"},
+		"split disk":      {"lvm", func(h *Hardware) { h.Inventory.Disks[0].OSDs = []string{"u", "v"} }, "several"},
+		"dead split disk": {"lvm", func(h *Hardware) { h.Inventory.Disks, h.Selector.Split = nil, true }, "several"},
+		"raw partition":   {"raw", func(h *Hardware) { h.Inventory.Disks, h.Metadata.DataPath = nil, "/dev/sdb1" }, "partit"},
+		"LVM partition":   {"lvm", func(h *Hardware) { h.Inventory.Disks = nil }, "partitions"},
+		"user's volume":   {"lvm", func(h *Hardware) { h.Inventory.Volumes[0].Name = "vg/mine" }, "pre-created"},
+		"dead multipath":  {"lvm", func(h *Hardware) { h.Inventory.Volumes, h.Metadata.Disk = nil, "sdb,sdc" }, "multipath"},
+		"not selectable":  {"raw", func(h *Hardware) { h.Selector.All = false }, "spec.storage"},
+	} {
+		h := hardware()
+		tc.change(&h)
+		_, rejection := Inspect(Record{}, rookapi.OSD{UUID: "u", Mode: tc.mode}, h)
+		expectRejection(t, name, rejection, tc.want)
+	}
+}
+
+func TestInspectNeverIdentifiesADiskByKernelName(t *testing.T) {
+	g, h := gomega.NewWithT(t), hardware()
+	g.Expect(h.oldDisk("u").Name).To(gomega.Equal("sdc"), "by content")
+	h.Inventory.Disks[0].OSDs = nil
+	g.Expect(h.oldDisk("u")).To(gomega.Equal(disks.Disk{Name: "sdc", Serial: "S1", Bytes: 100}), "by serial number")
+	h.Inventory.Disks = h.Inventory.Disks[1:]
+	g.Expect(h.oldDisk("u")).To(gomega.Equal(disks.Disk{
+		Name: "sdb", Serial: "ACME_S1", Bytes: 100, Media: "hdd", Links: []string{"/dev/disk/by-path/1"},
+	}), "from Ceph's metadata")
+}
+
+func TestInspectFindsTheOSDsOwnDBVolume(t *testing.T) {
+	g, h, osd := gomega.NewWithT(t), hardware(), rookapi.OSD{UUID: "u", Mode: "lvm"}
+	want := disks.Layout{LVM: true, Encrypted: true, DB: "db"}
+	g.Expect(Inspect(Record{OSD: 5, FSID: "f"}, osd, h)).To(gomega.HaveField("Layout", want))
+
+	h.Inventory.Volumes[2].OSDUUID = "failed-attempt"
+	g.Expect(Inspect(Record{OSD: 5, FSID: "f"}, osd, h)).To(gomega.HaveField("Layout.DB", ""))
+	osd.InProgress, osd.ReadyForSwap = true, true
+	g.Expect(Inspect(Record{OSD: 5, FSID: "f"}, osd, h)).To(
+		gomega.And(gomega.HaveField("Layout", want), gomega.HaveField("Fenced", true)))
+}

@@ -1,0 +1,121 @@
+// Package rookapi reads and edits Rook's Kubernetes objects: the CephCluster and the Deployments of its OSDs. It
+// declares only the fields that a replacement depends on, and does no I/O.
+package rookapi
+
+import (
+	"cmp"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+)
+
+// FenceTaint is the key of the PreferNoSchedule taint that keeps Rook from provisioning a Kubernetes node. Rook skips
+// a node with any taint that its OSDs do not tolerate. The value is the namespace of the CephCluster.
+const FenceTaint = "osd.rook.io/replace-wait"
+
+// ClusterKind identifies the CephCluster kind.
+var ClusterKind = schema.GroupVersionKind{Group: "ceph.rook.io", Version: "v1", Kind: "CephCluster"}
+
+// A Cluster is a CephCluster, decoded with encoding/json.
+type Cluster struct {
+	Spec struct {
+		External                       struct{ Enable bool }
+		RemoveOSDsIfOutAndSafeToRemove bool
+		CleanupPolicy                  struct{ WipeDevicesFromOtherClusters bool }
+		Placement                      map[string]struct{ Tolerations []corev1.Toleration }
+		Storage                        storage
+	}
+	Status struct{ Conditions []metav1.Condition }
+}
+
+type storage struct {
+	selection
+	UseAllNodes bool
+	Nodes       []struct {
+		selection
+		Name string
+	}
+	Migration struct{ Confirmation string }
+	Store     struct{ UpdateStore string }
+}
+
+type selection struct {
+	UseAllDevices                  *bool
+	DeviceFilter, DevicePathFilter string
+	Config                         map[string]string
+	Devices                        []struct {
+		Name, FullPath string
+		Config         map[string]string
+	}
+}
+
+// IsReconciling reports whether the Rook operator is in the middle of a reconcile.
+func (c *Cluster) IsReconciling() bool {
+	return meta.IsStatusConditionTrue(c.Status.Conditions, "Progressing")
+}
+
+// Hazard returns the setting that makes a replacement unsafe and how to correct it, or "" if there is none.
+func (c *Cluster) Hazard() string {
+	spec := c.Spec
+	tolerations := slices.Concat(spec.Placement["all"].Tolerations, spec.Placement["osd"].Tolerations)
+	switch {
+	case spec.External.Enable:
+		return "The CephCluster is external. Replace the OSD with the tool that manages that cluster."
+	case spec.RemoveOSDsIfOutAndSafeToRemove:
+		return "Rook would delete the drained OSD's Deployment. Set spec.removeOSDsIfOutAndSafeToRemove to false."
+	case spec.CleanupPolicy.WipeDevicesFromOtherClusters:
+		return "Rook could wipe disks during the swap. Set spec.cleanupPolicy.wipeDevicesFromOtherClusters to false."
+	case spec.Storage.Migration.Confirmation != "" || spec.Storage.Store.UpdateStore != "":
+		return "An OSD migration could delete the Deployment. After the migration, remove " +
+			"spec.storage.migration.confirmation and spec.storage.store.updateStore."
+	case slices.ContainsFunc(tolerations, toleratesFence):
+		return "The OSDs tolerate the taint " + FenceTaint + ", so Rook could use the new disk for a new OSD. " +
+			"Limit the tolerations in spec.placement.all and spec.placement.osd to NoSchedule and NoExecute."
+	}
+	return ""
+}
+
+func toleratesFence(t corev1.Toleration) bool {
+	return (t.Effect == "" || t.Effect == corev1.TaintEffectPreferNoSchedule) && (t.Key == "" || t.Key == FenceTaint)
+}
+
+// Selector returns the device selection for a Kubernetes node that is known by any of the names. A node's own
+// settings override the cluster-wide ones. A node that is not part of the cluster selects nothing.
+func (c *Cluster) Selector(names ...string) disks.Selector {
+	all := c.Spec.Storage
+	if all.UseAllNodes {
+		return resolve(selection{}, all.selection)
+	}
+	for _, node := range all.Nodes {
+		if slices.Contains(names, node.Name) {
+			return resolve(node.selection, all.selection)
+		}
+	}
+	return disks.Selector{}
+}
+
+func resolve(node, cluster selection) disks.Selector {
+	setting := func(key string) string { return cmp.Or(node.Config[key], cluster.Config[key]) }
+	selector := disks.Selector{
+		NameFilter:      cmp.Or(node.DeviceFilter, cluster.DeviceFilter),
+		PathFilter:      cmp.Or(node.DevicePathFilter, cluster.DevicePathFilter),
+		All:             *cmp.Or(node.UseAllDevices, cluster.UseAllDevices, new(false)),
+		MetadataDevices: []string{setting("metadataDevice")},
+		Split:           !slices.Contains([]string{"", "0", "1"}, setting("osdsPerDevice")),
+	}
+	if len(node.Devices) == 0 {
+		node.Devices = cluster.Devices
+	}
+	for _, device := range node.Devices {
+		selector.Devices = append(selector.Devices, disks.Device{
+			Reference: cmp.Or(device.FullPath, device.Name), Class: device.Config["deviceClass"],
+		})
+		selector.MetadataDevices = append(selector.MetadataDevices, device.Config["metadataDevice"])
+	}
+	return selector
+}

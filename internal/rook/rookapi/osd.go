@@ -1,0 +1,209 @@
+package rookapi
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/utils/ptr"
+)
+
+// The annotations of an OSD's Deployment. The first three have the same meaning in Rook 1.21.
+const (
+	// AnnotationReplace is the user's request. Its value must equal Confirmation.
+	AnnotationReplace = "osd.rook.io/replace"
+	// AnnotationInProgress marks an accepted request.
+	AnnotationInProgress = "osd.rook.io/replace-in-progress"
+	// AnnotationReadyForSwap tells the user to swap the disk.
+	AnnotationReadyForSwap = "osd.rook.io/replace-ready-for-swap"
+	// AnnotationStatus holds the current reason and message.
+	AnnotationStatus = "osd.rook.io/replace-status"
+	// AnnotationAllowSmaller accepts a smaller disk if the user sets it to "true".
+	AnnotationAllowSmaller = "osd.rook.io/replace-allow-smaller-disk"
+)
+
+// Rook's labels.
+const (
+	LabelCluster        = "rook_cluster"
+	LabelOSD            = "ceph-osd-id"
+	LabelPVC            = "ceph.rook.io/pvc"
+	LabelVersion        = "rook-version"
+	LabelDoNotReconcile = "ceph.rook.io/do-not-reconcile"
+)
+
+const (
+	envUUID      = "ROOK_OSD_UUID"
+	envBlockPath = "ROOK_BLOCK_PATH"
+	envMode      = "ROOK_CV_MODE"
+)
+
+// DeploymentName returns the name of an OSD's Deployment.
+func DeploymentName(id int) string { return "rook-ceph-osd-" + strconv.Itoa(id) }
+
+// Confirmation returns the value of AnnotationReplace that requests the replacement of an OSD.
+func Confirmation(id int) string { return "yes-really-replace-osd-" + strconv.Itoa(id) }
+
+// IDOf returns the ID of the OSD that a Deployment runs. It returns false for other Deployments, including the copy
+// that "kubectl rook-ceph maintenance" creates with the same labels.
+func IDOf(d metav1.Object) (int, bool) {
+	id, err := strconv.Atoi(d.GetLabels()[LabelOSD])
+	return id, err == nil && d.GetName() == DeploymentName(id)
+}
+
+// HasRequest reports whether the Deployment has a replacement request, valid or not, or one in progress.
+func HasRequest(d *appsv1.Deployment) bool {
+	return metav1.HasAnnotation(d.ObjectMeta, AnnotationReplace) ||
+		metav1.HasAnnotation(d.ObjectMeta, AnnotationInProgress)
+}
+
+// An OSD summarizes an OSD's Deployment. The zero value is a Deployment that does not exist.
+type OSD struct {
+	Exists bool
+	// Requested is true if AnnotationReplace has the right value.
+	Requested bool
+	// InProgress, ReadyForSwap and AllowSmaller reflect the annotations, and Paused reflects LabelDoNotReconcile.
+	InProgress, ReadyForSwap, AllowSmaller, Paused bool
+
+	Replicas int32
+	UUID     string
+	// Mode is the ceph-volume mode: raw or lvm.
+	Mode             string
+	Encrypted, OnPVC bool
+	// Rewritable is true if SetDisk knows where the Pod template refers to the disk.
+	Rewritable bool
+}
+
+// Describe summarizes the Deployment, which may be nil.
+func Describe(d *appsv1.Deployment) OSD {
+	if d == nil {
+		return OSD{}
+	}
+	id, _ := IDOf(d)
+	daemon := Daemon(d)
+	uuid := envOf(daemon, envUUID)
+	hasDataDir := slices.ContainsFunc(d.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool {
+		return v.HostPath != nil && strings.HasSuffix(v.HostPath.Path, "_"+uuid)
+	})
+	return OSD{
+		Exists:       true,
+		Requested:    d.Annotations[AnnotationReplace] == Confirmation(id),
+		InProgress:   metav1.HasAnnotation(d.ObjectMeta, AnnotationInProgress),
+		ReadyForSwap: metav1.HasAnnotation(d.ObjectMeta, AnnotationReadyForSwap),
+		AllowSmaller: d.Annotations[AnnotationAllowSmaller] == "true",
+		Paused:       metav1.HasLabel(d.ObjectMeta, LabelDoNotReconcile),
+		Replicas:     ptr.Deref(d.Spec.Replicas, 1),
+		UUID:         uuid,
+		Mode:         envOf(daemon, envMode),
+		Encrypted:    d.Labels["encrypted"] == "true",
+		OnPVC:        metav1.HasLabel(d.ObjectMeta, LabelPVC),
+		Rewritable:   uuid != "" && hasDataDir && envOf(daemon, envBlockPath) != "",
+	}
+}
+
+// Daemon returns the container that runs the OSD, or an empty container.
+func Daemon(d *appsv1.Deployment) corev1.Container {
+	for _, container := range d.Spec.Template.Spec.Containers {
+		if container.Name == "osd" {
+			return container
+		}
+	}
+	return corev1.Container{}
+}
+
+func envOf(container corev1.Container, name string) string {
+	for _, variable := range container.Env {
+		if variable.Name == name {
+			return variable.Value
+		}
+	}
+	return ""
+}
+
+// Mark records that a replacement is in progress and makes Rook skip the Deployment.
+func Mark(d *appsv1.Deployment) {
+	metav1.SetMetaDataAnnotation(&d.ObjectMeta, AnnotationInProgress, "true")
+	metav1.SetMetaDataLabel(&d.ObjectMeta, LabelDoNotReconcile, "true")
+}
+
+// Unmark removes the request and all markers, and sets the number of replicas.
+func Unmark(d *appsv1.Deployment, replicas int32) {
+	for _, key := range []string{
+		AnnotationReplace, AnnotationInProgress, AnnotationReadyForSwap, AnnotationStatus, AnnotationAllowSmaller,
+	} {
+		delete(d.Annotations, key)
+	}
+	delete(d.Labels, LabelDoNotReconcile)
+	d.Spec.Replicas = &replicas
+}
+
+// SetDisk points a Rewritable Deployment at a newly prepared disk. Rook reads these values back from the Deployment
+// whenever it regenerates it, so the change lasts.
+func SetDisk(d *appsv1.Deployment, uuid, blockPath string) {
+	rewrite := strings.NewReplacer(Describe(d).UUID, uuid).Replace
+	pod := d.Spec.Template.Spec
+	for _, container := range slices.Concat(pod.InitContainers, pod.Containers) {
+		for _, words := range [][]string{container.Command, container.Args} {
+			for i := range words {
+				words[i] = rewrite(words[i])
+			}
+		}
+		for i, variable := range container.Env {
+			container.Env[i].Value = rewrite(variable.Value)
+			if variable.Name == envBlockPath {
+				container.Env[i].Value = blockPath
+			}
+		}
+	}
+	for _, volume := range pod.Volumes {
+		if volume.HostPath != nil {
+			volume.HostPath.Path = rewrite(volume.HostPath.Path)
+		}
+	}
+}
+
+// Support classifies a Rook version.
+type Support int
+
+// The values of Support, in order of Rook version.
+const (
+	// Unsupported is a version before 1.18, or an unknown version.
+	Unsupported Support = iota
+	// Supported is 1.18 to 1.20.
+	Supported
+	// Native is 1.21 or later, where Rook handles AnnotationReplace itself.
+	Native
+)
+
+// SupportOf classifies the newest of the versions. They differ while Rook is being upgraded.
+func SupportOf(versions []string) Support {
+	support := Unsupported
+	for _, text := range versions {
+		parsed, err := version.ParseGeneric(text)
+		switch {
+		case err != nil:
+		case parsed.AtLeast(version.MajorMinor(1, 21)):
+			return Native
+		case parsed.AtLeast(version.MajorMinor(1, 18)):
+			support = Supported
+		}
+	}
+	return support
+}
+
+// Versions returns the image tags of the Rook operator and the version labels of the Ceph daemons. The operator may be
+// empty, because it can run in another namespace.
+func Versions(operator *appsv1.Deployment, daemons []appsv1.Deployment) (versions []string) {
+	for _, container := range operator.Spec.Template.Spec.Containers {
+		if image, _, _ := strings.Cut(container.Image, "@"); container.Name == operator.Name {
+			versions = append(versions, image[strings.LastIndex(image, ":")+1:])
+		}
+	}
+	for _, d := range daemons {
+		versions = append(versions, d.Labels[LabelVersion])
+	}
+	return versions
+}
