@@ -36,7 +36,7 @@ func TestOldestKubernetes(t *testing.T) {
 				n += rules(t, file, env)
 			}
 		}
-		if n == 0 {
+		if n == 0 && exists(path.Join(path.Dir(name), "templates/crds.yaml")) {
 			t.Errorf("the CRDs of %s have no rules", name)
 		}
 	}

@@ -16,7 +16,8 @@ import (
 var (
 	// decisionPackages matches the files that may hold decision code, and wiringPackages the exceptions among them.
 	decisionPackages = regexp.MustCompile(
-		`^internal/(\w+/cluster|nats/(settled|grants|auth/revocation|jetstream/(config|lifecycle))|kit/(gates|fact))/`)
+		`^internal/(\w+/cluster|nats/(settled|grants|auth/revocation|jetstream/(config|lifecycle))` +
+			`|rook/(replace|disks|rookapi)|kit/(gates|fact))/`)
 	wiringPackages = regexp.MustCompile(`/controller/`)
 
 	// impure matches the functions that read the clock, use randomness, log, or start I/O. A client call needs

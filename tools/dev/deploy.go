@@ -69,6 +69,11 @@ func imageDestination(registry, contextName string) (string, []string, error) {
 		"make deploy REGISTRY=%s", contextName, placeholderRegistry)
 }
 
+// deployed returns the operators that deploy and undeploy act on.
+func (o releaseOptions) deployed() []operator {
+	return slices.DeleteFunc(slices.Clone(o.operators), func(op operator) bool { return op.addOn && len(o.operators) > 1 })
+}
+
 // deploy builds and publishes the images, then installs or upgrades the charts in the current kubeconfig context.
 func deploy(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("deploy", flag.ContinueOnError)
@@ -90,7 +95,7 @@ func deploy(ctx context.Context, r *repo, args []string) error {
 			return err
 		}
 	}
-	for _, op := range o.operators {
+	for _, op := range o.deployed() {
 		imageFlags, err := r.publishImages(ctx, op, o, env...)
 		if err != nil {
 			return err
@@ -121,7 +126,7 @@ func undeploy(ctx context.Context, r *repo, args []string) error {
 	if err != nil {
 		return err
 	}
-	installed, err := k.installed(ctx, o.operators)
+	installed, err := k.installed(ctx, o.deployed())
 	if err != nil {
 		return err
 	}
@@ -163,6 +168,9 @@ func (k kubeContext) checkUnused(ctx context.Context, ops []operator) error {
 	if len(ops) == 0 {
 		return nil
 	}
+	if ops[0].system == "rook" {
+		return k.checkNoReplacements(ctx)
+	}
 	args := []string{"crd", "--ignore-not-found", "-o=custom-columns=:metadata.name", "--no-headers"}
 	for _, op := range ops {
 		args = append(args, op.managedCRDs...)
@@ -178,4 +186,15 @@ func (k kubeContext) checkUnused(ctx context.Context, ops []operator) error {
 	}
 	return fmt.Errorf("nothing was uninstalled, because these objects still need their operator:\n%s\n"+
 		"Delete the clusters first, or leave them running unmanaged with: make undeploy FORCE=1", objects)
+}
+
+// checkNoReplacements returns an error during an OSD replacement, whose node would otherwise stay tainted.
+func (k kubeContext) checkNoReplacements(ctx context.Context) error {
+	namespaces, err := k.get(ctx, "configmaps", "--all-namespaces", "--field-selector=metadata.name=osd-replace-journal",
+		"-o=jsonpath={.items[*].metadata.namespace}")
+	if err != nil || namespaces == "" {
+		return err
+	}
+	return fmt.Errorf("nothing was uninstalled, because OSDs are being replaced in: %s\n"+
+		"Finish or cancel the replacements, or pause them with: make undeploy SYSTEM=rook FORCE=1", namespaces)
 }

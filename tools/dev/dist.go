@@ -72,8 +72,10 @@ func (r *repo) writeDist(ctx context.Context, dir string, op operator, o release
 	for _, m := range plainManifests(op, o.namespace) {
 		args := append([]string{
 			"template", op.chart(), archive, "--namespace", o.namespace, "--kube-version", m.kubernetes, "--no-hooks",
-			fmt.Sprintf("--set=crds.install=%t", m.crds),
 		}, imageFlags...)
+		if !op.addOn {
+			args = append(args, fmt.Sprintf("--set=crds.install=%t", m.crds))
+		}
 		text, err := stdoutOf(exec.CommandContext(ctx, helm, args...))
 		if err != nil {
 			return err
@@ -122,13 +124,15 @@ type plainManifest struct {
 
 func plainManifests(op operator, namespace string) []plainManifest {
 	const servesPolicies = "1.30.0"
-	install := fmt.Sprintf(`# Do not pass this file to kubectl delete: deleting the CRDs deletes every cluster they define.
-# Use uninstall.yaml instead.
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: %q
-`, namespace)
+	install := fmt.Sprintf("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: %q\n", namespace)
+	if op.addOn {
+		return []plainManifest{
+			{file: "install.yaml", kubernetes: op.minKubernetes, header: install},
+			{file: "uninstall.yaml", kubernetes: op.minKubernetes, header: "# For kubectl delete -f. Keeps the namespace.\n"},
+		}
+	}
+	install = "# Do not pass this file to kubectl delete: deleting the CRDs deletes every cluster they define.\n" +
+		"# Use uninstall.yaml instead.\n" + install
 	return []plainManifest{
 		{
 			file: "install.yaml", kubernetes: servesPolicies, crds: true,

@@ -23,6 +23,7 @@ var groupsOfCharts = map[string][]string{
 	"charts/holdfast-nats": {
 		"auth.nats.mikluko.io", "cluster.nats.mikluko.io", "jetstream.nats.mikluko.io", "nats.mikluko.io",
 	},
+	"charts/holdfast-rook": nil,
 }
 
 // sharedTemplates are copied into every chart, so that each chart is self-contained.

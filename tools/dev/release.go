@@ -28,6 +28,8 @@ type operator struct {
 	minKubernetes string
 	// managedCRDs are the kinds whose objects depend on a running operator.
 	managedCRDs []string
+	// addOn is true for a chart without CRDs that extends another operator. It is deployed only if SYSTEM names it.
+	addOn bool
 }
 
 var operators = []operator{
@@ -52,6 +54,10 @@ var operators = []operator{
 			"natskeyvalues.jetstream.nats.mikluko.io", "natsobjectstores.jetstream.nats.mikluko.io",
 		},
 	},
+	{
+		system: "rook", minKubernetes: "1.29.0", addOn: true,
+		controllers: []controller{{"rook-osd-controller", "controller"}},
+	},
 }
 
 // chart returns the name of the chart, which is also the name of the Helm release.
@@ -69,7 +75,7 @@ var releaseVersion = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]*[0-9A-Za-
 // parseRelease adds the shared flags to set and parses args. An empty flag selects its default.
 func parseRelease(set *flag.FlagSet, args []string) (releaseOptions, error) {
 	var o releaseOptions
-	system := set.String("system", "", "garage or nats (default both)")
+	system := set.String("system", "", "garage, nats or rook")
 	set.StringVar(&o.namespace, "namespace", "", "namespace of the operators (default holdfast)")
 	set.StringVar(&o.registry, "registry", "", "prefix of the image names")
 	set.StringVar(&o.platforms, "platforms", "", "comma-separated image platforms")
@@ -89,7 +95,7 @@ func parseRelease(set *flag.FlagSet, args []string) (releaseOptions, error) {
 		}
 	}
 	if len(o.operators) == 0 {
-		return o, fmt.Errorf("unknown SYSTEM %q: use garage or nats", *system)
+		return o, fmt.Errorf("unknown SYSTEM %q: use garage, nats or rook", *system)
 	}
 	return o, nil
 }

@@ -20,7 +20,7 @@ import (
 type testOptions struct {
 	// full enables the slow tests.
 	full bool
-	// pattern is passed to go test -run, and system is nats or garage. Empty values select everything.
+	// pattern is passed to go test -run, and system is nats, garage or rook. Empty values select everything.
 	pattern, system string
 	// show matches the lines of test output that are printed even if the test passes. It may be nil.
 	show *regexp.Regexp
@@ -73,7 +73,7 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 // checkPrerequisites reports everything the run lacks before anything is compiled.
 func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOptions) error {
 	if o.system != "" && systemKeywords[o.system] == nil {
-		return fmt.Errorf("unknown system %q: choose nats or garage", o.system)
+		return fmt.Errorf("unknown system %q: choose nats, garage or rook", o.system)
 	}
 	var problems []error
 	for _, t := range selected {

@@ -48,7 +48,9 @@ func parseTiers(names string) ([]tier, error) {
 }
 
 // systemKeywords maps each system to the words that mark an import path as belonging to it.
-var systemKeywords = map[string][]string{"nats": {"nats"}, "garage": {"garage", "storemodel", "s3load"}}
+var systemKeywords = map[string][]string{
+	"nats": {"nats"}, "garage": {"garage", "storemodel", "s3load"}, "rook": {"rook"},
+}
 
 // inSystem reports whether a package is tested for the system. Shared packages are tested for every system, and the
 // empty system selects every package.

@@ -41,6 +41,7 @@ var charts = map[string]struct {
 }{
 	"garage": {[]string{"operator"}, garage, checkGaragePolicies},
 	"nats":   {[]string{"cluster", "jetstream", "auth"}, cluster, checkNATSPolicies},
+	"rook":   {valuesKeys: []string{"controller"}},
 }
 
 // start returns the shared API server. Under "make compat", the first call installs the charts.
@@ -76,9 +77,15 @@ func installChart(t *testing.T, e *env.Env, system string) {
 	for _, key := range chart.valuesKeys {
 		helm.Args = append(helm.Args, "--set", key+".image.repository=registry.example.com/controller")
 	}
+	if system == "rook" { // its default namespace does not exist here
+		helm.Args = append(helm.Args, "--set", "watchNamespaces={"+ns+"}")
+	}
 	helm.Env = append(os.Environ(), "KUBECACHEDIR="+t.TempDir())
 	if out, err := helm.CombinedOutput(); err != nil {
 		t.Fatalf("helm install %s: %v\n%s", system, err, out)
+	}
+	if chart.minimal == nil {
+		return // the chart has no CRDs
 	}
 	g.Eventually(func() error {
 		return e.Client.Create(t.Context(), chart.minimal(ns, "x", nil), client.DryRunAll)

@@ -1,0 +1,55 @@
+# Namespaces of the CephClusters, which must exist. The controller can run privileged Pods in each of them.
+# Empty means all namespaces.
+watchNamespaces: [rook-ceph]
+
+# Image pull Secrets in the release namespace, such as [{name: my-registry}]. The Jobs use the pull
+# Secrets of the OSDs' ServiceAccount instead.
+imagePullSecrets: []
+
+# The controller Deployment.
+controller:
+  # One replica is the leader, and the others are on standby.
+  replicas: 2
+  image:
+    # Required. No image is published; "make deploy" builds and pushes one.
+    repository: ""
+    # Defaults to the chart's appVersion.
+    tag: ""
+    # Optional digest (sha256:...) that pins the image.
+    digest: ""
+    pullPolicy: IfNotPresent
+  leaderElection:
+    # How long a standby waits before replacing an unresponsive leader. Must exceed renewDeadline.
+    leaseDuration: 15s
+    # How long the leader tries to renew its Lease before exiting. Must exceed 1.2 times retryPeriod.
+    renewDeadline: 10s
+    # Time between attempts to acquire or renew the Lease.
+    retryPeriod: 2s
+  # Number of CephClusters that are reconciled in parallel.
+  maxConcurrentReconciles: 8
+  # Time between checks while an OSD is draining or waiting for a disk. At least 1s.
+  resyncPeriod: 10s
+  # One of debug, info, warn and error.
+  logLevel: info
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+  # Replaces the default anti-affinity, which spreads the replicas across Kubernetes nodes.
+  affinity: {}
+  priorityClassName: ""
+  # Additional command-line flags. Leader election, namespace and listener flags are not allowed here.
+  extraArgs: []
+
+metrics:
+  # Create a Service for the HTTPS metrics port. Clients need RBAC permission to get /metrics.
+  service: true
+  # TLS Secret in the release namespace for the metrics port. Defaults to a self-signed certificate.
+  certificateSecret: ""
+
+networkPolicy:
+  # Allow ingress to the controller Pods only on the metrics and health ports.
+  enabled: true
+  # NetworkPolicy peers that can reach the metrics port. Empty allows all.
+  metricsFrom: []

@@ -1,0 +1,37 @@
+//go:build integration
+
+package chart
+
+import (
+	"testing"
+
+	"github.com/onsi/gomega"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+// rookChart is not in charts, whose tests need a custom resource and a cluster-wide default.
+var rookChart = chart{name: "holdfast-rook", program: "rook-osd-controller", valuesKey: "controller"}
+
+func TestRookChartIsAcceptedAndPassesItsImageToJobs(t *testing.T) {
+	g, e := gomega.NewWithT(t), env.Start(t)
+	found := rookChart.rendered(t, e.Namespace(t), map[string]any{"watchNamespaces": []any{e.Namespace(t)}})
+	g.Expect(args(t, found)).To(gomega.ContainElement(gomega.HavePrefix("--agent-image=registry.example.com/c:")))
+	for _, object := range found {
+		g.Expect(e.Client.Create(t.Context(), object, client.DryRunAll)).To(gomega.Succeed())
+	}
+	checkReplicas(t, rookChart)
+}
+
+func TestRookChartRunsPodsOnlyInRooksNamespace(t *testing.T) {
+	g, found := gomega.NewWithT(t), rookChart.rendered(t, "default", map[string]any{})
+	checkBindings(t, found)
+	g.Expect(args(t, found)).To(gomega.ContainElement("--watch-namespaces=rook-ceph"))
+	for _, role := range all[*rbacv1.ClusterRole](t, found) {
+		for _, rule := range role.Rules {
+			g.Expect(rule.Resources).To(gomega.HaveEach(gomega.BeElementOf("nodes", "tokenreviews", "subjectaccessreviews")))
+		}
+	}
+}

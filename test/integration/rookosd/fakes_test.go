@@ -1,0 +1,156 @@
+//go:build integration
+
+package rookosd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/onsi/gomega"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+)
+
+// The prepare Job fails on the disks with these names.
+const (
+	failsWriteTest   = "sd-faulty"
+	failsAfterClaim  = "sd-mkfs"
+	killedAfterClaim = "sd-killed"
+)
+
+func blankDisk(name string, bay int) disks.Disk {
+	return disks.Disk{
+		ID: name, Name: name, Serial: "S-" + name, Bytes: 4e12, Media: "hdd", Blank: true,
+		Links: []string{fmt.Sprint("/dev/disk/by-path/bay-", bay)},
+	}
+}
+
+func (f *fixture) swap(bay int, name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.inventory.Disks[bay] = blankDisk(name, bay)
+}
+
+func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byte, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	command := strings.Join(argv[1:], " ")
+	f.commands = append(f.commands, command)
+	if argv[0] != agent.Ceph {
+		return json.Marshal(f.inventory)
+	}
+	if command == "osd destroy "+ceph.Name(encryptedOSD) && !strings.Contains(f.commands[len(f.commands)-3], `"db":"db"`) {
+		f.t.Error("the controller destroyed an encrypted OSD without closing its mappings")
+	}
+	out, err := f.ceph.Run(ctx, argv[1:]...)
+	if err != nil {
+		f.t.Errorf("Ceph refused %q: %v", command, err)
+	}
+	return out, err
+}
+
+// stepFakes plays the parts of the workload controllers, the kubelet and Ceph's daemons.
+func (f *fixture) stepFakes() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var list corev1.PodList
+	f.must(f.admin.List(f.t.Context(), &list, client.InNamespace(f.name)))
+	unused := map[string]corev1.Pod{}
+	for _, pod := range list.Items {
+		unused[pod.Name] = pod
+	}
+	keep := func(name string) bool {
+		_, exists := unused[name]
+		delete(unused, name)
+		return exists
+	}
+	for _, job := range f.jobs() {
+		if !keep(string(job.UID)) {
+			f.runJob(&job)
+		}
+	}
+	for id := range f.ceph.OSDs {
+		if name := rookapi.DeploymentName(id); f.stepOSD(id) && !keep(name) {
+			f.createPod(name, map[string]string{rookapi.LabelOSD: strconv.Itoa(id)})
+		}
+	}
+	for _, pod := range unused {
+		f.must(f.admin.Delete(f.t.Context(), &pod))
+	}
+}
+
+// stepOSD reports whether the OSD has a Pod.
+func (f *fixture) stepOSD(id int) bool {
+	osd, deployment := &f.ceph.OSDs[id], f.osd(id)
+	hasPod := deployment.Replicas > 0 || f.stallPods
+	osd.Up = hasPod && deployment.UUID == osd.UUID
+	if osd.Up && osd.New {
+		osd.New, osd.In = false, true
+	}
+	if !osd.In && !f.stallDrain {
+		osd.PGs = max(0, osd.PGs-4)
+	}
+	if deployment.InProgress && !hasPod && osd.PGs > 0 {
+		f.t.Errorf("osd.%d was stopped before it was drained", id)
+	}
+	return hasPod
+}
+
+func (f *fixture) createPod(name string, labels map[string]string, owners ...metav1.OwnerReference) *corev1.Pod {
+	pod := &corev1.Pod{ObjectMeta: f.named(name)}
+	pod.Labels, pod.OwnerReferences = labels, owners
+	pod.Spec.Containers = []corev1.Container{{Name: jobs.Container, Image: "ceph"}}
+	f.must(f.admin.Create(f.t.Context(), pod))
+	return pod
+}
+
+func (f *fixture) runJob(job *batchv1.Job) {
+	owner := metav1.NewControllerRef(job, batchv1.SchemeGroupVersion.WithKind("Job"))
+	pod := f.createPod(string(job.UID), job.Spec.Template.Labels, *owner)
+	pod.Status.Phase = corev1.PodRunning
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	if command := job.Spec.Template.Spec.Containers[0].Command; command[1] == agent.CommandPrepare {
+		var request agent.PrepareRequest
+		f.must(json.Unmarshal([]byte(command[2]), &request))
+		message, err := json.Marshal(f.prepare(request))
+		f.must(err)
+		state := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: string(message)}}
+		pod.Status.Phase, pod.Status.Conditions = corev1.PodSucceeded, nil
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: jobs.Container, State: state}}
+	}
+	f.must(f.admin.Status().Update(f.t.Context(), pod))
+}
+
+// prepare fails the test for a request that the real agent would have to refuse.
+func (f *fixture) prepare(request agent.PrepareRequest) agent.Result {
+	f.prepared = append(f.prepared, request)
+	osd := &f.ceph.OSDs[request.OSD]
+	disk := &f.inventory.Disks[slices.IndexFunc(f.inventory.Disks, func(d disks.Disk) bool {
+		return d.ID == request.Disk
+	})]
+	f.Expect([]bool{osd.Destroyed, disk.Blank, f.isFenced()}).To(gomega.HaveEach(true), "destroyed, blank and fenced")
+	if disk.Name == failsWriteTest {
+		return agent.Result{Error: "I/O error", Faulty: true}
+	}
+	osd.Destroyed, osd.New, osd.UUID = false, true, "uuid-"+disk.Name
+	if disk.Name == failsAfterClaim {
+		return agent.Result{Error: "mkfs failed"}
+	}
+	disk.Blank, disk.OSDs = false, []string{osd.UUID}
+	if disk.Name == killedAfterClaim {
+		return agent.Result{}
+	}
+	return agent.Result{UUID: osd.UUID, BlockPath: disk.Path()}
+}

@@ -1,0 +1,277 @@
+//go:build integration
+
+package rookosd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	ctrlcontroller "sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/rook/agent"
+	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
+	"github.com/holdfast-dev/holdfast/internal/rook/controller"
+	"github.com/holdfast-dev/holdfast/internal/rook/disks"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+func (f *fixture) requestUntilReady(id int) string {
+	f.t.Helper()
+	f.request(id)
+	return f.untilEvent(id, "ReadyForSwap")
+}
+
+func (f *fixture) swapAndComplete(id int) {
+	f.t.Helper()
+	f.swap(id, "sdnew")
+	f.untilEvent(id, "Completed")
+	f.expectRunning(id, "uuid-sdnew")
+	f.expectIdle()
+}
+
+func TestReplacementKeepsLayoutAndAddsLessThanAMinute(t *testing.T) {
+	f := newFixture(t)
+	f.expectIdle()
+	started, sibling, taints := f.clock.Now(), f.deployment(0), f.node().Spec.Taints
+	f.Expect(f.requestUntilReady(encryptedOSD)).To(gomega.ContainSubstring("serial S-sd2, /dev/disk/by-path/bay-2"))
+	f.Expect(f.isFenced()).To(gomega.BeTrue())
+	f.Expect(testutil.CollectAndCount(f.registry)).To(gomega.Equal(1))
+	f.step() // the worst case: the disk arrives just after a scan
+	f.swapAndComplete(encryptedOSD)
+
+	t.Log("total of all polling delays:", f.clock.Since(started))
+	f.Expect(f.clock.Since(started)).To(gomega.BeNumerically("<", time.Minute))
+	f.Expect(f.prepared).To(gomega.Equal([]agent.PrepareRequest{{
+		FSID: "fsid", OSD: encryptedOSD, Disk: "sdnew", Class: "hdd", StaleUUIDs: []string{"old-uuid-2"},
+		Layout: disks.Layout{LVM: true, Encrypted: true, DB: "db"},
+	}}))
+	f.Expect(f.deployment(0)).To(gomega.Equal(sibling))
+	f.Expect(f.node().Spec.Taints).To(gomega.Equal(taints))
+	f.Expect(testutil.CollectAndCount(f.registry)).To(gomega.BeZero())
+}
+
+func TestWatchesDriveAReplacement(t *testing.T) {
+	f := newFixture(t)
+	options := manager.Options{
+		FieldOwner: controller.Owner, Cached: controller.Cached(), WatchNamespaces: []string{f.name},
+	}
+	stop := env.Run(t, shipped, options, func(mgr ctrlmanager.Manager, o ctrlcontroller.Options) error {
+		r := f.reconciler
+		r.Client, r.Events.Events, r.PollPeriod = mgr.GetClient(), mgr.GetEventRecorder("test"), 200*time.Millisecond
+		return r.Setup(mgr, o, options.WatchNamespaces)
+	})
+	eventually := func(reached func() bool) {
+		f.Eventually(func() bool { f.stepFakes(); f.clock.Step(time.Minute); return reached() }).Should(gomega.BeTrue())
+	}
+	f.request(1)
+	eventually(func() bool { return f.osd(1).ReadyForSwap })
+	f.swap(1, "sdnew")
+	eventually(func() bool { return f.leftovers() == 0 })
+	stop()
+	f.expectRunning(1, "uuid-sdnew")
+}
+
+func TestRejectedRequestChangesNothing(t *testing.T) {
+	for want, arrange := range map[string]func(*fixture){
+		"must have the value": func(f *fixture) { f.annotate(1, rookapi.AnnotationReplace, `"yes-really-replace-osd-0"`) },
+		"under maintenance": func(f *fixture) {
+			f.patch(f.deployment(1), `{"metadata":{"labels":{"ceph.rook.io/do-not-reconcile":"true"}}}`)
+		},
+		"tolerate the taint": func(f *fixture) {
+			f.patch(f.cluster, `{"spec":{"placement":{"all":{"tolerations":[{"operator":"Exists"}]}}}}`)
+		},
+		"does not exist in Ceph": func(f *fixture) { f.ceph.OSDs[1].Exists = false },
+	} {
+		t.Run(want, func(t *testing.T) {
+			f := newFixture(t)
+			f.request(1)
+			arrange(f)
+			deployment, osds := f.deployment(1), f.ceph.OSDs
+			f.Expect(f.untilEvent(1, "Rejected")).To(gomega.ContainSubstring(want))
+			f.expectIdle()
+			f.Expect(f.deployment(1)).To(gomega.Equal(deployment))
+			f.Expect(f.ceph.OSDs).To(gomega.Equal(osds))
+		})
+	}
+}
+
+func TestRejectedRequestIsRetriedWhenAddedAgain(t *testing.T) {
+	f := newFixture(t)
+	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true}}`)
+	f.request(1)
+	f.untilEvent(1, "Rejected")
+	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
+	f.expectIdle()
+	f.cancel(1)
+	f.request(1)
+	f.untilEvent(1, "Started")
+}
+
+func TestEachStepWaitsForItsPrecondition(t *testing.T) {
+	f := newFixture(t)
+	f.stallDrain, f.stallPods = true, true
+	f.patch(f.cluster, `{"status":{"conditions":[{"type":"Progressing","status":"True"}]}}`)
+	f.request(1)
+	f.untilEvent(1, "WaitingForRook")
+	f.expectNoChange()
+	f.Expect(f.ceph.OSDs[1].In).To(gomega.BeTrue())
+
+	f.patch(f.cluster, `{"status":null}`)
+	f.untilEvent(1, "Draining")
+	f.clock.Step(1000 * time.Hour)
+	f.expectNoChange()
+	f.Expect(f.deployment(1).Annotations[rookapi.AnnotationStatus]).To(gomega.HavePrefix("Draining: 7 PGs remain"))
+
+	rookJob := &batchv1.Job{ObjectMeta: f.named("prepare")}
+	rookJob.Labels = map[string]string{"app": "rook-ceph-osd-prepare"}
+	rookJob.Spec.Template.Spec = f.deployment(1).Spec.Template.Spec
+	rookJob.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
+	f.must(f.admin.Create(t.Context(), rookJob))
+	f.stallDrain = false
+	f.untilEvent(1, "WaitingForRook")
+	f.expectNoChange()
+	f.Expect(f.osd(1).Replicas).To(gomega.BeEquivalentTo(1))
+
+	f.patch(rookJob, `{"metadata":{"labels":{"app":"gone"}}}`)
+	f.untilEvent(1, "Stopping")
+	f.expectNoChange()
+
+	f.stallPods = false
+	f.reconciler.Exec = func(context.Context, *corev1.Pod, []string) ([]byte, error) { return nil, errors.New("timeout") }
+	f.untilEvent(1, "Retrying")
+	f.expectNoChange()
+
+	f.reconciler.Exec = f.exec
+	f.untilEvent(1, "ReadyForSwap")
+	f.inventory.Disks = append(f.inventory.Disks, blankDisk("sdspare", 9)) // the old disk is still present
+	f.expectNoChange()
+}
+
+func TestCancelJustBeforeDestroyRestoresTheOSD(t *testing.T) {
+	f := newFixture(t)
+	f.reconciler.Exec = func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error) {
+		if slices.Contains(argv, agent.CommandRelease) {
+			f.cancel(encryptedOSD)
+		}
+		return f.exec(ctx, pod, argv)
+	}
+	f.request(encryptedOSD)
+	f.untilEvent(encryptedOSD, "Cancelled")
+	f.expectIdle()
+	f.expectRunning(encryptedOSD, "old-uuid-2")
+}
+
+func TestCancelKeepsAnOSDOutThatWasOut(t *testing.T) {
+	f := newFixture(t)
+	f.stallDrain, f.ceph.OSDs[1].In = true, false
+	f.request(1)
+	f.untilEvent(1, "Draining")
+	f.cancel(1)
+	f.untilEvent(1, "Cancelled")
+	f.expectIdle()
+	f.Expect(f.ceph.OSDs[1].In).To(gomega.BeFalse())
+}
+
+func TestReplacementSurvivesInterferenceAfterDestroy(t *testing.T) {
+	f := newFixture(t)
+	f.requestUntilReady(encryptedOSD)
+	f.cancel(encryptedOSD)
+	f.untilEvent(encryptedOSD, "CancelRefused")
+
+	f.patch(f.node(), `{"spec":{"taints":null}}`)
+	f.patch(f.deployment(encryptedOSD), `{"metadata":{"annotations":null},"spec":{"replicas":1}}`)
+	f.untilEvent(encryptedOSD, "ReadyForSwap")
+	f.Expect(f.osd(encryptedOSD).Replicas).To(gomega.BeZero())
+
+	f.must(f.admin.Delete(t.Context(), &corev1.ConfigMap{ObjectMeta: f.named(controller.JournalName)}))
+	f.reconciler.AgentImage = "upgraded" // rebuilding the record has to wait for new Jobs
+	for range 4 {
+		f.step()
+		f.Expect(f.isFenced()).To(gomega.BeTrue())
+	}
+	f.swapAndComplete(encryptedOSD)
+	f.Expect(f.prepared[0].Layout).To(gomega.Equal(disks.Layout{LVM: true, Encrypted: true, DB: "db"}))
+}
+
+func TestFailedPrepareKeepsTheSlot(t *testing.T) {
+	for disk, attempts := range map[string]int{failsWriteTest: 1, failsAfterClaim: 3, killedAfterClaim: 1} {
+		t.Run(disk, func(t *testing.T) {
+			f := newFixture(t)
+			f.requestUntilReady(1)
+			f.swap(1, disk)
+			for range attempts {
+				f.untilEvent(1, "ProvisionFailed")
+			}
+			f.expectNoChange()
+			f.Expect(f.ceph.OSDs[1].Destroyed).To(gomega.BeTrue())
+			f.Expect(f.deployment(1).Annotations[rookapi.AnnotationStatus]).To(gomega.ContainSubstring(disk))
+			f.swapAndComplete(1)
+			f.Expect(f.prepared).To(gomega.HaveLen(attempts + 1))
+		})
+	}
+}
+
+func TestTwoOSDsOnOneNodeShareTheFence(t *testing.T) {
+	f := newFixture(t)
+	f.request(0)
+	f.requestUntilReady(1)
+	f.swap(0, "nvme0n1")
+	f.swap(1, "sdsmall")
+	f.inventory.Disks[1].Bytes /= 2
+	f.Expect(f.untilEvent(0, "DiskRefused")).To(gomega.ContainSubstring("not selected"))
+	f.expectNoChange()
+	f.annotate(1, "osd.rook.io/replace-allow-smaller-disk", `"true"`)
+	f.untilEvent(1, "Completed")
+	f.expectRunning(1, "uuid-sdsmall")
+	f.Expect(f.isFenced()).To(gomega.BeTrue())
+	f.swapAndComplete(0)
+}
+
+func TestRookRecreatesAnUnknownPodTemplate(t *testing.T) {
+	f := newFixture(t)
+	d := f.deployment(1)
+	d.Spec.Template.Spec.Volumes[0].HostPath.Path = "/elsewhere"
+	f.must(f.admin.Update(t.Context(), d))
+	f.requestUntilReady(1)
+	f.swap(1, "sdnew")
+	f.until("deleted", func() bool { return !f.osd(1).Exists })
+	f.Expect(f.isFenced()).To(gomega.BeFalse())
+	f.createDeployment(1, "/dev/sdnew", "raw")
+	f.untilEvent(1, "Completed")
+	f.expectIdle()
+}
+
+func TestPurgedOSDReleasesTheNode(t *testing.T) {
+	f := newFixture(t)
+	f.requestUntilReady(1)
+	f.ceph.OSDs[1].Slot = ceph.Slot{}
+	f.Expect(f.untilEvent(1, "Blocked")).To(gomega.ContainSubstring("Delete the Deployment"))
+	f.must(f.admin.Delete(t.Context(), f.deployment(1)))
+	f.untilEvent(1, "Abandoned")
+	f.expectIdle()
+}
+
+func TestNewerRookTakesOver(t *testing.T) {
+	f := newFixture(t)
+	f.requestUntilReady(1)
+	f.patch(f.deployment(2), `{"metadata":{"labels":{"rook-version":"v1.21.0"}}}`)
+	f.request(0)
+	waiting, requested := f.osd(1), f.deployment(0)
+	f.swap(1, "sdnew")
+	f.untilEvent(0, "LeftToRook")
+	f.expectIdle()
+	f.Expect(strings.Join(f.events, "\n")).To(gomega.ContainSubstring("LeftToRook osd.1"))
+	f.Expect(f.osd(1)).To(gomega.Equal(waiting))
+	f.Expect(f.deployment(0)).To(gomega.Equal(requested))
+}
