@@ -42,6 +42,8 @@ type Config struct {
 	Progress io.Writer
 	// Images are OCI archives that are loaded into every node before Up returns.
 	Images []string
+	// PrivateDevices hides the host's block devices from the nodes, and enables InsertDisk.
+	PrivateDevices bool
 }
 
 // Cluster is a running local cluster.

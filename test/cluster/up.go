@@ -40,7 +40,7 @@ func Up(ctx context.Context, config Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	wanted.NodeMonitorGrace = config.NodeMonitorGrace
+	wanted.NodeMonitorGrace, wanted.PrivateDevices = config.NodeMonitorGrace, config.PrivateDevices
 	if err := preflight.Check(ctx, wanted.Dir, config.Nodes, config.Progress); err != nil {
 		return nil, err
 	}

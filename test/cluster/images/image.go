@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -17,14 +18,17 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// image is a single-layer image without a base.
+// image is one layer of files on an optional root file system.
 type image struct {
 	// Ref is the full reference, with registry and tag.
 	Ref string
+	// RootFS is the directory of the base layer, if any.
+	RootFS string
 	// Files maps absolute image paths to host paths. Files are owned by root with mode 0755, so any user can run them.
 	Files  map[string]string
 	Config v1.Config
@@ -39,7 +43,7 @@ func (i image) inputs() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	fmt.Fprintf(sum, "%s %s %s\n%s\n", layoutVersion, i.Arch, i.Ref, config)
+	fmt.Fprintf(sum, "%s %s %s\n%s\n%s", layoutVersion, i.Arch, i.Ref, config, i.RootFS)
 	for _, name := range sortedKeys(i.Files) {
 		content, err := digestOf(i.Files[name])
 		if err != nil {
@@ -62,7 +66,15 @@ func (i image) build() (v1.Image, error) {
 		return nil, fmt.Errorf("layer of %s: %w", i.Ref, err)
 	}
 	base := mutate.MediaType(mutate.ConfigMediaType(empty.Image, types.OCIConfigJSON), types.OCIManifestSchema1)
-	img, err := mutate.AppendLayers(base, layer)
+	layers := []v1.Layer{layer}
+	if i.RootFS != "" {
+		content, err := exec.Command("tar", "-c", "--owner=0", "--group=0", "--mode=a+rX", "-C", i.RootFS, ".").Output()
+		if err != nil {
+			return nil, fmt.Errorf("archiving %s: %w", i.RootFS, err)
+		}
+		layers = []v1.Layer{static.NewLayer(content, types.OCIUncompressedLayer), layer}
+	}
+	img, err := mutate.AppendLayers(base, layers...)
 	if err != nil {
 		return nil, fmt.Errorf("image %s: %w", i.Ref, err)
 	}

@@ -28,6 +28,7 @@ const (
 	NATS            = "nats"
 	Garage          = "garage"
 	GarageFastClock = "garage-fast-clock"
+	Rook            = "rook"
 )
 
 // source describes a single-binary image, built from a tool or from a package of this repository.
@@ -86,6 +87,10 @@ func sources() []source {
 		{
 			ref: ShortDelayGarage(), tool: toolbox.GarageShortDelay,
 			program: "garage", command: []string{"/garage", "server"}, system: GarageFastClock,
+		},
+		{
+			ref: "holdfast.dev/rook-osd-controller:dev", module: ".", pkg: "cmd/rook-osd-controller",
+			program: "rook-osd-controller", user: unprivileged, system: Rook,
 		},
 		{ref: Ledger, module: "test/ledger", pkg: "cmd/ledger", program: "ledger", user: unprivileged},
 	}
@@ -172,6 +177,13 @@ func FromBinary(dir, ref, binary string) (string, error) {
 		return "", fmt.Errorf("image reference %q: include a registry and a tag, as in registry.example/name:tag", ref)
 	}
 	return source{ref: ref, program: filepath.Base(binary)}.write(dir, binary)
+}
+
+// FromRootFS writes an image of a root file system to dir, and returns the archive's path. The content of rootfs must
+// never change. files maps additional image paths to host paths.
+func FromRootFS(dir, ref, rootfs string, files map[string]string, entrypoint ...string) (string, error) {
+	config := v1.Config{Entrypoint: entrypoint, Env: []string{searchPath}, WorkingDir: "/"}
+	return image{Ref: ref, RootFS: rootfs, Files: files, Config: config, Arch: runtime.GOARCH}.write(dir)
 }
 
 // write archives the program and its shared libraries in dir, and returns the path.

@@ -122,7 +122,7 @@ func TestArchiveIsWrittenOnlyWhenSomethingChanged(t *testing.T) {
 
 // A group contains its own and the shared images, and no other system's server.
 func TestImagesOfASystem(t *testing.T) {
-	all, nats, garage, fastClock := Of(NATS, Garage, GarageFastClock), Of(NATS), Of(Garage), Of(GarageFastClock)
+	all, nats, garage, fastClock := Of(NATS, Garage, GarageFastClock, Rook), Of(NATS), Of(Garage), Of(GarageFastClock)
 	if want := names(sources()); !slices.Equal(all, want) {
 		t.Errorf("images of all groups: %v, want %v", all, want)
 	}

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/preflight"
@@ -16,7 +17,7 @@ import (
 )
 
 func main() {
-	system := flag.String("system", "", "check for the long demo of this system: nats or garage")
+	system := flag.String("system", "", "check for the long demo of this system: nats, garage or rook")
 	flag.Parse()
 	if err := run(context.Background(), *system); err != nil {
 		fmt.Fprintln(os.Stderr, "preflight:", err)
@@ -25,8 +26,8 @@ func main() {
 }
 
 func run(ctx context.Context, system string) error {
-	if system != "" && system != "nats" && system != "garage" {
-		return fmt.Errorf("unknown system %q: choose nats or garage", system)
+	if !slices.Contains([]string{"", "nats", "garage", "rook"}, system) {
+		return fmt.Errorf("unknown system %q: choose nats, garage or rook", system)
 	}
 	dir, err := layout.Root()
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -40,6 +41,17 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 	// The prebuilt runc loads libseccomp by the absolute path of its prefix, which may be under /tmp or /var/lib.
 	prefix := filepath.Dir(c.Tools["runc"])
 	sources[prefix] = prefix
+	if c.PrivateDevices {
+		if err := privateDevices(n); err != nil {
+			return fmt.Errorf("hiding the host's devices: %w", err)
+		}
+		sources["/run/udev"] = n.Dir("udev")
+	}
+	return mountDirectories(n, sources)
+}
+
+// mountDirectories mounts the node's private directories, and then the sources inside them.
+func mountDirectories(n layout.Node, sources map[string]string) error {
 	inner, err := openAll(sources)
 	if err != nil {
 		return err
@@ -57,6 +69,22 @@ func nodeMounts(c *layout.Cluster, n layout.Node) error {
 		return err
 	}
 	return bindAll(inner)
+}
+
+// privateDevices replaces /dev with a directory that has no block devices.
+func privateDevices(n layout.Node) error {
+	for _, dir := range []string{"dev/pts", "dev/shm", "dev/disk/by-path", "udev/data"} {
+		if err := makeDirs(n.Dir(dir)); err != nil {
+			return err
+		}
+	}
+	cp := exec.Command("cp", "--archive", "--remove-destination", "--target-directory", n.Dir("dev"),
+		"null", "zero", "full", "random", "urandom", "tty", "kmsg", "ptmx", "fd", "stdin", "stdout", "stderr")
+	cp.Dir = "/dev"
+	if out, err := cp.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return unix.Mount(n.Dir("dev"), "/dev", "", unix.MS_BIND, "")
 }
 
 // openAll opens each source so that it can be mounted by file descriptor.

@@ -40,6 +40,8 @@ type Cluster struct {
 	APIPort int
 	// NodeMonitorGrace is the node monitor grace period. Zero selects the Kubernetes default.
 	NodeMonitorGrace time.Duration
+	// PrivateDevices mounts each node's "dev" and "udev" directories as its /dev and /run/udev.
+	PrivateDevices bool
 	// HubPID and HubStart identify the hub process on the host. The start time guards against PID reuse.
 	HubPID   int
 	HubStart uint64
