@@ -25,12 +25,12 @@ test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
-demo: ## Restart NATS and Garage under load on a local cluster; SYSTEM=nats|garage runs a longer tour (root)
+demo: ## Restart NATS and Garage under load on a local cluster; SYSTEM=nats|garage|rook runs a longer tour (root)
 	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
 	@echo "Compiling the demo. The first run takes a few minutes."
 	@go -C test/e2e run ./cmd/demo -started $(shell date +%s) -system '$(SYSTEM)'
 
-up: ## Start a local cluster with both operators installed (root)
+up: ## Start a local cluster with the NATS and Garage operators installed (root)
 	@go -C test/cluster run ./cmd/preflight
 	@echo "Compiling the cluster launcher. The first run takes a few minutes."
 	@go -C test/e2e run ./cmd/up $(ARGS)
@@ -50,7 +50,7 @@ test-integration: ## Run the integration tests on a real API server and real ser
 test-e2e: ## Run the short e2e tests on a local cluster (root)
 	@$(dev) test -tiers e2e $(test_flags)
 
-test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage selects one system (root)
+test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage|rook selects one system (root)
 	@$(dev) test -tiers unit,integration,e2e -full $(test_flags)
 
 compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 checks only the minimums

@@ -26,7 +26,7 @@ func (e *Env) Apply(ctx context.Context, namespace string, files fs.FS, file str
 	if err != nil {
 		return err
 	}
-	objects, err := decode([]byte(strings.NewReplacer(replace...).Replace(string(content))))
+	objects, err := Decode([]byte(strings.NewReplacer(replace...).Replace(string(content))))
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
@@ -40,7 +40,8 @@ func (e *Env) Apply(ctx context.Context, namespace string, files fs.FS, file str
 	return nil
 }
 
-func decode(content []byte) ([]*unstructured.Unstructured, error) {
+// Decode returns the objects of a YAML stream.
+func Decode(content []byte) ([]*unstructured.Unstructured, error) {
 	var objects []*unstructured.Unstructured
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(content), 4096)
 	for {

@@ -28,7 +28,7 @@ import (
 
 // System describes an operator and the server image that it runs.
 type System struct {
-	// Name is "nats" or "garage".
+	// Name is "nats", "garage" or "rook".
 	Name string
 	// Release is the Helm release name.
 	Release string
@@ -124,8 +124,19 @@ func GarageFastClock() System {
 	return system
 }
 
+// Rook returns the OSD replacement controller. Package rookenv installs it and provides Ceph.
+func Rook() System {
+	return System{
+		Name: images.Rook, Release: Namespace + "-rook", chart: "holdfast-rook", valuesKey: "controller",
+		program: "rook-osd-controller", tag: "dev", lease: "osd.rook.io",
+	}
+}
+
 // Images returns the images of the operator and its server Pods.
 func (s System) Images(box *toolbox.Box) []string {
+	if s.Name == images.Rook {
+		return []string{s.repository() + ":" + s.tag}
+	}
 	server := cmp.Or(s.serverImage, images.QuickGarage(box))
 	refs := append([]string{s.repository() + ":" + s.tag, server}, s.sidecars...)
 	for key, enabled := range s.controllers {

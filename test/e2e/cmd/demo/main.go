@@ -6,6 +6,7 @@
 // By default each system gets one rolling restart. -system selects a longer tour:
 //   - nats: a memory change, then an upgrade during which a Kubernetes node loses power.
 //   - garage: an upgrade, a fourth node, and a drain that is canceled. Garage is compiled from source.
+//   - rook: the replacement of a failed OSD disk in a real Ceph cluster, on one Kubernetes node.
 package main
 
 import (
@@ -39,7 +40,7 @@ type part struct {
 var start = time.Now()
 
 func main() {
-	system := flag.String("system", "", "run the long tour of one system: nats or garage")
+	system := flag.String("system", "", "run the long tour of one system: nats, garage or rook")
 	started := flag.Int64("started", 0, "Unix time at which compiling this command began, for the timing summary")
 	flag.Parse()
 	var s summary
@@ -64,8 +65,8 @@ func run(system string, s *summary) error {
 		"nats":   {{"NATS", namespace, framework.NATS().With("jetstream"), tourNATS}},
 		"garage": {{"Garage", garageNamespace, framework.Garage(), tourGarage}},
 	}[system]
-	if !known {
-		return fmt.Errorf("unknown system %q: choose nats or garage", system)
+	if !known && system != images.Rook {
+		return fmt.Errorf("unknown system %q: choose nats, garage or rook", system)
 	}
 	// A second demo would replace this one's cluster. An abstract socket is a lock that leaves no file behind.
 	lock, err := net.Listen("unix", "@holdfast-demo")
@@ -73,7 +74,11 @@ func run(system string, s *summary) error {
 		return errors.New("another demo is running on this host: wait for it or interrupt it")
 	}
 	defer lock.Close()
-	err = runParts(ctx, parts, s)
+	if system == images.Rook {
+		err = tourRook(ctx, s)
+	} else {
+		err = runParts(ctx, parts, s)
+	}
 	downErr := s.measure("removing the cluster", func() error { return framework.Down(clusterName) })
 	return errors.Join(err, downErr, s.write(os.Stdout))
 }

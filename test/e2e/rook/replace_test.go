@@ -1,0 +1,192 @@
+//go:build linux && e2e
+
+// Package rook_test replaces raw OSDs of a real Ceph cluster. It needs root and HOLDFAST_FULL=1.
+package rook_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
+	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/rookenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+const clusterName = "e2e-rook"
+
+type fixture struct {
+	*testing.T
+	env *rookenv.Env
+	ctx context.Context
+}
+
+// The scenarios share one Ceph cluster and one load, and each uses its own OSD.
+func TestReplaceRawOSDsUnderLoad(t *testing.T) {
+	tier.FullOnly(t)
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	f := fixture{T: t, ctx: ctx}
+	t.Cleanup(func() { f.must(framework.Down(clusterName)) })
+	env, err := rookenv.Up(ctx, clusterName, t.Output())
+	f.must(err)
+	f.env = env
+	t.Log(f.ceph("version"))
+	finish := env.StartLoad(ctx)
+	for id, scenario := range []struct {
+		name string
+		run  func(fixture, int)
+	}{
+		{"cancel", fixture.cancelDuringDrain},
+		{"healthy", fixture.replaceHealthy},
+		{"dead", fixture.replaceDeadWithFaultyDiskFirst},
+	} {
+		if !t.Run(scenario.name, func(t *testing.T) {
+			f := fixture{t, env, ctx}
+			siblings := f.siblings(id)
+			scenario.run(f, id)
+			f.expectIdle(id)
+			if now := f.siblings(id); now != siblings {
+				t.Errorf("the other OSDs restarted:\n%s\nbefore:\n%s", now, siblings)
+			}
+		}) {
+			t.Fatal(env.Diagnostics(ctx))
+		}
+	}
+	objects, err := finish()
+	f.must(err)
+	t.Logf("verified %d objects", objects)
+}
+
+func (f fixture) cancelDuringDrain(id int) {
+	before := f.state(id)
+	// These flags keep the drain from finishing.
+	f.ceph("osd", "set", "norecover")
+	f.ceph("osd", "set", "nobackfill")
+	replacement := f.replace(id, "OSDReplaceDraining")
+	f.kubectl("annotate deployment " + rookapi.DeploymentName(id) + " osd.rook.io/replace-")
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceCancelled"))
+	f.ceph("osd", "unset", "norecover")
+	f.ceph("osd", "unset", "nobackfill")
+	if after := f.state(id); after != before {
+		f.Errorf("the OSD changed from %+v to %+v", before, after)
+	}
+}
+
+func (f fixture) replaceHealthy(id int) {
+	before := f.state(id)
+	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	// Without the controller, only the taint keeps Rook away from the blank disk.
+	f.kubectl("scale deployments --all --replicas=0 -n " + framework.Namespace)
+	f.kubectl("wait pods --all --for=delete --timeout=5m -n " + framework.Namespace)
+	f.must(f.env.Swap(before.Bay, false))
+	f.reconcileRook()
+	f.expectReserved(id)
+	f.kubectl("scale deployments --all --replicas=1 -n " + framework.Namespace)
+	f.expectReplaced(replacement, id, before)
+	f.reconcileRook() // Rook must accept the rewritten Deployment
+}
+
+func (f fixture) replaceDeadWithFaultyDiskFirst(id int) {
+	before := f.state(id)
+	f.must(f.env.FailDisk(f.ctx, id, before.Bay))
+	replacement := f.replace(id, "OSDReplaceReadyForSwap")
+	f.must(f.env.Swap(before.Bay, true))
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceProvisionFailed"))
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceDiskRefused"))
+	f.expectReserved(id)
+	f.must(f.env.Swap(before.Bay, false))
+	f.expectReplaced(replacement, id, before)
+}
+
+func (f fixture) replace(id int, until string) *rookenv.Replacement {
+	started := time.Now()
+	replacement, err := f.env.Replace(f.ctx, id, func(format string, args ...any) {
+		f.Logf("%3.0fs %s", time.Since(started).Seconds(), fmt.Sprintf(format, args...))
+	})
+	f.must(err)
+	f.must(replacement.WaitFor(f.ctx, until))
+	return replacement
+}
+
+func (f fixture) reconcileRook() {
+	if f.env.RookDir != "" {
+		f.must(f.env.ReconcileRook(f.ctx))
+		f.Log("Rook completed a reconcile")
+	}
+}
+
+func (f fixture) expectReserved(id int) {
+	osdMap, err := f.env.Ceph().OSDMap(f.ctx)
+	f.must(err)
+	d, err := f.env.Deployment(f.ctx, id)
+	f.must(err)
+	osd := rookapi.Describe(d)
+	if !osdMap.Slots[id].Destroyed || len(osdMap.Slots) != rookenv.OSDs || !osd.ReadyForSwap || osd.Replicas != 0 {
+		f.Fatalf("osd.%d is not waiting for a disk: %+v, %+v", id, osdMap.Slots, osd)
+	}
+}
+
+func (f fixture) expectReplaced(replacement *rookenv.Replacement, id int, before rookenv.State) {
+	f.must(replacement.WaitFor(f.ctx, "OSDReplaceCompleted"))
+	after, want := f.state(id), before
+	want.UUID = after.UUID
+	if after != want || after.UUID == before.UUID {
+		f.Errorf("the OSD changed from %+v to %+v, want only a new UUID", before, after)
+	}
+}
+
+// expectIdle checks that Ceph is healthy and that the controller has left nothing behind. Without its Pods, the
+// controller cannot run Ceph commands.
+func (f fixture) expectIdle(id int) {
+	f.must(f.env.WaitHealthy(f.ctx))
+	f.must(framework.Until(f.ctx, time.Minute, "the cleanup", func(context.Context) (bool, string) {
+		left := f.kubectl("get jobs,pods,configmaps -o=name -l "+jobs.LabelComponent) +
+			f.kubectl("get nodes -o=jsonpath={.items[*].spec.taints}")
+		return left == "", left
+	}))
+	d, err := f.env.Deployment(f.ctx, id)
+	f.must(err)
+	want := rookapi.OSD{Exists: true, Replicas: 1, UUID: f.state(id).UUID, Mode: "raw", Rewritable: true}
+	if got := rookapi.Describe(d); got != want {
+		f.Errorf("the Deployment is %+v, want %+v", got, want)
+	}
+}
+
+// siblings returns the container IDs of the other OSDs.
+func (f fixture) siblings(id int) string {
+	return f.kubectl(fmt.Sprintf(
+		"get pods -l app=rook-ceph-osd,ceph-osd-id!=%d -o=jsonpath={.items[*].status.containerStatuses[*].containerID}", id))
+}
+
+func (f fixture) state(id int) rookenv.State {
+	state, err := f.env.State(f.ctx, id)
+	f.must(err)
+	return state
+}
+
+func (f fixture) ceph(args ...string) string {
+	out, err := f.env.Ceph()(f.ctx, args...)
+	f.must(err)
+	return string(out)
+}
+
+func (f fixture) kubectl(args string) string {
+	out, err := f.env.Kubectl(f.ctx, strings.Fields("-n "+rookenv.Namespace+" "+args)...)
+	f.must(err)
+	return out
+}
+
+func (f fixture) must(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
