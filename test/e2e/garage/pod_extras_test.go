@@ -23,10 +23,11 @@ const sidecarImage = "holdfast.dev/testbox:dev"
 // sidecar image stops the rollout at one node until it is reverted, a valid edit rolls out, and one node opts out.
 func TestPodExtras(t *testing.T) {
 	tier.FullOnly(t)
-	f := garageenv.Wrap(changes.Start(t, framework.GarageQuick()))
+	f := garageenv.Wrap(changes.Start(t, framework.GarageShortDelay()))
 	f.Must(f.LoadImages(f.Context(), sidecarImage))
 	apply := func(sidecar, text string) {
-		f.ApplyManifest("pod-extras.yaml", "$IMAGE", images.QuickGarage(f.Box), "$SIDECAR", sidecar, "$TEXT", text)
+		f.Logf("%s: applying %s with %q", time.Now().Format(time.TimeOnly), sidecar, text)
+		f.ApplyManifest("pod-extras.yaml", "$IMAGE", images.ShortDelayGarage(), "$SIDECAR", sidecar, "$TEXT", text)
 	}
 	apply(sidecarImage, "first")
 	f.Until(3*time.Minute, "ready", garageenv.Ready)

@@ -27,7 +27,7 @@ func (p *pipeline) runHandle(ctx context.Context) {
 		p.out.proceed(step.Abort(err))
 		return
 	}
-	hasNodes := len(p.snap.Nodes) > 0 || p.snap.Draining() != ""
+	hasNodes := len(p.snap.Nodes) > 0 || p.snap.Draining() != "" || p.snap.ReplacingLost() != ""
 	reason, err := p.observeEndpoint(ctx, hasNodes)
 	p.out.report.HandleReason = reason
 	switch {

@@ -22,7 +22,7 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 		ready = condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonReconcileFailed, r.Failure.Text)
 	}
 	others := append([]metav1.Condition{handle, r.quorum(next.Health)}, r.suspension()...)
-	if len(r.nodes()) == 0 {
+	if len(r.nodes()) == 0 && r.recovering() == "" {
 		next.LayoutHistory, next.LayoutVersion, next.DrainingNodes, next.LayoutDiagnosis = nil, nil, nil, ""
 	} else {
 		ready = r.withRecovery(r.readiness(next, r.topology(), metav1.Condition{Status: metav1.ConditionTrue}))

@@ -71,7 +71,7 @@ func Override(base, own v1beta2.PodExtras) v1beta2.PodExtras {
 // Validate returns an *Error for the first invalid extra.
 func (t Template) Validate() error { return t.AddTo(&corev1.PodSpec{}) }
 
-// AddTo appends the extras to the operator's Pod spec, whose container and volume names are reserved as well. It returns
+// AddTo appends the extras to the operator's Pod spec, whose container and volume names are also reserved. It returns
 // an *Error for the first invalid extra, and then leaves the Pod spec unchanged.
 func (t Template) AddTo(pod *corev1.PodSpec) error {
 	if encoded, _ := json.Marshal(t.PodExtras); len(encoded) > maxBytes {

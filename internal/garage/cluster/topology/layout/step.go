@@ -57,6 +57,9 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, buildNode(snap, node, c))
 	}
+	if len(in.Fenced) > 0 {
+		in.Nodes = append(in.Nodes, undeclaredMembers(snap)...)
+	}
 	// The first layout must wait for nodes that are not created yet.
 	for _, name := range slices.Concat(snap.DesiredNodes(), snap.Pools.Expected) {
 		if _, exists := snap.Nodes.Get(name); !exists {
@@ -65,6 +68,20 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		}
 	}
 	return in
+}
+
+// undeclaredMembers returns the connected members of a management handle that have no GarageNode, with their current
+// roles. One of them writes the layout if the only declared node is lost.
+func undeclaredMembers(snap observe.Snapshot) []Node {
+	var nodes []Node
+	endpoint, _ := snap.Processes.Of(observe.EndpointName).Get()
+	seen := fact.Known(View{Layout: endpoint.Layout, History: endpoint.History, Status: endpoint.Status})
+	for _, role := range endpoint.Layout.Roles {
+		if _, declared := snap.Nodes.WithID(role.ID); !declared && endpoint.SeesUp(role.ID) {
+			nodes = append(nodes, Node{Name: fmt.Sprintf("node %.16s", role.ID), ID: role.ID, Role: role.Role, View: seen})
+		}
+	}
+	return nodes
 }
 
 func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {

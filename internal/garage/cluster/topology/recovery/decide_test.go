@@ -95,9 +95,9 @@ func runsAs(i int) change {
 	return func(in *Input) { in.Processes["n2"] = fact.Known(observe.Process{ID: id(i)}) }
 }
 
-func deletedPVC(i int, volume string) change {
+func deletedPVC(volume string) change {
 	return func(in *Input) {
-		in.Nodes[i].PVC(render.PVCName(volume, in.Nodes[i].Name())).DeletionTimestamp = &metav1.Time{}
+		in.Nodes[2].PVC(render.PVCName(volume, "n2")).DeletionTimestamp = &metav1.Time{}
 	}
 }
 
@@ -124,7 +124,7 @@ var (
 	acknowledged = all(annotated(2, v1beta2.AnnotationDrain, "true"),
 		annotated(2, v1beta2.AnnotationAcknowledgeLostSource, string(id(2))))
 	lostData = annotated(2, v1beta2.AnnotationAcknowledgeLostData, string(id(2)))
-	release  = all(lostData, deletedPVC(2, "data"))
+	release  = all(lostData, deletedPVC("data"))
 	removal  = annotated(2, v1beta2.AnnotationRemoveLostRole, string(id(2)))
 	accepted = all(down, recorded(2, v1beta2.RecoveryFencing))
 	stopped  = func(in *Input) { in.Nodes[2].Workload, in.Nodes[2].Pod = nil, nil }
@@ -148,8 +148,8 @@ func TestDecide(t *testing.T) {
 		"long down":      {all(down, unseenFor(600)), `\[\] \[\] NodeUnreachable: .*remove-lost-role=(a2){32}`},
 		"new identity":   {all(down, runsAs(7)), `\[\] \[\] MetadataVolumeLost: .*acknowledge-lost-source=.*`},
 		"empty disk":     {crashed(missingMarker), `\[\] \[\] DataVolumeLost: .*acknowledge-lost-data=(a2){32}`},
-		"data PVC":       {deletedPVC(2, "data"), `\[\] \[\] DataVolumeLost: Data PVC data-n2-0 .*`},
-		"metadata PVC":   {deletedPVC(2, "metadata"), `\[\] \[\] MetadataVolumeLost: .*delete Pod n2-0 .*`},
+		"data PVC":       {deletedPVC("data"), `\[\] \[\] DataVolumeLost: Data PVC data-n2-0 .*`},
+		"metadata PVC":   {deletedPVC("metadata"), `\[\] \[\] MetadataVolumeLost: .*delete Pod n2-0 .*`},
 		"no other nodes": {all(silent("n0"), silent("n1"), runsAs(7)), `\[\] \[\] MetadataVolumeLost: .*a backup.*`},
 		"outdated PVC": {
 			func(in *Input) { observe.MarkOutdated(&in.Nodes[2].PVCs[0], id(7)) }, blocked + "delete pvc metadata-n2-0",
@@ -200,7 +200,7 @@ func TestDecide(t *testing.T) {
 		"release with data loss accepted": {
 			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "true")), `\[ReleasePVCs\] \[\]`,
 		},
-		"release without metadata": {all(release, deletedPVC(2, "metadata")), `\[\] \[\] MetadataVolumeLost: .*`},
+		"release without metadata": {all(release, deletedPVC("metadata")), `\[\] \[\] MetadataVolumeLost: .*`},
 		"release for another ID": {
 			all(release, annotated(2, v1beta2.AnnotationAcknowledgeLostData, "true")), blocked + "not its node ID.*",
 		},
