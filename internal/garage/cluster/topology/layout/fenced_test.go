@@ -2,9 +2,11 @@ package layout
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
@@ -67,5 +69,17 @@ func TestFencedRoleIsReplaced(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestOnlyStoppedNodesAreFenced(t *testing.T) {
+	got := fencedNodes(&v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{LostNodes: []v1beta2.LostNode{
+		{NodeID: "a", Step: v1beta2.RecoveryFencing, RemoveRole: new(true)},
+		{NodeID: "b", Step: v1beta2.RecoveryWaitingForRoleRemoval},
+		{NodeID: "c", Step: v1beta2.RecoveryRemovingRole, RemoveRole: new(true)},
+		{NodeID: "d", Step: v1beta2.RecoveryCompleted},
+	}}})
+	if want := (map[adminapi.NodeID]Fenced{"b": {}, "c": {Remove: true}}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

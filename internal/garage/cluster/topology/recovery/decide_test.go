@@ -174,8 +174,13 @@ func TestDecide(t *testing.T) {
 		"Pod on a dead host": {all(accepted, func(in *Input) {
 			in.Nodes[2].Workload, in.Nodes[2].Pod.DeletionTimestamp = nil, &metav1.Time{Time: now.Add(-time.Second)}
 		}), `\[\] \[Fencing\] .*powered off.*delete pod n2-0 --force`},
-		"role remains": {all(fenced, rebuilt), `\[\] \[WaitingForRoleRemoval\] .*remove-lost-role=.*`},
-		"remove":       {all(fenced, removal, rebuilt), `\[\] \[RemovingRole\] .*`},
+		"release in dangerous mode": {
+			all(release, func(in *Input) { in.Cluster.Spec.Replication.ConsistencyMode = v1beta2.ConsistencyDangerous }),
+			`\[\] \[\] RecoveryBlocked: .*mode is dangerous.*`,
+		},
+		"metadata PVC of a running node": {deletedPVC("metadata"), `\[\] \[\] MetadataVolumeLost: .*Back up.*`},
+		"role remains":                   {all(fenced, rebuilt), `\[\] \[WaitingForRoleRemoval\] .*remove-lost-role=.*`},
+		"remove":                         {all(fenced, removal, rebuilt), `\[\] \[RemovingRole\] .*`},
 		"too few nodes": {
 			all(fenced, removal, func(in *Input) { in.Layout.NeedsReplacement = true }),
 			`\[\] \[WaitingForReplacement\] .*delete garagenode n2`,
