@@ -236,14 +236,18 @@ func (h host) undo(ctx context.Context, request PrepareRequest) error {
 	if errors.Is(err, errNotCreated) {
 		return nil
 	}
-	if err == nil && request.Layout.Encrypted {
-		err = h.release(ctx, ReleaseRequest{OSDUUIDs: []string{uuid}, DB: request.Layout.DB})
-	}
 	if err != nil {
 		return err
 	}
-	// Zapping by OSD ID would also delete the DB volume.
 	disk, _ := inventory.DiskOf(uuid)
-	_, err = h.exec(ctx, nil, cephVolume, "lvm", "zap", "--destroy", disk.Path())
+	if !request.Layout.LVM {
+		// ceph-volume knows where its Ceph version keeps the copies of the BlueStore label.
+		_, err = h.exec(ctx, nil, cephVolume, "lvm", "zap", disk.Path())
+		return err
+	}
+	err = h.release(ctx, ReleaseRequest{OSDUUIDs: []string{uuid}, DB: request.Layout.DB, Deactivate: true})
+	if err == nil {
+		_, err = h.run(ctx, "wipefs", "--all", disk.Path())
+	}
 	return err
 }

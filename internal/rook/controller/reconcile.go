@@ -159,6 +159,9 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || errors.Is(err, errDeploymentChanged) {
 		return nextStep
 	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nextStep // the controller is shutting down
+	}
 	status := replace.Statusf(replace.ReasonRetrying, "The last step failed and will be retried: %v", err)
 	if pending, ok := errors.AsType[jobPendingError](err); ok {
 		status = replace.Statusf(replace.ReasonWaitingForJob, "%s", pending)

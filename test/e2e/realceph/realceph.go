@@ -24,7 +24,7 @@ const (
 // RootFS returns the directory of a Debian system with Ceph, LVM and cryptsetup.
 func RootFS(ctx context.Context, box *toolbox.Box, suite string) (string, error) {
 	return box.Debian(ctx, suite, "essential", "ceph-mon", "ceph-mgr", "ceph-osd", "ceph-volume", "lvm2",
-		"cryptsetup-bin", "udev", "kmod", "iproute2", "procps", "python3-packaging")
+		"cryptsetup-bin", "udev", "kmod", "mount", "iproute2", "procps", "python3-packaging")
 }
 
 // Files maps paths in the root file system to the files of this package.
