@@ -49,7 +49,7 @@ func prepareOn(t *testing.T, change func(*node)) ([]string, error) {
 		"lsblk": `{"blockdevices":[{"kname":"sdz","type":"disk","size":"6442450944","serial":"S1","ro":false}]}`,
 		"lvs": `{"report":[{"lv":[{"lv_full_name":"meta/db","lv_uuid":"d-b",
 			"lv_tags":"ceph.cluster_fsid=f,ceph.osd_id=1,ceph.type=db"}]}]}`,
-		"dmsetup": "meta-db|LVM-vgdb|dm-0|nvme0n1|0\n", "dd": "\x00", "wipefs": "",
+		"dmsetup": "meta-db|LVM-vgdb|253|4|259:1|0\n", "dd": "\x00", "wipefs": "",
 	}}
 	n.ceph.OSDs[1].Slot = ceph.Slot{Exists: true, Destroyed: true}
 	change(n)

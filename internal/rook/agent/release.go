@@ -35,18 +35,19 @@ func (m mapping) isDataOf(osdUUID string) bool {
 }
 
 func (h host) mappings(ctx context.Context) ([]mapping, error) {
+	// Devices are listed by number, because dmsetup fails if it cannot find the name of a removed disk.
 	out, err := h.run(ctx, "dmsetup", "info", "--columns", "--noheadings", "--separator", "|",
-		"--options", "name,uuid,blkdevname,blkdevs_used,open")
+		"--options", "name,uuid,major,minor,devnos_used,open")
 	if err != nil || strings.HasPrefix(string(out), "No devices found") {
 		return nil, err
 	}
 	var found []mapping
 	for line := range strings.Lines(string(out)) {
 		f := strings.Split(strings.TrimSpace(line), "|")
-		if len(f) != 5 {
+		if len(f) != 6 {
 			return nil, fmt.Errorf("unexpected output of dmsetup: %q", line)
 		}
-		found = append(found, mapping{name: f[0], uuid: f[1], device: f[2], backing: f[3], open: f[4] != "0"})
+		found = append(found, mapping{name: f[0], uuid: f[1], device: f[2] + ":" + f[3], backing: f[4], open: f[5] != "0"})
 	}
 	return found, nil
 }
