@@ -24,12 +24,12 @@ const (
 const (
 	// ReasonReconcileFailed (False) means that the last reconcile returned an error.
 	ReasonReconcileFailed = "ReconcileFailed"
+	// ReasonDiskFull (False) means that the node cannot write, because a volume has no free space.
+	ReasonDiskFull = "DiskFull"
 	// ReasonNodeDisconnected (False) means that the other nodes cannot reach this node.
 	ReasonNodeDisconnected = "NodeDisconnected"
 	// ReasonNotInLayout (False) means that the node has no role in the applied layout.
 	ReasonNotInLayout = "NotInLayout"
-	// ReasonDiskFull (False) means that the node cannot write, because a volume has no free space.
-	ReasonDiskFull = "DiskFull"
 	// ReasonNodeReady (True) means that the node is connected and has a role in the applied layout.
 	ReasonNodeReady = "NodeReady"
 )

@@ -206,7 +206,7 @@ func TestLogDescribesRollout(t *testing.T) {
 		for i := range 3 {
 			name := render.NodeName(Name, i)
 			pod := " Pod/" + render.PodName(name)
-			want = append(want, "Replace"+pod, "Record"+pod, "Connect ", "Add"+pod,
+			want = append(want, "Replace"+pod, "Restrict PodDisruptionBudget/"+Name, "Record"+pod, "Connect ", "Add"+pod,
 				"SyncTables GarageNode/"+name, "Release"+pod)
 		}
 		if diff := cmp.Diff(want, actions); diff != "" || waits < 3 {
