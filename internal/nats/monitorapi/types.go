@@ -143,6 +143,8 @@ type Group struct {
 	Leader string `json:"leader,omitempty"`
 	// Replicas are the other members, with this server among them only when it knows no leader.
 	Replicas []Peer `json:"replicas,omitempty"`
+	// Desired is present while the group changes its members.
+	Desired *struct{} `json:"desired,omitempty"`
 }
 
 // Peer is a Raft group member as seen by another member.

@@ -105,6 +105,8 @@ type Report struct {
 	LastSeq uint64
 	// Empty is true if the stream replica currently has no messages.
 	Empty bool
+	// Moving is true while the group changes its members.
+	Moving bool
 }
 
 // Member is one member of a group in another member's list.

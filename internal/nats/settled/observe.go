@@ -196,6 +196,7 @@ func (a *Answer) addGroup(group Group, accountName string, replicas int, seen *m
 	report := Report{Group: group, AccountName: accountName, Replicas: replicas}
 	if seen != nil {
 		report.Raft, report.Leader, report.Members = seen.RaftGroup != "", seen.Leader, seen.Replicas
+		report.Moving = seen.Desired != nil
 	}
 	a.Reports = append(a.Reports, report)
 }

@@ -1,11 +1,11 @@
-// Package sysapi sends VARZ, JSZ, HEALTHZ and RELOAD requests to nats-servers through their system account.
+// Package sysapi sends monitoring, reload and membership requests to nats-servers through their system account.
 //
 // Queries address a server by name and reloads address a process by ID; the connected server routes them. Replies use
 // the monitorapi types. There are no retries and no caching, and errors never include credentials.
 //
 // The user must be allowed to publish to $SYS.REQ.SERVER.PING.{VARZ,JSZ,HEALTHZ} and
-// $SYS.REQ.SERVER.*.RELOAD, and to subscribe below _INBOX.cluster-controller. Pool reuses connections across
-// reconciles.
+// $SYS.REQ.SERVER.*.RELOAD, and to subscribe below _INBOX.cluster-controller. Removing a server also needs
+// $JS.API.SERVER.{EVACUATE,REMOVE} and $JS.API.META.LEADER.STEPDOWN. Pool reuses connections across reconciles.
 package sysapi
 
 import (
@@ -103,7 +103,9 @@ func (c *Client) query(
 func (c *Client) request(ctx context.Context, subject string, body map[string]any, to string, reply any) error {
 	failed := func(err error) error { return fmt.Errorf("query %s over $SYS: %s: %w", to, subject, err) }
 	message := nats.NewMsg(subject)
-	message.Header.Set("Accept-Encoding", "gzip")
+	if strings.HasPrefix(subject, "$SYS.") { // the JetStream API drops system account requests that have a header
+		message.Header.Set("Accept-Encoding", "gzip")
+	}
 	if body != nil {
 		data, err := json.Marshal(body)
 		if err != nil {

@@ -88,7 +88,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonTrustNotReady: metav1.ConditionFalse, v1beta1.ReasonTrustInvalid: metav1.ConditionFalse,
 		v1beta1.ReasonReloadPending: metav1.ConditionTrue, v1beta1.ReasonRolloutPaused: metav1.ConditionTrue,
 		v1beta1.ReasonLimitBelowUsage: metav1.ConditionFalse, v1beta1.ReasonExpansionBlocked: metav1.ConditionFalse,
-		v1beta1.ReasonExpandingVolumes: metav1.ConditionTrue,
+		v1beta1.ReasonExpandingVolumes: metav1.ConditionTrue, v1beta1.ReasonReplacingServer: metav1.ConditionTrue,
 	},
 }
 

@@ -30,11 +30,14 @@ func newInjector(
 	return crashinject.New(crashinject.Options{Change: change, Ends: ends, Part: currentServer})
 }
 
-// currentServer extracts status.rollout.current from a request body.
+// currentServer extracts the removal phase or status.rollout.current from a request body.
 func currentServer(_ string, body []byte) (string, bool) {
 	var cluster v1beta1.NatsCluster
 	if json.Unmarshal(body, &cluster) != nil {
 		return "", false
+	}
+	if removals := cluster.Status.Removals; len(removals) > 0 {
+		return string(removals[0].Phase), true
 	}
 	if cluster.Status.Rollout == nil {
 		return "", true
@@ -75,6 +78,18 @@ func (a crashingSystem) Reload(ctx context.Context, id string) error {
 	server := a.ids[id]
 	a.mu.Unlock()
 	return a.Do("RELOAD", server, func() error { return a.System.Reload(ctx, id) })
+}
+
+func (a crashingSystem) Evacuate(ctx context.Context, server string) error {
+	return a.Do("EVACUATE", server, func() error { return a.System.(clustercontroller.Membership).Evacuate(ctx, server) })
+}
+
+func (a crashingSystem) Remove(ctx context.Context, server string) error {
+	return a.Do("REMOVE", server, func() error { return a.System.(clustercontroller.Membership).Remove(ctx, server) })
+}
+
+func (a crashingSystem) StepDown(ctx context.Context) error {
+	return a.Do("STEPDOWN", "meta", func() error { return a.System.(clustercontroller.Membership).StepDown(ctx) })
 }
 
 func (v *victim) system(accounts clustercontroller.SystemAccounts) clustercontroller.SystemAccounts {

@@ -53,13 +53,14 @@ func (l *lab) buildLedger() string {
 }
 
 // startLedger starts the ledger and waits for the first acknowledgement on every stream. With eleven streams, each
-// server is very likely to have a client.
-func (l *lab) startLedger(program, name string) *ledgerProcess {
+// server is very likely to have a client. flags override the defaults.
+func (l *lab) startLedger(program, name string, flags ...string) *ledgerProcess {
 	l.Helper()
 	address := ports.Address(l.TB)
 	var output bytes.Buffer
 	cmd := exec.Command(program, "nats", "--url", l.clientURL(trio...), "--http", address, "--name", name,
 		"--streams", "11", "--rate", "20")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {

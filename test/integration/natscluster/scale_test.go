@@ -21,7 +21,8 @@ import (
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
-// Scales from three servers to five, then checks that scaling down and changing volumes are blocked.
+// Scales from three servers to five, then checks that scaling down and changing volumes are blocked without
+// system credentials.
 func TestScaleUp(t *testing.T) {
 	t.Parallel()
 	l := start(t)

@@ -17,6 +17,14 @@ func (k *Kubelet) MarkUnschedulable(pod string) {
 	k.unschedulable[pod] = true
 }
 
+// MarkSchedulable reverses MarkUnschedulable.
+func (k *Kubelet) MarkSchedulable(pod string) {
+	defer k.poke()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.unschedulable, pod)
+}
+
 func (k *Kubelet) isUnschedulable(pod string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -61,8 +61,7 @@ const (
 	ReasonUnsupportedSpec = "UnsupportedSpec"
 	// ReasonScaleDownBlocked (False) means that servers beyond spec.replicas cannot be removed safely.
 	ReasonScaleDownBlocked = "ScaleDownBlocked"
-	// ReasonReplacementBlocked (False) means that a changed volume claim template would replace disks, which cannot be
-	// done safely.
+	// ReasonReplacementBlocked (False) means that a server needs a new volume but cannot be replaced safely.
 	ReasonReplacementBlocked = "ReplacementBlocked"
 	// ReasonLimitBelowUsage (False) means that a lowered JetStream limit is less than a server uses or has reserved.
 	ReasonLimitBelowUsage = "LimitBelowUsage"
@@ -80,6 +79,8 @@ const (
 	ReasonGateBlocked = "GateBlocked"
 	// ReasonScalingDown (True) means that servers beyond spec.replicas are being removed.
 	ReasonScalingDown = "ScalingDown"
+	// ReasonReplacingServer (True) means that a server is being recreated with a new volume.
+	ReasonReplacingServer = "ReplacingServer"
 	// ReasonRollingRestart (True) means that servers are being restarted one at a time.
 	ReasonRollingRestart = "RollingRestart"
 	// ReasonReloadPending (True) means that some servers have not reloaded the new configuration yet.

@@ -32,6 +32,9 @@ const (
 	// AnnotationForceStep on a NatsCluster names a server with a pending restart. The controller restarts it
 	// immediately, ignoring the safety gates and spec.rollout.paused, and removes the annotation.
 	AnnotationForceStep = "cluster.nats.mikluko.io/force-step"
+	// AnnotationReplaceServer on a NatsCluster names a server to recreate with a new volume. If that server is down and
+	// cannot start, streams that exist only there lose their messages. The controller removes the annotation.
+	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.
 	AnnotationFence = "cluster.nats.mikluko.io/fence"

@@ -43,6 +43,12 @@ type NatsClusterStatus struct {
 	// rollout records the rolling restart in progress. It is absent otherwise.
 	// +optional
 	Rollout *RolloutStatus `json:"rollout,omitempty"`
+	// removals lists the JetStream servers that are being removed or replaced, and requested replacements.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=128
+	Removals []RemovalStatus `json:"removals,omitempty"`
 	// jetstream is the state of JetStream. It is absent if JetStream is disabled.
 	// +optional
 	JetStream *JetStreamStatus `json:"jetstream,omitempty"`
@@ -166,6 +172,53 @@ const (
 	GateEvacuated GateName = "Evacuated"
 )
 
+// RemovalStatus records the progress of a server's removal or replacement. The controller writes each phase before it
+// acts.
+type RemovalStatus struct {
+	// name is the name of the server.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Name string `json:"name,omitempty"`
+	// phase is the current step.
+	// +required
+	Phase RemovalPhase `json:"phase,omitempty"`
+	// since is when the phase began.
+	// +required
+	Since metav1.Time `json:"since,omitzero"`
+	// acceptDataLoss is true if the replacement was requested while the server did not respond. If its Pod cannot start,
+	// the server is removed without evacuation. The field is cleared when the server returns.
+	// +optional
+	AcceptDataLoss *bool `json:"acceptDataLoss,omitempty"`
+	// lostStreams lists up to 50 streams that existed only on a server that could not be evacuated, as account/stream.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=50
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=320
+	LostStreams []string `json:"lostStreams,omitempty"`
+	// rejoinAfter is the approximate time from which NATS admits a server of this name to the meta group again.
+	// +optional
+	RejoinAfter *metav1.Time `json:"rejoinAfter,omitempty"`
+}
+
+// RemovalPhase is a step in the removal of a server.
+// +kubebuilder:validation:Enum=Requested;Evacuating;Removed;Deleting;Rejoining
+type RemovalPhase string
+
+const (
+	// RemovalRequested means that a requested replacement has not begun.
+	RemovalRequested RemovalPhase = "Requested"
+	// RemovalEvacuating means that streams and consumers are moving to other servers.
+	RemovalEvacuating RemovalPhase = "Evacuating"
+	// RemovalRemoved means that the evacuation is over and the server is being removed from the meta group.
+	RemovalRemoved RemovalPhase = "Removed"
+	// RemovalDeleting means that the server's StatefulSet, PVC and ConfigMap are being deleted.
+	RemovalDeleting RemovalPhase = "Deleting"
+	// RemovalRejoining means that the new server is waiting to join the meta group and receive replicas.
+	RemovalRejoining RemovalPhase = "Rejoining"
+)
+
 // JetStreamStatus is the state of JetStream.
 //
 // +kubebuilder:validation:MinProperties=1
@@ -224,4 +277,12 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	VolumeUID string `json:"volumeUID,omitempty"`
+	// unreplicatedStreams lists up to 50 file streams that existed only on this server when it last responded, as
+	// account/stream. It is omitted for a standalone server.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=50
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=320
+	UnreplicatedStreams []string `json:"unreplicatedStreams,omitempty"`
 }

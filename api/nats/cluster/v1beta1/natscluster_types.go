@@ -69,7 +69,8 @@ type NatsClusterSpec struct {
 
 	// replicas is the number of servers, from 1 to 64. A single server runs standalone. Scaling up creates the new
 	// servers and then updates the routes of the others, by reload if auth.systemCredentials is set and otherwise by
-	// rolling restart. With JetStream, scaling down is blocked and replicas cannot change between 1 and more than 1.
+	// rolling restart. With JetStream, scaling down moves streams and deletes the surplus PVCs, which needs
+	// auth.systemCredentials, and replicas cannot change between 1 and more than 1.
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=64
@@ -197,8 +198,8 @@ type JetStream struct {
 	// +kubebuilder:validation:Pattern=`^(always|[1-9][0-9]{0,4}(ms|s|m))$`
 	SyncInterval string `json:"syncInterval,omitempty"`
 	// volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-	// their data with the Pod. A larger storage request expands the PVCs in place. Other changes are blocked once the
-	// PVCs are bound.
+	// their data with the Pod. A larger storage request expands the PVCs in place. Other changes, or a StorageClass that
+	// cannot expand, replace the servers one at a time, which needs auth.systemCredentials and at least three servers.
 	// +optional
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
 }

@@ -442,8 +442,8 @@ spec:
                   volumeClaimTemplate:
                     description: |-
                       volumeClaimTemplate is the template for each server's JetStream PVC. By default, servers use an emptyDir and lose
-                      their data with the Pod. A larger storage request expands the PVCs in place. Other changes are blocked once the
-                      PVCs are bound.
+                      their data with the Pod. A larger storage request expands the PVCs in place. Other changes, or a StorageClass that
+                      cannot expand, replace the servers one at a time, which needs auth.systemCredentials and at least three servers.
                     properties:
                       metadata:
                         description: metadata adds labels and annotations to the PVCs.
@@ -712,7 +712,8 @@ spec:
                 description: |-
                   replicas is the number of servers, from 1 to 64. A single server runs standalone. Scaling up creates the new
                   servers and then updates the routes of the others, by reload if auth.systemCredentials is set and otherwise by
-                  rolling restart. With JetStream, scaling down is blocked and replicas cannot change between 1 and more than 1.
+                  rolling restart. With JetStream, scaling down moves streams and deletes the surplus PVCs, which needs
+                  auth.systemCredentials, and replicas cannot change between 1 and more than 1.
                 format: int32
                 maximum: 64
                 minimum: 1
@@ -1041,6 +1042,62 @@ spec:
                 format: int32
                 minimum: 0
                 type: integer
+              removals:
+                description: removals lists the JetStream servers that are being removed
+                  or replaced, and requested replacements.
+                items:
+                  description: |-
+                    RemovalStatus records the progress of a server's removal or replacement. The controller writes each phase before it
+                    acts.
+                  properties:
+                    acceptDataLoss:
+                      description: |-
+                        acceptDataLoss is true if the replacement was requested while the server did not respond. If its Pod cannot start,
+                        the server is removed without evacuation. The field is cleared when the server returns.
+                      type: boolean
+                    lostStreams:
+                      description: lostStreams lists up to 50 streams that existed
+                        only on a server that could not be evacuated, as account/stream.
+                      items:
+                        maxLength: 320
+                        minLength: 1
+                        type: string
+                      maxItems: 50
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    name:
+                      description: name is the name of the server.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    phase:
+                      description: phase is the current step.
+                      enum:
+                      - Requested
+                      - Evacuating
+                      - Removed
+                      - Deleting
+                      - Rejoining
+                      type: string
+                    rejoinAfter:
+                      description: rejoinAfter is the approximate time from which
+                        NATS admits a server of this name to the meta group again.
+                      format: date-time
+                      type: string
+                    since:
+                      description: since is when the phase began.
+                      format: date-time
+                      type: string
+                  required:
+                  - name
+                  - phase
+                  - since
+                  type: object
+                maxItems: 128
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               replicas:
                 description: replicas is the number of servers that exist.
                 format: int32
@@ -1142,6 +1199,17 @@ spec:
                       description: ready reports whether the server's Pod is Ready
                         and the server reports no write error.
                       type: boolean
+                    unreplicatedStreams:
+                      description: |-
+                        unreplicatedStreams lists up to 50 file streams that existed only on this server when it last responded, as
+                        account/stream. It is omitted for a standalone server.
+                      items:
+                        maxLength: 320
+                        minLength: 1
+                        type: string
+                      maxItems: 50
+                      type: array
+                      x-kubernetes-list-type: atomic
                     version:
                       description: version is the nats-server version that the server
                         reports.

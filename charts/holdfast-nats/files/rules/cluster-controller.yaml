@@ -32,7 +32,7 @@
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, delete]
-# Expands PVCs, and deletes those that were never bound when their template is corrected.
+# Expands PVCs, and deletes those of removed servers and those that were never bound.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]

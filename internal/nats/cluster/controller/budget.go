@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -59,7 +60,11 @@ func (rc *reconciliation) budgetMembers(servers observe.Servers) []disruption.Me
 	}
 	members := make([]disruption.Member, 0, len(names))
 	for _, name := range names {
-		members = append(members, disruption.Member{Name: name, State: memberState(servers.Get(name), rc.report.Settled)})
+		state := memberState(servers.Get(name), rc.report.Settled)
+		if active := removal.Active(rc.cluster.Status.Removals); active != nil && active.Name == name {
+			state = max(state, disruption.Impaired) // its groups may be one replica short
+		}
+		members = append(members, disruption.Member{Name: name, State: state})
 	}
 	return members
 }

@@ -102,6 +102,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster
 		rc.ensureWorkloads,
 		rc.expandVolumes,
 		rc.reload,
+		rc.consumeReplaceRequest,
+		rc.advanceRemoval,
 		rc.advanceRollout,
 	}
 	out := outcome.RunSteps(stepsCtx, steps...)

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 )
@@ -51,13 +53,31 @@ func (rc *reconciliation) failed(err error) outcome.Outcome {
 // requeueAfter returns the delay until the next poll.
 func (rc *reconciliation) requeueAfter() time.Duration {
 	switch {
+	case rc.report.Removal != nil:
+		return rc.removalInterval()
 	case len(rc.report.Workload.Create) > 0 || len(rc.report.Reload.Pending()) > 0 || rc.budgetStale:
 		return busyInterval
 	case rc.report.Rollout != nil && rc.report.Rollout.Journal != nil:
 		return rc.rolloutInterval()
-	case rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil &&
-		rc.report.Deletion.Reason == "" && len(rc.report.Expansion.Refused) == 0:
+	case rc.steady():
 		return cmp.Or(rc.ResyncPeriod, defaultResyncPeriod)
+	}
+	return unsettledInterval
+}
+
+// steady reports whether the cluster is healthy and nothing is blocked.
+func (rc *reconciliation) steady() bool {
+	return rc.report.Settled.Settled && len(rc.report.Settled.MissingRoutes("")) == 0 && rc.report.Blocker == nil &&
+		rc.report.Deletion.Reason == "" && len(rc.report.Expansion.Refused) == 0
+}
+
+// removalInterval returns the polling interval during a scale-down or replacement.
+func (rc *reconciliation) removalInterval() time.Duration {
+	plan := rc.report.Removal
+	active := removal.Active(plan.Journal)
+	if plan.Waiting == "" || active != nil && active.Phase != v1beta1.RemovalRejoining &&
+		rc.Clock.Since(active.Since.Time) < fastPollWindow {
+		return busyInterval
 	}
 	return unsettledInterval
 }
@@ -91,11 +111,14 @@ func (rc *reconciliation) writeStatus(ctx context.Context) error {
 			}
 		}
 	}()
-	emptied := status.EmptiedServers(rc.cluster.Status, next)
-	err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)
-	if err == nil && len(emptied) > 0 {
+	emptied, removals := status.EmptiedServers(rc.cluster.Status, next), slices.Clone(rc.cluster.Status.Removals)
+	if err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next); err != nil {
+		return err
+	}
+	rc.recordRemovals(removals)
+	if len(emptied) > 0 {
 		rc.Events.Warning(rc.cluster, nil, "VolumeReplaced", "Observe", msgfmt.Names(emptied)+" started on a new volume. "+
 			"Replicated streams are copied from other servers. Messages stored only on the old volume are lost.")
 	}
-	return err
+	return nil
 }

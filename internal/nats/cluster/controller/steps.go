@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
@@ -41,6 +42,8 @@ type reconciliation struct {
 	compared reload.Input
 	report   status.Report
 	timeouts timeouts
+	// outdated lists the servers that need a new volume. expandVolumes sets it.
+	outdated []string
 	// budgetManaged is true if syncBudget maintains the PodDisruptionBudget, and budgetStale if it must try again.
 	budgetManaged, budgetStale bool
 }
@@ -236,7 +239,8 @@ func (rc *reconciliation) planOn(servers fact.Fact[observe.Servers]) workload.Pl
 	in := workload.Input{
 		Rendered: *rc.report.Rendered, JetStream: rc.cluster.Spec.JetStream != nil,
 		CertificateMissing: len(rc.certs.Waiting) > 0, Servers: servers, Unfinished: rc.unfinished(),
-		Edited: rc.edited(servers), NeverReady: rc.report.NeverReady(),
+		Edited: rc.edited(servers), NeverReady: rc.report.NeverReady(), Deleting: rc.deleting(),
+		CannotRemove: removal.Unsupported(rc.cluster, ""), CannotReplace: rc.cannotReplace(),
 		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{}, Routes: render.RoutesSecret(rc.cluster),
 	}
 	for _, server := range rc.cluster.Status.Servers {
@@ -286,10 +290,14 @@ func (rc *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcom
 
 func (rc *reconciliation) render(context.Context) outcome.Outcome {
 	servers, _ := rc.report.Servers.Get()
+	var leaving []int
+	for _, name := range rc.surplus(servers) {
+		leaving = append(leaving, servers.Get(name).Ordinal)
+	}
 	out, err := render.Render(render.Input{
 		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter,
 		ClientTLS: rc.certs.Client, RoutesTLS: rc.certs.Routes, Trust: rc.trust,
-		Expanding: storage.SmallestUndersized(rc.cluster, servers),
+		Expanding: storage.SmallestUndersized(rc.cluster, servers), Leaving: leaving,
 	})
 	var unsupported *render.UnsupportedError
 	switch {
@@ -330,14 +338,27 @@ func (rc *reconciliation) ensureWorkloads(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
-// expandVolumes grows the PVCs. It needs no gate, because it does not interrupt a server.
+// expandVolumes grows the PVCs and finds the servers that need a new volume instead. Expansion needs no gate, because
+// it does not interrupt a server.
 func (rc *reconciliation) expandVolumes(ctx context.Context) outcome.Outcome {
 	servers, _ := rc.report.Servers.Get()
+	rc.outdated = workload.KeepVolumes(*rc.report.Rendered, servers)
+	kept := slices.DeleteFunc(servers.Existing(), func(s observe.Server) bool {
+		return slices.Contains(rc.outdated, s.Name)
+	})
 	var err error
-	if rc.report.Expansion, err = storage.Expand(ctx, rc.Client, rc.Events, rc.cluster, servers); err != nil {
+	if rc.report.Expansion, err = storage.Expand(ctx, rc.Client, rc.Events, rc.cluster, kept); err != nil {
 		return rc.failed(err)
 	}
+	if len(rc.outdated) == 0 && rc.cannotReplace() == "" {
+		rc.outdated = rc.report.Expansion.Unsupported
+	}
 	return outcome.Continue()
+}
+
+// cannotReplace returns why the cluster's servers cannot be replaced, or "".
+func (rc *reconciliation) cannotReplace() string {
+	return removal.Unsupported(rc.cluster, render.ServerName(rc.cluster.Name, 0))
 }
 
 // unfinished returns the servers whose creation an earlier reconcile did not complete. This is common, because the

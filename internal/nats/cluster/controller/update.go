@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -78,19 +80,24 @@ func (rc *reconciliation) reread(ctx context.Context) rollout.Input {
 	observed, verdict := rc.readAndObserve(ctx, rc.Live)
 	servers := rc.confirmPods(ctx, observed)
 	in := rc.rolloutInput(servers, verdict, rc.compareServers(servers, verdict))
-	var live v1beta1.NatsCluster
-	err := rc.Live.Get(ctx, client.ObjectKeyFromObject(rc.cluster), &live)
-	switch {
-	case err != nil:
-		in.Servers = fact.Unknown[observe.Servers](err.Error())
-	case live.UID != rc.cluster.UID || live.ResourceVersion != rc.cluster.ResourceVersion:
-		in.Servers = fact.Unknown[observe.Servers]("the NatsCluster changed during the reconcile")
-	default:
-		if blocker := rc.planOn(servers).Blocker; blocker != nil {
-			in.Servers = fact.Unknown[observe.Servers](blocker.Message)
-		}
+	if why := rc.changedSinceRead(ctx); why != "" {
+		in.Servers = fact.Unknown[observe.Servers](why)
+	} else if blocker := rc.planOn(servers).Blocker; blocker != nil {
+		in.Servers = fact.Unknown[observe.Servers](blocker.Message)
 	}
 	return in
+}
+
+// changedSinceRead returns why the reconcile's copy of the NatsCluster may be out of date, or "".
+func (rc *reconciliation) changedSinceRead(ctx context.Context) string {
+	var live v1beta1.NatsCluster
+	if err := rc.Live.Get(ctx, client.ObjectKeyFromObject(rc.cluster), &live); err != nil {
+		return err.Error()
+	}
+	if live.UID != rc.cluster.UID || live.ResourceVersion != rc.cluster.ResourceVersion {
+		return "the NatsCluster changed during the reconcile"
+	}
+	return ""
 }
 
 // confirmPods reads the servers' objects again, because a Pod can be evicted during a slow observation. The result is
@@ -157,6 +164,15 @@ func (rc *reconciliation) rolloutInput(
 		Paused:          ptr.Deref(rc.cluster.Spec.Rollout.Paused, false),
 		Force:           rc.cluster.Annotations[v1beta1.AnnotationForceStep],
 	}
+	known, _ := servers.Get()
+	in.Leaving = append(rc.surplus(known), rc.deleting())
+	if plan := rc.report.Removal; plan != nil && removal.Active(plan.Journal) != nil {
+		in.Removing = plan.Server
+	}
+	// Servers keep their ephemeral storage until they are replaced.
+	in.Ephemeral = in.Ephemeral || slices.ContainsFunc(known.Existing(), func(s observe.Server) bool {
+		return slices.Contains(rc.outdated, s.Name) && len(s.StatefulSet.Spec.VolumeClaimTemplates) == 0
+	})
 	for _, wanted := range rc.report.Rendered.Servers {
 		in.Planned = append(in.Planned, wanted.Name)
 	}

@@ -88,7 +88,7 @@ func configFor(p plan, ordinal int) config {
 		out.Cluster = &clusterConfig{
 			Name:   p.cluster.Name,
 			Listen: fmt.Sprintf("0.0.0.0:%d", portRoute),
-			Routes: routes(p.cluster),
+			Routes: routes(p),
 		}
 		if p.routesTLS != nil {
 			out.Cluster.TLS = tlsAt(dirRoutesTLS)
@@ -149,10 +149,12 @@ func tlsAt(dir string) *tlsConfig {
 
 // routes lists every server, including the one being configured. nats-server ignores the route to itself but uses the
 // number of routes as the initial size of the meta group.
-func routes(cluster *v1beta1.NatsCluster) []string {
-	out := make([]string, 0, cluster.Spec.Replicas)
-	for ordinal := range int(cluster.Spec.Replicas) {
-		out = append(out, fmt.Sprintf("nats-route://%s:%d", RouteHost(cluster, ordinal), portRoute))
+func routes(p plan) []string {
+	var out []string
+	for ordinal := range maxReplicas {
+		if ordinal < int(p.cluster.Spec.Replicas) || slices.Contains(p.leaving, ordinal) {
+			out = append(out, fmt.Sprintf("nats-route://%s:%d", RouteHost(p.cluster, ordinal), portRoute))
+		}
 	}
 	return out
 }

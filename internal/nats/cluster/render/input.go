@@ -28,6 +28,8 @@ type Input struct {
 	Trust *Trust
 	// Expanding is the capacity in bytes of the smallest PVC that is still below the requested size, or 0.
 	Expanding int64
+	// Leaving lists the ordinals of surplus servers that keep their routes until they are removed.
+	Leaving []int
 }
 
 // Trust is a NATS operator and its system account.

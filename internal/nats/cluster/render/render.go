@@ -23,6 +23,8 @@ type plan struct {
 	clientTLS, routesTLS *Certificate
 	// trust is nil if authentication is disabled.
 	trust *Trust
+	// leaving is Input.Leaving.
+	leaving []int
 }
 
 // clustered reports whether there is more than one server. A single server must run standalone, because clustered
@@ -99,6 +101,7 @@ func planOf(in Input) (plan, error) {
 		exporter:            exporter,
 		limits:              limits.whileExpanding(in),
 		trust:               in.Trust,
+		leaving:             in.Leaving,
 	}
 	if spec.TLS != nil {
 		p.clientTLS = orPlaceholder(in.ClientTLS, spec.TLS.SecretRef.Name)

@@ -173,6 +173,7 @@ func pendingSteps(in Input, servers observe.Servers) []Step {
 	var removals, restarts, last []Step
 	for _, server := range slices.Backward(servers) {
 		switch {
+		case slices.Contains(in.Leaving, server.Name):
 		case !slices.Contains(in.Planned, server.Name):
 			if server.StatefulSet != nil || server.ConfigMap != nil {
 				removals = append(removals, Step{Remove, server.Name})
@@ -325,6 +326,9 @@ func notReady(v view) (string, bool) {
 			server.StatefulSet == nil {
 			why = append(why, fmt.Sprintf("Pod %s still exists", server.Pod.Name))
 		}
+	}
+	if v.Removing != "" {
+		why = append(why, v.Removing+" is being removed or replaced")
 	}
 	why = append(why, v.Settled.MissingRoutes(v.next)...)
 	return msgfmt.Reasons(why), len(why) > 0

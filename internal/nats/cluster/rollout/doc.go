@@ -1,6 +1,6 @@
 // Package rollout updates servers to the rendered revision one at a time. A step writes a server's ConfigMap and Pod
 // template, and deletes the Pod, which shuts down through lame duck mode. Without JetStream, a step can also remove
-// a surplus server. The highest ordinal goes first and the meta leader last.
+// a surplus server; package removal does that with JetStream. The highest ordinal goes first and the meta leader last.
 //
 // The StatefulSets use OnDelete. A template change by another client, such as kubectl rollout restart, therefore only
 // makes a Pod outdated, and an outdated Pod gets a step like any other.

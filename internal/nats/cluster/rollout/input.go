@@ -31,6 +31,10 @@ type Input struct {
 	Ephemeral bool
 	// AccountSyncTime is the uptime that a server needs to fetch account JWTs from its peers, or 0.
 	AccountSyncTime time.Duration
+	// Leaving lists the servers that package removal takes out. They get no step here.
+	Leaving []string
+	// Removing names the server whose removal or replacement is in progress, or is "".
+	Removing string
 	// Paused is spec.rollout.paused.
 	Paused bool
 	// Force is the value of the force-step annotation, or "".

@@ -98,6 +98,9 @@ func changing(r Report, next v1beta1.NatsClusterStatus, now time.Time) metav1.Co
 	if message := creating(r, next); message != "" {
 		return is(metav1.ConditionTrue, v1beta1.ReasonCreating, message)
 	}
+	if removalLeads(r) {
+		return removing(r, now)
+	}
 	if r.Rollout != nil && r.Rollout.Journal != nil {
 		reason, message := rolling(r, now)
 		return is(metav1.ConditionTrue, reason, message)

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
@@ -51,6 +52,8 @@ type Report struct {
 	Reload reload.Plan
 	// Rollout is the rollout plan. It is nil if the reconcile stopped earlier, which preserves status.rollout.
 	Rollout *rollout.Plan
+	// Removal is the plan for a scale-down or replacement. nil preserves status.removals.
+	Removal *removal.Plan
 	// RestartReason is the reason for the next restart, or "".
 	RestartReason string
 }
@@ -69,6 +72,9 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	next.NeverReady = nil
 	if r.NeverReady() {
 		next.NeverReady = new(true)
+	}
+	if r.Removal != nil {
+		next.Removals = r.Removal.Journal
 	}
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
@@ -136,7 +142,8 @@ func volumeUID(r Report, server observe.Server) string {
 func EmptiedServers(before, after v1beta1.NatsClusterStatus) []string {
 	var names []string
 	for _, old := range before.Servers {
-		planned := before.Rollout != nil && before.Rollout.Current == old.Name
+		planned := before.Rollout != nil && before.Rollout.Current == old.Name ||
+			removal.Find(before.Removals, old.Name) != nil
 		changed := func(s v1beta1.ServerStatus) bool { return s.Name == old.Name && s.VolumeUID != old.VolumeUID }
 		if old.VolumeUID != "" && !planned && slices.ContainsFunc(after.Servers, changed) {
 			names = append(names, old.Name)
@@ -170,6 +177,9 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64),
 				msgfmt.Truncate(reported.ConfigRevision, 63)
 			entry.VolumeUID = cmp.Or(volumeUID(r, servers.Get(name)), entry.VolumeUID)
+			if r.Cluster.Spec.Replicas > 1 && !slices.Contains(r.Settled.Down, name) {
+				entry.UnreplicatedStreams = unreplicatedStreams(reported.Unreplicated)
+			}
 		}
 		entries = append(entries, entry)
 	}

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,6 +20,8 @@ import (
 type Expansion struct {
 	// InProgress has the PVCs that are growing, and Refused those that cannot.
 	InProgress, Refused []string
+	// Unsupported names the servers whose StorageClass cannot expand volumes at all.
+	Unsupported []string
 }
 
 // undersized returns the requested size and the planned servers whose bound PVC has less.
@@ -61,6 +64,9 @@ func Expand(
 			switch {
 			case apierrors.IsForbidden(err) || apierrors.IsInvalid(err):
 				result.Refused = append(result.Refused, err.Error())
+				if strings.Contains(err.Error(), "must support resize") { // unlike a quota, this does not affect a new PVC
+					result.Unsupported = append(result.Unsupported, server.Name)
+				}
 				continue
 			case err != nil:
 				return result, err

@@ -54,7 +54,7 @@ func Decide(in Input) Plan {
 	for _, wanted := range in.Rendered.Servers {
 		server := servers.Get(wanted.Name)
 		switch {
-		case in.CertificateMissing || server.StatefulSet != nil && !in.Unfinished[wanted.Name]:
+		case in.CertificateMissing, wanted.Name == in.Deleting, server.StatefulSet != nil && !in.Unfinished[wanted.Name]:
 		case server.Orphaned(in.Rendered.Revision): // the rollout decides when it gets the new revision
 		case server.PVCTerminating():
 			plan.Terminating = append(plan.Terminating, wanted.Name)
@@ -289,23 +289,23 @@ func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 	}
 }
 
-// checkScaleDown blocks removing a JetStream server that may have data.
+// checkScaleDown blocks removing a JetStream server that may have data, unless it can be evacuated.
 func checkScaleDown(in Input, servers observe.Servers) *Blocker {
 	var surplus []string
 	most := 0
 	for _, server := range servers.Existing() {
-		if !planned(in.Rendered, server.Name) && !in.neverRan(server) {
+		if !planned(in.Rendered, server.Name) && (in.LastVersion[server.Name] != "" || !NeverStarted(server)) {
 			surplus = append(surplus, server.Name)
 			most = server.Ordinal + 1 // servers are sorted by ordinal
 		}
 	}
-	if len(surplus) == 0 {
+	if len(surplus) == 0 || in.CannotRemove == "" {
 		return nil
 	}
 	return &Blocker{
 		v1beta1.ReasonScaleDownBlocked,
-		fmt.Sprintf("%s cannot be removed: stream replicas must first move to other servers, "+
-			"which this version does not support. Set spec.replicas to %d.", msgfmt.Names(surplus), most),
+		fmt.Sprintf("%s cannot be removed: %s. Set spec.replicas to %d to cancel.",
+			msgfmt.Names(surplus), in.CannotRemove, most),
 	}
 }
 
@@ -336,17 +336,16 @@ func checkSurplusPVCs(in Input, servers observe.Servers) *Blocker {
 	}
 }
 
-// neverRan reports whether the server cannot have data: its Pod is refused or never started, it never reported a
-// version, and its PVC is not older than its StatefulSet. This lets the user revert a failed scale-up.
-func (in Input) neverRan(server observe.Server) bool {
+// NeverStarted reports whether the server's Pod is refused or has never started, and its PVC is not older than its
+// StatefulSet. If it has never reported a version either, it has no data, so the user can revert a failed scale-up.
+func NeverStarted(server observe.Server) bool {
 	retained := server.PVC != nil && server.StatefulSet != nil &&
 		server.PVC.CreationTimestamp.Before(&server.StatefulSet.CreationTimestamp)
-	return in.LastVersion[server.Name] == "" && (server.Pod != nil || server.PodRefused()) && !server.HasRun() &&
+	return (server.Pod != nil || server.PodRefused()) && !server.HasRun() &&
 		!retained
 }
 
-// checkPVCTemplate blocks changes to the PVC template. It is immutable in a StatefulSet, and new volumes would require
-// replicating all data again.
+// checkPVCTemplate blocks changes to the PVC template unless the servers can be replaced.
 func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 	var differ []string
 	for _, server := range servers {
@@ -354,14 +353,13 @@ func checkPVCTemplate(in Input, servers observe.Servers) *Blocker {
 			differ = append(differ, server.Name)
 		}
 	}
-	if len(differ) == 0 {
+	if len(differ) == 0 || in.CannotReplace == "" {
 		return nil
 	}
 	return &Blocker{
 		v1beta1.ReasonReplacementBlocked,
-		fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s. "+
-			"Replacing volumes requires moving stream "+
-			"replicas, which this version does not support. Revert the template.", msgfmt.Names(differ)),
+		fmt.Sprintf("spec.jetstream.volumeClaimTemplate differs from the template of %s, but %s. "+
+			"Revert the template to cancel.", msgfmt.Names(differ), in.CannotReplace),
 	}
 }
 
@@ -390,6 +388,32 @@ func PVCTemplateChanged(out render.Output, server observe.Server) bool {
 	wanted, planned := out.Server(server.Name)
 	return planned && server.StatefulSet != nil &&
 		!samePVCTemplates(server.StatefulSet.Spec.VolumeClaimTemplates, wanted.StatefulSet.Spec.VolumeClaimTemplates)
+}
+
+// KeepVolumes returns the servers whose PVC template has changed, and puts their current volumes into the rendered
+// StatefulSets, so that they can still be reloaded and restarted until they are replaced.
+func KeepVolumes(out render.Output, servers observe.Servers) []string {
+	var outdated []string
+	for _, server := range servers {
+		if !PVCTemplateChanged(out, server) {
+			continue
+		}
+		outdated = append(outdated, server.Name)
+		wanted, _ := out.Server(server.Name)
+		spec, live := &wanted.StatefulSet.Spec, server.StatefulSet.Spec.DeepCopy()
+		spec.VolumeClaimTemplates = nil
+		for _, template := range live.VolumeClaimTemplates {
+			template.Spec.VolumeMode = nil // omit the API server's defaults, as rendering does
+			spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates,
+				corev1.PersistentVolumeClaim{ObjectMeta: template.ObjectMeta, Spec: template.Spec})
+		}
+		isData := func(volume corev1.Volume) bool { return volume.Name == "data" }
+		spec.Template.Spec.Volumes = slices.DeleteFunc(spec.Template.Spec.Volumes, isData)
+		if i := slices.IndexFunc(live.Template.Spec.Volumes, isData); i >= 0 {
+			spec.Template.Spec.Volumes = append(spec.Template.Spec.Volumes, live.Template.Spec.Volumes[i])
+		}
+	}
+	return outdated
 }
 
 // samePVCTemplates compares PVC templates, allowing for API server defaults.

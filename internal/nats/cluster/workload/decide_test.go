@@ -209,8 +209,8 @@ func TestDecide(t *testing.T) {
 
 		"fewer servers with JetStream": {
 			newInput(2, true, server(0), server(1), server(2)), blocker(v1beta1.ReasonScaleDownBlocked,
-				"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does "+
-					"not support. Set spec.replicas to 3."),
+				"demo-2 cannot be removed: no credentials. "+
+					"Set spec.replicas to 3 to cancel."),
 		},
 		"surplus server that never started": {
 			newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} })), Plan{},
@@ -219,16 +219,16 @@ func TestDecide(t *testing.T) {
 			newInput(2, true, server(0), server(1), server(2, withPVC(nil, false), func(s *observe.Server) {
 				s.Pod, s.StatefulSet.CreationTimestamp = &corev1.Pod{}, metav1.Now()
 			})), blocker(v1beta1.ReasonScaleDownBlocked,
-				"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does "+
-					"not support. Set spec.replicas to 3."),
+				"demo-2 cannot be removed: no credentials. "+
+					"Set spec.replicas to 3 to cancel."),
 		},
 		"surplus server that has run": {func() Input {
 			in := newInput(2, true, server(0), server(1), server(2, func(s *observe.Server) { s.Pod = &corev1.Pod{} }))
 			in.LastVersion = map[string]string{"demo-2": "2.15.3"}
 			return in
 		}(), blocker(v1beta1.ReasonScaleDownBlocked,
-			"demo-2 cannot be removed: stream replicas must first move to other servers, which this version does "+
-				"not support. Set spec.replicas to 3.")},
+			"demo-2 cannot be removed: no credentials. "+
+				"Set spec.replicas to 3 to cancel.")},
 		"retained PVC of another StorageClass": {
 			newInput(1, true, server(0, bare, withPVC(standalone, false), func(s *observe.Server) {
 				s.PVC.Name, s.PVC.Spec.StorageClassName = "data-demo-0-0", new("d2")
@@ -329,24 +329,25 @@ func TestDecide(t *testing.T) {
 		"another PVC template": {
 			newInput(2, true, server(0), server(1, func(s *observe.Server) { s.StatefulSet = set("d2") })),
 			blocker(v1beta1.ReasonReplacementBlocked,
-				"spec.jetstream.volumeClaimTemplate differs from the template of demo-1. Replacing volumes requires "+
-					"moving stream replicas, which this version does not support. Revert the template."),
+				"spec.jetstream.volumeClaimTemplate differs from the template of demo-1, but no credentials. "+
+					"Revert the template to cancel."),
 		},
 		"five surplus servers are all listed": {
 			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6)),
 			blocker(v1beta1.ReasonScaleDownBlocked,
-				"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: stream replicas must first move to other "+
-					"servers, which this version does not support. Set spec.replicas to 7."),
+				"demo-2, demo-3, demo-4, demo-5, demo-6 cannot be removed: no credentials. "+
+					"Set spec.replicas to 7 to cancel."),
 		},
 		"long list of surplus servers is truncated": {
 			newInput(2, true, server(0), server(1), server(2), server(3), server(4), server(5), server(6), server(7)),
 			blocker(v1beta1.ReasonScaleDownBlocked,
-				"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: stream replicas must first move "+
-					"to other servers, which this version does not support. Set spec.replicas to 8."),
+				"demo-2, demo-3, demo-4, demo-5, demo-6 and 1 more cannot be removed: no credentials. "+
+					"Set spec.replicas to 8 to cancel."),
 		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
+			tc.world.CannotRemove, tc.world.CannotReplace = "no credentials", "no credentials"
 			if diff := cmp.Diff(tc.want, Decide(tc.world)); diff != "" {
 				t.Errorf("plan (-want +got):\n%s", diff)
 			}
@@ -496,6 +497,7 @@ func TestPVCTemplates(t *testing.T) {
 					corev1.ResourceStorage: resource.MustParse("1Gi"),
 				}
 			}
+			in.CannotReplace = "no credentials"
 			tc.change(&servers[0].StatefulSet.Spec.VolumeClaimTemplates[0])
 			blocker := Decide(in).Blocker
 			if same := blocker == nil; same != tc.same || blocker != nil && blocker.Reason != v1beta1.ReasonReplacementBlocked {
@@ -538,7 +540,12 @@ func TestManualChangesToServers(t *testing.T) {
 	}
 
 	shrunk := Input{
-		Rendered: rendered(2), JetStream: true, Servers: fact.Known(observe.Servers{server(0), server(1, bare), server(2)}),
+		CannotRemove: "no credentials",
+		Rendered: rendered(
+			2,
+		),
+		JetStream: true,
+		Servers:   fact.Known(observe.Servers{server(0), server(1, bare), server(2)}),
 	}
 	if blocker := Decide(shrunk).Blocker; blocker == nil || !strings.Contains(blocker.Message, "Set spec.replicas to 3") {
 		t.Errorf("two replicas with demo-0 and demo-2: blocker = %+v", blocker)

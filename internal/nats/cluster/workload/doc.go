@@ -3,7 +3,7 @@
 // deleted and created again. Its PVC is deleted only if it was never bound.
 //
 // Before anything is written, it blocks changes that could lose data: switching between standalone and clustered mode,
-// scaling down with JetStream, changing volumes, and skipping a minor version.
+// skipping a minor version, and scaling down or changing volumes if streams cannot be moved.
 //
 // # Safety
 //

@@ -29,6 +29,10 @@ type Input struct {
 	VersionConfirmed map[string]bool
 	// Routes is the desired route certificate Secret, or "" if route TLS is disabled.
 	Routes string
+	// CannotRemove and CannotReplace explain why the cluster cannot be scaled down or get new volumes, or are "".
+	CannotRemove, CannotReplace string
+	// Deleting names a server that must not be created until its old objects are deleted, or is "".
+	Deleting string
 	// NeverReady is true if no server has ever been ready.
 	NeverReady bool
 	// Servers holds the Kubernetes objects of each server.

@@ -1,0 +1,167 @@
+package removal
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Unsupported returns why the cluster's spec does not allow removing the server, or "".
+func Unsupported(cluster *v1beta1.NatsCluster, server string) string {
+	switch spec := cluster.Spec; {
+	case spec.JetStream == nil:
+		return "a server without JetStream has no volume to replace; delete its Pod instead"
+	case spec.Replicas == 1:
+		return "a standalone server has no peer to move its streams to; back them up and restore them in a new NatsCluster"
+	case spec.Auth == nil:
+		return "moving streams needs system account credentials, and spec.auth cannot be added to a running cluster; " +
+			"to get them, migrate to a new NatsCluster with spec.auth.systemCredentials"
+	case spec.Auth.SystemCredentials == nil:
+		return "moving streams needs system account credentials; create a user in the system account, store its " +
+			"credentials file in a Secret, and name that in spec.auth.systemCredentials"
+	case spec.Replicas == 2 && slices.Contains(render.ServerNames(cluster), server):
+		return "a replacement needs at least three servers; raise spec.replicas first"
+	}
+	return ""
+}
+
+func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Cluster), v.server.Name) }
+
+// isLost reports whether the user has given up the server's data, and Kubernetes confirms that it cannot start.
+func (v *view) isLost(name string) bool {
+	entry, server := Find(v.journal, name), v.Servers.Get(name)
+	_, answers := v.Settled.Servers[name]
+	return entry != nil && ptr.Deref(entry.AcceptDataLoss, false) && !answers &&
+		(server.Stuck() || server.Cause != "" || server.StatefulSet == nil && server.Pod == nil)
+}
+
+// exempt reports whether the gates ignore the health of a group member: the server being removed, or a lost one.
+func (v *view) exempt(member string) bool {
+	return monitorapi.IsPeer(member, v.server.Name) || slices.ContainsFunc(v.journal, func(e v1beta1.RemovalStatus) bool {
+		return monitorapi.IsPeer(member, e.Name) && v.isLost(e.Name)
+	})
+}
+
+// groups returns the names of the matching streams and consumers.
+func (v *view) groups(matches func(settled.PlacedGroup) bool) []string {
+	var names []string
+	for _, group := range v.Placement.Groups {
+		if matches(group) {
+			names = append(names, group.Name)
+		}
+	}
+	return names
+}
+
+func (v *view) groupsOnServer() []string {
+	return v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) })
+}
+
+// unreplicated returns the streams that existed only on the server when it last responded.
+func (v *view) unreplicated() []string {
+	for _, server := range v.Cluster.Status.Servers {
+		if server.Name == v.server.Name {
+			return server.UnreplicatedStreams
+		}
+	}
+	return nil
+}
+
+// Each of the following gates returns why it blocks, or "".
+
+func (v *view) tooManyReplicas() string {
+	size := int(v.Cluster.Spec.Replicas)
+	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Replicas > size })
+	if len(groups) == 0 || v.planned() {
+		return ""
+	}
+	return fmt.Sprintf("%d servers are too few for %s. Lower the replica count, or restore spec.replicas",
+		size, msgfmt.Names(groups))
+}
+
+func (v *view) cannotStart() string {
+	switch {
+	case ptr.Deref(v.Cluster.Spec.Rollout.Paused, false):
+		return "set spec.rollout.paused to false to resume"
+	case v.isLost(v.server.Name):
+		return v.unsafe()
+	case v.RestartDue && v.planned():
+		return "waiting for the rolling restart"
+	case Find(v.journal, v.server.Name) == nil: // only the user can choose a server that is not ready
+		return cmp.Or(v.unsafe(), v.server.Unavailable(), v.underReplicated())
+	}
+	return cmp.Or(v.unsafe(), v.underReplicated())
+}
+
+// unsafe blocks unless the server's groups are known and all other servers are healthy.
+func (v *view) unsafe() string {
+	verdict := v.Settled
+	switch {
+	case v.isLost(v.server.Name):
+		// A group that lost its quorum with the server can elect a leader only after the removal.
+		affected := v.groupsOnServer()
+		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
+			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
+		})
+	case !slices.Contains(v.Placement.Complete, v.server.Name):
+		return v.unreachable()
+	}
+	if !verdict.SettledExcept(v.exempt) {
+		return "waiting for Settled: " + verdict.Message
+	}
+	for _, name := range slices.Concat(render.ServerNames(v.Cluster), v.Surplus) {
+		switch why := v.Servers.Get(name).Unavailable(); {
+		case v.exempt(name):
+		case why != "":
+			return "waiting for Ready: " + why
+		case !slices.Contains(v.Placement.Complete, name) || !v.Placement.Meta.Includes(name):
+			return fmt.Sprintf("waiting for %s to join the meta group", name)
+		}
+	}
+	return ""
+}
+
+// unreachable explains how to proceed with a server that cannot be evacuated.
+func (v *view) unreachable() string {
+	loss := "No stream is known to exist only there"
+	if streams := v.unreplicated(); len(streams) > 0 {
+		loss = "That loses the messages of " + msgfmt.Names(streams)
+	}
+	return fmt.Sprintf("waiting for it to respond with JetStream up. If its Kubernetes node is lost for good, delete the "+
+		"Node and run kubectl annotate natscluster %s -n %s %s=%s. %s",
+		v.Cluster.Name, v.Cluster.Namespace, v1beta1.AnnotationReplaceServer, v.server.Name, loss)
+}
+
+const placementHint = "If this lasts, check placement tags and free storage on the other servers"
+
+// notEvacuated blocks while the server has a group or may be the destination of one. During a replacement, a group with
+// a replica on every server has one fewer until the new server has rejoined.
+func (v *view) notEvacuated() string {
+	if v.isLost(v.server.Name) {
+		return ""
+	}
+	moving := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || g.Includes(v.server.Name) })
+	switch {
+	case len(moving) > 0:
+		return fmt.Sprintf("moving %s. %s", msgfmt.Names(moving), placementHint)
+	case v.planned():
+		return ""
+	}
+	return v.underReplicated()
+}
+
+func (v *view) underReplicated() string {
+	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
+	if len(groups) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("waiting for all replicas of %s. %s", msgfmt.Names(groups), placementHint)
+}

@@ -1,0 +1,308 @@
+// Package removal decides how to take a JetStream server out of its cluster, for a scale-down or a replacement. It does
+// no I/O.
+//
+// One server at a time passes through the phases in status.removals. Its Raft groups are evacuated, it gives up the
+// meta leadership, it is removed from the meta group, and its StatefulSet, PVC and ConfigMap are deleted. If the spec
+// still includes the server, package workload creates it again, and the next removal waits until it has rejoined.
+//
+// A server is removed without evacuation only if the user requested that while it did not respond, and Kubernetes
+// reports that it cannot start. No timeout ever leads to a removal.
+//
+// # Safety
+//
+// Crash: a plan either changes the journal or has one idempotent action, so each phase is recorded before its actions.
+// The phase alone never justifies an action: the servers must confirm the evacuation again before the removal, and
+// both before every deletion.
+//
+// Stale cache or two leaders: the journal is written with a resourceVersion precondition. Before an action, the caller
+// decides again from uncached reads and checks that the NatsCluster is unchanged. Deletions have UID preconditions.
+//
+// NATS has no conditional removal. A single-replica stream that is placed on the server between the last observation
+// and the request is recreated empty.
+package removal
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Input is the observed state that Decide uses.
+type Input struct {
+	// Cluster supplies the spec and the journal.
+	Cluster *v1beta1.NatsCluster
+	// Servers holds the Kubernetes objects of each server.
+	Servers observe.Servers
+	// Surplus lists the servers beyond spec.replicas that may have data, and Outdated the planned servers that need a new
+	// volume. Both are sorted by ordinal.
+	Surplus, Outdated []string
+	// Settled and Placement describe the Raft groups.
+	Settled   settled.Verdict
+	Placement settled.Placement
+	// RestartDue is true if the rollout can restart a server now. Restarts precede replacements.
+	RestartDue bool
+}
+
+// Action is one request to NATS or Kubernetes.
+type Action string
+
+// The actions of a removal, in order.
+const (
+	Evacuate          Action = "Evacuate"
+	StepDown          Action = "StepDown"
+	RemovePeer        Action = "RemovePeer"
+	DeleteStatefulSet Action = "DeleteStatefulSet"
+	DeletePVC         Action = "DeletePVC"
+	DeleteConfigMap   Action = "DeleteConfigMap"
+)
+
+// Plan is the next step of a removal.
+type Plan struct {
+	// Journal is the new status.removals.
+	Journal []v1beta1.RemovalStatus
+	// Server is the server that is being removed or is next, or "".
+	Server string
+	// Action is the request to send now, if any. Journal is then unchanged.
+	Action Action
+	// Waiting explains what the removal waits for. Blocked is true if only the user can resolve that.
+	Waiting string
+	Blocked bool
+	// Finished is true if this plan completes the server's removal or replacement.
+	Finished bool
+	// ForeignPVC is true if the removal waits for a PVC that the controller must not delete.
+	ForeignPVC bool
+}
+
+// tombstone is how long nats-server keeps a removed peer from rejoining the meta group.
+const tombstone = 5 * time.Minute
+
+// Active returns the entry of the removal in progress, or nil.
+func Active(journal []v1beta1.RemovalStatus) *v1beta1.RemovalStatus {
+	for i := range journal {
+		if journal[i].Phase != v1beta1.RemovalRequested {
+			return &journal[i]
+		}
+	}
+	return nil
+}
+
+// Find returns the entry of the named server, or nil.
+func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus {
+	for i := range journal {
+		if journal[i].Name == server {
+			return &journal[i]
+		}
+	}
+	return nil
+}
+
+// Request returns the journal with the user's request to replace server. If other servers respond but this one does
+// not, the request includes consent to lose its data.
+func Request(
+	journal []v1beta1.RemovalStatus, server string, verdict settled.Verdict, now metav1.Time,
+) []v1beta1.RemovalStatus {
+	journal = slices.Clone(journal)
+	if Find(journal, server) == nil {
+		journal = append(journal, v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now})
+	}
+	entry := Find(journal, server)
+	if entry.Phase == v1beta1.RemovalRejoining {
+		*entry = v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now}
+	}
+	if _, answers := verdict.Servers[server]; verdict.Known && !answers {
+		entry.AcceptDataLoss = new(true)
+	}
+	return journal
+}
+
+// Decide returns the next step. now only timestamps a new phase.
+func Decide(in Input, now metav1.Time) Plan {
+	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), now: now}
+	for i, entry := range v.journal {
+		if entry.AcceptDataLoss != nil && entry.Phase != v1beta1.RemovalRejoining &&
+			slices.Contains(in.Placement.Complete, entry.Name) && in.Placement.Meta.Includes(entry.Name) {
+			// It is back, so a later outage needs a new request.
+			v.journal[i].AcceptDataLoss, v.journal[i].LostStreams = nil, nil
+			return Plan{Journal: v.journal, Server: entry.Name}
+		}
+	}
+	var plan Plan
+	if name := v.choose(); name != "" {
+		v.server = in.Servers.Get(name)
+		plan = v.step()
+		plan.Server = name
+	}
+	plan.Journal = v.journal
+	return plan
+}
+
+// view is the Input together with the server being removed and a journal that can be modified.
+type view struct {
+	Input
+	journal []v1beta1.RemovalStatus
+	server  observe.Server
+	now     metav1.Time
+}
+
+// choose returns the server in progress, or else the next one: requests first, since an unhealthy server blocks all
+// others, then surplus servers and outdated ones, each from the highest ordinal down. The meta leader is replaced last.
+func (v *view) choose() string {
+	if active := Active(v.journal); active != nil {
+		return active.Name
+	}
+	if len(v.journal) > 0 {
+		lost := slices.IndexFunc(v.journal, func(entry v1beta1.RemovalStatus) bool { return v.isLost(entry.Name) })
+		return v.journal[max(lost, 0)].Name
+	}
+	if len(v.Surplus) > 0 {
+		return v.Surplus[len(v.Surplus)-1]
+	}
+	for _, name := range slices.Backward(v.Outdated) {
+		if name != v.Placement.MetaLeader || len(v.Outdated) == 1 {
+			return name
+		}
+	}
+	return ""
+}
+
+func (v *view) step() Plan {
+	if why := Unsupported(v.Cluster, v.server.Name); why != "" {
+		return Plan{Waiting: why, Blocked: true}
+	}
+	if v.Placement.MetaLeader == "" {
+		return Plan{Waiting: "waiting for a meta leader: " + v.Settled.Message}
+	}
+	entry := Find(v.journal, v.server.Name)
+	switch {
+	case entry == nil || entry.Phase == v1beta1.RemovalRequested:
+		return v.start()
+	case entry.Phase == v1beta1.RemovalEvacuating:
+		return v.evacuate()
+	case entry.Phase == v1beta1.RemovalRemoved:
+		return v.remove()
+	case entry.Phase == v1beta1.RemovalDeleting:
+		return v.deleteObjects()
+	}
+	return v.rejoin(entry)
+}
+
+// enter moves the server to a new phase.
+func (v *view) enter(phase v1beta1.RemovalPhase) Plan {
+	if Find(v.journal, v.server.Name) == nil {
+		v.journal = append(v.journal, v1beta1.RemovalStatus{Name: v.server.Name})
+	}
+	entry := Find(v.journal, v.server.Name)
+	entry.Phase, entry.Since = phase, v.now
+	if phase == v1beta1.RemovalDeleting {
+		entry.RejoinAfter = new(metav1.NewTime(v.now.Add(tombstone)))
+	}
+	if phase == v1beta1.RemovalRemoved && v.isLost(entry.Name) {
+		entry.LostStreams = v.unreplicated()
+	}
+	return Plan{}
+}
+
+func (v *view) finish() Plan {
+	v.journal = slices.DeleteFunc(v.journal, func(entry v1beta1.RemovalStatus) bool { return entry.Name == v.server.Name })
+	return Plan{Finished: true}
+}
+
+func (v *view) start() Plan {
+	if why := v.tooManyReplicas(); why != "" {
+		return Plan{Waiting: why, Blocked: true}
+	}
+	if why := v.cannotStart(); why != "" {
+		return Plan{Waiting: why}
+	}
+	return v.enter(v1beta1.RemovalEvacuating)
+}
+
+func (v *view) evacuate() Plan {
+	if why := v.unsafe(); why != "" {
+		return Plan{Waiting: why}
+	}
+	if why := v.notEvacuated(); why != "" {
+		plan := Plan{Waiting: why}
+		if len(v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) && !g.Moving })) > 0 {
+			plan.Action = Evacuate
+		}
+		return plan
+	}
+	if v.Placement.MetaLeader == v.server.Name {
+		return Plan{Action: StepDown}
+	}
+	return v.enter(v1beta1.RemovalRemoved)
+}
+
+func (v *view) remove() Plan {
+	if !v.Placement.Meta.Includes(v.server.Name) {
+		return v.enter(v1beta1.RemovalDeleting)
+	}
+	if why := v.unsafe(); why != "" {
+		return Plan{Waiting: why}
+	}
+	if v.notEvacuated() != "" || v.Placement.MetaLeader == v.server.Name {
+		return v.enter(v1beta1.RemovalEvacuating)
+	}
+	return Plan{Action: RemovePeer}
+}
+
+func (v *view) deleteObjects() Plan {
+	if v.Placement.Meta.Includes(v.server.Name) { // it restarted and rejoined while the controller was down
+		return v.enter(v1beta1.RemovalEvacuating)
+	}
+	if groups := v.groupsOnServer(); len(groups) > 0 {
+		return Plan{Waiting: "waiting for it to leave " + msgfmt.Names(groups)}
+	}
+	switch server := v.server; {
+	case server.StatefulSet != nil:
+		return Plan{Action: DeleteStatefulSet}
+	case server.Pod != nil:
+		return Plan{Waiting: fmt.Sprintf("waiting for Pod %s to shut down", server.Pod.Name)}
+	case server.PVCTerminating():
+		return Plan{Waiting: fmt.Sprintf("waiting for PVC %s to be deleted", server.PVC.Name)}
+	case server.PVC != nil:
+		return v.deletePVC()
+	case server.ConfigMap != nil:
+		return Plan{Action: DeleteConfigMap}
+	case v.planned():
+		return v.enter(v1beta1.RemovalRejoining)
+	}
+	return v.finish()
+}
+
+func (v *view) deletePVC() Plan {
+	pvc := v.server.PVC
+	if pvc.Labels[v1beta1.LabelCluster] == v.Cluster.Name && pvc.Labels[v1beta1.LabelServer] == v.server.Name {
+		return Plan{Action: DeletePVC}
+	}
+	return Plan{ForeignPVC: true, Waiting: fmt.Sprintf("PVC %s lacks the labels of the removed server %s, so the "+
+		"controller does not delete it. Run: kubectl delete pvc %s -n %s", pvc.Name, v.server.Name, pvc.Name, pvc.Namespace)}
+}
+
+func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
+	switch {
+	case !v.planned():
+		return v.finish()
+	case v.server.Stopped():
+		return Plan{Waiting: "waiting for the new server: " + v.server.NotServing()}
+	case !v.Placement.Meta.Includes(entry.Name) && entry.RejoinAfter != nil:
+		return Plan{Waiting: "NATS readmits a removed server after five minutes, at about " +
+			entry.RejoinAfter.UTC().Format(time.RFC3339)}
+	case slices.ContainsFunc(v.journal, func(other v1beta1.RemovalStatus) bool { return v.isLost(other.Name) }):
+		return v.finish() // the groups cannot recover until that server is replaced too
+	case !v.Settled.Settled:
+		return Plan{Waiting: "waiting for Settled: " + v.Settled.Message}
+	}
+	if why := v.underReplicated(); why != "" {
+		return Plan{Waiting: why}
+	}
+	return v.finish()
+}

@@ -1,0 +1,231 @@
+package removal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var now = metav1.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
+
+type change = func(*Input)
+
+// given returns four healthy servers, of which q-3 is surplus and has no Raft group, with the changes applied.
+func given(changes ...change) Input {
+	names := []string{"q-0", "q-1", "q-2", "q-3"}
+	in := Input{
+		Cluster: &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Name: "q"}, Spec: v1beta1.NatsClusterSpec{
+			Replicas: 3, JetStream: &v1beta1.JetStream{}, Auth: &v1beta1.Auth{SystemCredentials: &natsv1beta1.Credentials{}},
+		}},
+		Surplus:   names[3:],
+		Settled:   settled.Verdict{Known: true, Settled: true, Servers: map[string]settled.ServerFacts{}},
+		Placement: settled.Placement{MetaLeader: "q-0", Meta: settled.PlacedGroup{Servers: names}, Complete: names},
+	}
+	in.Cluster.Status.Servers = []v1beta1.ServerStatus{
+		{Name: "q-0"},
+		{Name: "q-3", UnreplicatedStreams: []string{"A/ONE"}},
+	}
+	for _, name := range names {
+		pod, pvc := &corev1.Pod{}, &corev1.PersistentVolumeClaim{}
+		pod.OwnerReferences = []metav1.OwnerReference{{Controller: new(true)}}
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+			{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+		}
+		pvc.Labels = map[string]string{v1beta1.LabelCluster: "q", v1beta1.LabelServer: name}
+		in.Servers = append(in.Servers, observe.Server{
+			Name: name, StatefulSet: &appsv1.StatefulSet{}, ConfigMap: &corev1.ConfigMap{}, Pod: pod, PVC: pvc,
+		})
+		in.Settled.Servers[name] = settled.ServerFacts{}
+	}
+	stream(3, "q-0", "q-1", "q-2")(&in)
+	for _, apply := range changes {
+		apply(&in)
+	}
+	return in
+}
+
+func stream(replicas int, servers ...string) change {
+	return func(in *Input) {
+		in.Placement.Groups = []settled.PlacedGroup{{Name: "stream A/S", Replicas: replicas, Servers: servers}}
+	}
+}
+
+func phase(phase v1beta1.RemovalPhase) change {
+	return func(in *Input) {
+		in.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "q-3", Phase: phase, RejoinAfter: &now}}
+	}
+}
+
+func request(server string) change {
+	return func(in *Input) {
+		in.Cluster.Status.Removals = Request(in.Cluster.Status.Removals, server, in.Settled, now)
+	}
+}
+
+func silent(server string) change {
+	return func(in *Input) {
+		delete(in.Settled.Servers, server)
+		in.Settled.Settled, in.Settled.Silent = false, append(in.Settled.Silent, server)
+		in.Placement.Complete = slices.DeleteFunc(
+			slices.Clone(in.Placement.Complete),
+			func(s string) bool { return s == server },
+		)
+	}
+}
+
+func stuck(i int) change {
+	return func(in *Input) { in.Servers[i].Pod.Status, in.Servers[i].Cause = corev1.PodStatus{}, "not scheduled" }
+}
+
+func lost(i int) change {
+	return func(in *Input) {
+		silent(in.Servers[i].Name)(in)
+		stuck(i)(in)
+		request(in.Servers[i].Name)(in)
+	}
+}
+
+func replacing(in *Input) {
+	in.Cluster.Spec.Replicas, in.Surplus, in.Outdated = 4, nil, []string{"q-2", "q-3"}
+}
+func leads(in *Input)      { in.Placement.MetaLeader = "q-3" }
+func noLeader(in *Input)   { in.Placement = settled.Placement{} }
+func moving(in *Input)     { in.Placement.Groups[0].Moving = true }
+func paused(in *Input)     { in.Cluster.Spec.Rollout.Paused = new(true) }
+func restartDue(in *Input) { in.RestartDue = true }
+func outside(in *Input)    { in.Placement.Meta.Servers = in.Placement.Meta.Servers[:3] }
+func recovering(in *Input) { in.Placement.Complete = in.Placement.Complete[:3] }
+func noSet(in *Input)      { in.Servers[3].StatefulSet = nil }
+func noPod(in *Input)      { in.Servers[3].Pod = nil }
+func noPVC(in *Input)      { in.Servers[3].PVC = nil }
+func noObjects(in *Input)  { in.Servers = in.Servers[:3] }
+func unlabelled(in *Input) { delete(in.Servers[3].PVC.Labels, v1beta1.LabelServer) }
+
+func leaderless(in *Input) {
+	in.Settled.Groups = []settled.Unsettled{{Group: "stream A/S", Reason: v1beta1.ReasonGroupsLeaderless}}
+}
+
+func knownByID(in *Input) {
+	in.Placement.Meta.Servers = []string{"q-0", "q-1", "q-2", "unknown (peerID: " + monitorapi.PeerID("q-3") + ")"}
+}
+
+func TestDecide(t *testing.T) {
+	evacuating, removed := phase(v1beta1.RemovalEvacuating), phase(v1beta1.RemovalRemoved)
+	deleting, rejoining := phase(v1beta1.RemovalDeleting), phase(v1beta1.RemovalRejoining)
+	single, short := stream(1, "q-3"), stream(3, "q-0", "q-1")
+	for name, tc := range map[string]struct {
+		in Input
+		// want is the server, its phase and the action. waiting is part of the message, or "" if there is none.
+		want, waiting string
+	}{
+		"nothing to do":                {given(func(in *Input) { in.Surplus = nil }), "", ""},
+		"scale-down precedes restarts": {given(restartDue), "q-3 Evacuating", ""},
+		"replacement follows restarts": {given(replacing, restartDue), "q-3", "rolling restart"},
+		"meta leader is replaced last": {given(replacing, leads), "q-2 Evacuating", ""},
+		"only the leader is left": {
+			given(replacing, func(in *Input) { in.Outdated = []string{"q-0"} }), "q-0 Evacuating", "",
+		},
+		"request comes first": {given(request("q-1")), "q-1 Evacuating", ""},
+		"paused":              {given(paused), "q-3", "paused"},
+		"no credentials":      {given(func(in *Input) { in.Cluster.Spec.Auth = &v1beta1.Auth{} }), "q-3", "create a user"},
+		"two servers": {
+			given(request("q-1"), func(in *Input) { in.Cluster.Spec.Replicas = 2 }), "q-1 Requested", "three",
+		},
+		"too many replicas":    {given(stream(4)), "q-3", "too few for stream A/S"},
+		"replica missing":      {given(replacing, short), "q-3", "all replicas"},
+		"other server silent":  {given(silent("q-1")), "q-3", "Settled"},
+		"other server unready": {given(stuck(1)), "q-3", "Ready"},
+		"other server outside": {given(request("q-1"), outside), "q-1 Requested", "q-3 to join"},
+		"server unready":       {given(stuck(3)), "q-3", "not Ready"},
+
+		"evacuates while paused":      {given(evacuating, single, paused), "q-3 Evacuating Evacuate", "moving"},
+		"move in progress":            {given(evacuating, single, moving), "q-3 Evacuating", "moving"},
+		"may be a destination":        {given(evacuating, replacing, moving), "q-3 Evacuating", "moving"},
+		"recovering is not empty":     {given(evacuating, recovering), "q-3 Evacuating", "JetStream up"},
+		"scale-down keeps replicas":   {given(evacuating, short), "q-3 Evacuating", "all replicas"},
+		"replacement lends a replica": {given(evacuating, replacing, short), "q-3 Removed", ""},
+		"steps down":                  {given(evacuating, leads), "q-3 Evacuating StepDown", ""},
+		"removes":                     {given(removed), "q-3 Removed RemovePeer", ""},
+		"new stream before removal":   {given(removed, single), "q-3 Evacuating", ""},
+		"failure before removal":      {given(removed, silent("q-1")), "q-3 Removed", "Settled"},
+		"removal confirmed":           {given(removed, outside, recovering), "q-3 Deleting", ""},
+
+		"dead without a request":     {given(silent("q-3"), stuck(3)), "q-3", "loses the messages of A/ONE"},
+		"died after the request":     {given(request("q-3"), silent("q-3"), stuck(3)), "q-3 Requested", "replace-server"},
+		"silent but running":         {given(silent("q-3"), request("q-3")), "q-3 Requested", "delete the Node"},
+		"between two Pods":           {given(silent("q-3"), noPod, request("q-3")), "q-3 Requested", "delete the Node"},
+		"only its PVC is left":       {given(silent("q-3"), noPod, noSet, request("q-3")), "q-3 Evacuating", ""},
+		"lost server first":          {given(request("q-1"), lost(3)), "q-3 Evacuating", ""},
+		"two lost servers":           {given(lost(3), lost(2)), "q-3 Evacuating", ""},
+		"lost with a quorum":         {given(evacuating, stream(2, "q-0", "q-3"), leaderless, lost(3)), "q-3 Removed", ""},
+		"unrelated leaderless group": {given(evacuating, leaderless, lost(3)), "q-3 Evacuating", "Settled"},
+		"member known only by ID":    {given(removed, lost(3), knownByID), "q-3 Removed RemovePeer", ""},
+
+		"membership unknown":  {given(deleting, noLeader), "q-3 Deleting", "meta leader"},
+		"rejoined meanwhile":  {given(deleting), "q-3 Evacuating", ""},
+		"still in a group":    {given(deleting, outside, single), "q-3 Deleting", "leave stream A/S"},
+		"StatefulSet first":   {given(deleting, outside), "q-3 Deleting DeleteStatefulSet", ""},
+		"Pod shuts down":      {given(deleting, outside, noSet), "q-3 Deleting", "shut down"},
+		"then the PVC":        {given(deleting, outside, noSet, noPod), "q-3 Deleting DeletePVC", ""},
+		"foreign PVC":         {given(deleting, outside, noSet, noPod, unlabelled), "q-3 Deleting", "kubectl delete pvc"},
+		"then the ConfigMap":  {given(deleting, outside, noSet, noPod, noPVC), "q-3 Deleting DeleteConfigMap", ""},
+		"scale-down complete": {given(deleting, outside, noObjects), "q-3", ""},
+		"recreated":           {given(deleting, replacing, outside, noObjects), "q-3 Rejoining", ""},
+
+		"new Pod cannot start":    {given(rejoining, replacing, stuck(3)), "q-3 Rejoining", "not scheduled"},
+		"tombstone":               {given(rejoining, replacing, outside), "q-3 Rejoining", "2026-01-02T03:00:00Z"},
+		"receives replicas":       {given(rejoining, replacing, short), "q-3 Rejoining", "all replicas"},
+		"not settled yet":         {given(rejoining, replacing, silent("q-1")), "q-3 Rejoining", "Settled"},
+		"yields to a lost server": {given(rejoining, replacing, lost(1)), "q-3", ""},
+		"lost again":              {given(rejoining, replacing, lost(3)), "q-3 Evacuating", ""},
+		"replacement complete":    {given(rejoining, replacing), "q-3", ""},
+	} {
+		plan := Decide(tc.in, now)
+		var phase v1beta1.RemovalPhase
+		if entry := Find(plan.Journal, plan.Server); entry != nil {
+			phase = entry.Phase
+		}
+		got := strings.TrimSpace(fmt.Sprintln(plan.Server, phase, plan.Action))
+		if got != tc.want || (plan.Waiting == "") != (tc.waiting == "") || !strings.Contains(plan.Waiting, tc.waiting) {
+			t.Errorf("%s: got %q (%s), want %q (%s)", name, got, plan.Waiting, tc.want, tc.waiting)
+		}
+	}
+}
+
+func TestJournalRecordsLossAndTombstone(t *testing.T) {
+	entry := Decide(given(phase(v1beta1.RemovalEvacuating), lost(3)), now).Journal[0]
+	if !slices.Equal(entry.LostStreams, []string{"A/ONE"}) {
+		t.Errorf("lost server: %+v", entry)
+	}
+	if entry = Decide(given(phase(v1beta1.RemovalEvacuating)), now).Journal[0]; entry.LostStreams != nil {
+		t.Errorf("evacuated server: %+v", entry)
+	}
+	entry = Decide(given(phase(v1beta1.RemovalRemoved), outside), now).Journal[0]
+	if entry.RejoinAfter.Sub(now.Time) != 5*time.Minute {
+		t.Errorf("removed server: %+v", entry)
+	}
+}
+
+func TestConsentEndsWhenTheServerReturns(t *testing.T) {
+	in := given()
+	in.Cluster = given(lost(3)).Cluster
+	if plan := Decide(in, now); plan.Journal[0].AcceptDataLoss != nil || plan.Action != "" {
+		t.Errorf("%+v", plan)
+	}
+	if Request(nil, "q-3", settled.NotObserved("no connection"), now)[0].AcceptDataLoss != nil {
+		t.Error("a failed observation counts as a dead server")
+	}
+}

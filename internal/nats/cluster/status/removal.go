@@ -1,0 +1,66 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+)
+
+// removalLeads reports whether Progressing describes a removal. One that has not begun yields to a restart in progress.
+func removalLeads(r Report) bool {
+	if r.Removal == nil || r.Removal.Server == "" {
+		return false
+	}
+	restarting := r.Rollout != nil && r.Rollout.Journal != nil && r.Rollout.Journal.Current != ""
+	return len(r.Removal.Journal) > 0 || r.Removal.Blocked || !restarting
+}
+
+// removing returns the Progressing condition during a scale-down or replacement.
+func removing(r Report, now time.Time) metav1.Condition {
+	plan := r.Removal
+	verb, reason, blocked := "removing", v1beta1.ReasonScalingDown, v1beta1.ReasonScaleDownBlocked
+	if slices.Contains(planned(r), plan.Server) {
+		verb, reason, blocked = "replacing", v1beta1.ReasonReplacingServer, v1beta1.ReasonReplacementBlocked
+	}
+	step, lost := fmt.Sprintf("before %s %s", verb, plan.Server), ""
+	if entry := removal.Active(plan.Journal); entry != nil {
+		step = fmt.Sprintf("%s %s (%s)", verb, entry.Name, entry.Phase)
+		if len(entry.LostStreams) > 0 {
+			lost = ". These streams existed only there and lose their messages: " + msgfmt.Names(entry.LostStreams)
+		}
+		if now.Sub(entry.Since.Time) >= blockedAfter {
+			reason = v1beta1.ReasonGateBlocked
+		}
+	} else if plan.Finished {
+		step = fmt.Sprintf("finished %s %s", verb, plan.Server)
+	} else if ptr.Deref(r.Cluster.Spec.Rollout.Paused, false) {
+		reason = v1beta1.ReasonRolloutPaused
+	}
+	message := msgfmt.Because(step, plan.Waiting) + lost
+	if plan.Blocked {
+		return condition(v1beta1.ConditionProgressing, metav1.ConditionFalse, blocked, message)
+	}
+	return condition(v1beta1.ConditionProgressing, metav1.ConditionTrue, reason, message)
+}
+
+// The limits of status.servers[].unreplicatedStreams.
+const (
+	maxStreams     = 50
+	maxStreamBytes = 320
+)
+
+// unreplicatedStreams returns the streams to record for a server, so that they can be named after it is lost.
+func unreplicatedStreams(streams []string) []string {
+	var names []string
+	for _, name := range slices.Sorted(slices.Values(streams))[:min(len(streams), maxStreams)] {
+		names = append(names, msgfmt.Truncate(name, maxStreamBytes))
+	}
+	return names
+}

@@ -1,0 +1,69 @@
+package settled
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+)
+
+// Placement shows which servers take part in which Raft groups. A server's removal depends on it.
+type Placement struct {
+	// MetaLeader leads the meta group. If it is empty, Meta is unknown.
+	MetaLeader string
+	// Meta has the members of the meta group according to its leader.
+	Meta PlacedGroup
+	// Groups lists the streams and then the consumers, each sorted by name.
+	Groups []PlacedGroup
+	// Complete names the servers that responded with JetStream up, and so reported all their groups.
+	Complete []string
+}
+
+// A PlacedGroup is a Raft group and its servers.
+type PlacedGroup struct {
+	// Name has the format of Unsettled.Group.
+	Name string
+	// Replicas is the configured replica count, or 0 if unknown.
+	Replicas int
+	// Servers lists the servers that the leader counts as members or that still store a replica.
+	Servers []string
+	// Moving is true while the group changes its members.
+	Moving bool
+}
+
+// Includes reports whether the named server is in the group.
+func (g PlacedGroup) Includes(server string) bool {
+	return slices.ContainsFunc(g.Servers, func(member string) bool { return monitorapi.IsPeer(member, server) })
+}
+
+// Placement returns the placement of every group that a responding server knows.
+func (o Observation) Placement() Placement {
+	var p Placement
+	answers := (&Verdict{Servers: map[string]ServerFacts{}}).collectAnswers(o.Servers)
+	for _, answer := range answers {
+		if answer.JetStreamUp && answer.clustered() {
+			p.Complete = append(p.Complete, answer.name)
+		}
+	}
+	for _, group := range merge(answers) {
+		placed := PlacedGroup{Name: group.title(), Replicas: group.Replicas, Moving: group.Moving}
+		for _, member := range group.Members {
+			placed.Servers = append(placed.Servers, member.Name)
+		}
+		switch {
+		case group.Group != Group{}:
+			for _, holder := range group.holders {
+				placed.Servers = append(placed.Servers, holder.name)
+			}
+			placed.Servers = slices.Compact(slices.Sorted(slices.Values(placed.Servers)))
+			p.Groups = append(p.Groups, placed)
+		case group.claims == 1: // a server outside the meta group reports it too, so only the leader counts
+			placed.Servers = append(placed.Servers, group.leader)
+			p.MetaLeader, p.Meta = group.leader, placed
+		}
+	}
+	slices.SortFunc(p.Groups, func(a, b PlacedGroup) int {
+		return cmp.Or(cmp.Compare(kind(a.Name), kind(b.Name)), cmp.Compare(a.Name, b.Name))
+	})
+	return p
+}

@@ -1,0 +1,298 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// replacementWait covers the five minutes for which NATS refuses a removed server.
+const replacementWait = 5*time.Minute + wait
+
+// populated is a cluster with system credentials, an R3 stream, and an R1 stream on every server.
+type populated struct {
+	*lab
+	user, admin []byte
+	// streams maps the name of each stream to its replica count.
+	streams map[string]int
+}
+
+func startPopulated(t *testing.T, replicas int32) *populated {
+	t.Helper()
+	l, operator := start(t), testjwt.NewOperator("main")
+	l.create(trust(operator), credentials(operator), trusting(withJetStream("demo", replicas)))
+	names := servers(l.untilSteady("demo"))
+	l.untilMeshed(names...)
+	account := operator.Account("APP", testjwt.WithJetStream())
+	p := &populated{lab: l, user: account.User("app"), admin: operator.System.User("admin"), streams: map[string]int{}}
+	system := p.connect(p.admin).Conn()
+	defer system.Close()
+	l.Expect(testjwt.Push(t.Context(), system, len(names), account)).To(gomega.Succeed())
+	p.addStream(3)
+	l.Eventually(func() []string { // placement follows the servers' usage reports, which lag
+		leader := p.addStream(1).Cluster.Leader
+		names = slices.DeleteFunc(names, func(name string) bool { return name == leader })
+		return names
+	}, wait, 500*time.Millisecond).Should(gomega.BeEmpty())
+	return p
+}
+
+func (p *populated) connect(credentials []byte) jetstream.JetStream {
+	p.Helper()
+	connection, err := nats.Connect(p.clientURL("demo-0"), nats.UserCredentialBytes(credentials),
+		nats.Timeout(time.Minute))
+	p.Expect(err).NotTo(gomega.HaveOccurred())
+	js, err := jetstream.New(connection, jetstream.WithDefaultTimeout(20*time.Second))
+	p.Expect(err).NotTo(gomega.HaveOccurred())
+	return js
+}
+
+// addStream creates a stream with messages and a durable consumer.
+func (p *populated) addStream(replicas int) *jetstream.StreamInfo {
+	p.Helper()
+	js, name := p.connect(p.user), fmt.Sprintf("S%d", len(p.streams))
+	defer js.Conn().Close()
+	stream, err := realnats.CreateStream(p.Context(), js, jetstream.StreamConfig{Name: name, Replicas: replicas})
+	p.Expect(err).NotTo(gomega.HaveOccurred())
+	p.Expect(stream.CreateConsumer(p.Context(), jetstream.ConsumerConfig{Durable: "C"})).NotTo(gomega.BeNil())
+	for range messages {
+		p.Expect(js.Publish(p.Context(), name, []byte(name))).NotTo(gomega.BeNil())
+	}
+	p.streams[name] = replicas
+	return stream.CachedInfo()
+}
+
+// checkPlacement checks that the meta group consists of exactly the given servers, and that they store every replica
+// with all its messages and its consumer.
+func (p *populated) checkPlacement(g gomega.Gomega, members ...string) {
+	replicas := map[string]int{}
+	var meta []string
+	for _, name := range members {
+		jsz, err := monitorapi.Client{}.Jsz(p.Context(), "http://"+p.kubelet.Addr(name+"-0")+":8222", 0, 0)
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		if jsz.Meta != nil && jsz.Meta.Leader == name {
+			meta = append(peerNames(jsz.Meta.Replicas), name)
+		}
+		for _, account := range jsz.Accounts {
+			for _, stream := range account.Streams {
+				g.Expect(members).To(gomega.ContainElements(peerNames(stream.Cluster.Replicas)), stream.Name)
+				if p.streams[stream.Name] > 0 && stream.State.Messages == messages && len(stream.Consumers) == 1 {
+					replicas[stream.Name]++
+				}
+			}
+		}
+	}
+	g.Expect(meta).To(gomega.ConsistOf(members))
+	g.Expect(replicas).To(gomega.Equal(p.streams))
+}
+
+func peerNames(peers []monitorapi.Peer) []string {
+	names := make([]string, 0, len(peers))
+	for _, peer := range peers {
+		names = append(names, peer.Name)
+	}
+	return names
+}
+
+// untilThreeServers waits for the change to complete, and checks the three servers that remain.
+func (p *populated) untilThreeServers(within time.Duration) {
+	p.Helper()
+	last := ""
+	p.Eventually(func() bool {
+		cluster := p.cluster("demo")
+		if message := condition(cluster, v1beta1.ConditionProgressing).Message; message != last {
+			last = message
+			p.Log(time.Now().Format(time.TimeOnly), message)
+		}
+		return cluster.Status.ObservedGeneration == cluster.Generation && steadystate.NATSReached(cluster)
+	}, within, time.Second).Should(gomega.BeTrue())
+	p.Eventually(func(g gomega.Gomega) { p.checkPlacement(g, trio...) }).Should(gomega.Succeed())
+	p.Expect(p.labelled(&corev1.PersistentVolumeClaimList{})).To(gomega.HaveLen(3))
+	p.Expect(p.labelled(&corev1.ConfigMapList{})).To(gomega.HaveLen(3))
+}
+
+// startLoad starts a ledger whose streams have the given replica count.
+func (p *populated) startLoad(program string, replicas int) *ledgerProcess {
+	p.Helper()
+	access := p.TempDir()
+	p.Expect(os.WriteFile(filepath.Join(access, "user.creds"), p.user, 0o600)).To(gomega.Succeed())
+	return p.startLedger(program, fmt.Sprint("r", replicas), "--access", access, "--replicas", fmt.Sprint(replicas),
+		"--streams", "5", "--counters", "0", "--rate", "3")
+}
+
+// underLoad runs a planned change while ledgers publish to R1 and R3 streams.
+func (p *populated) underLoad(change func()) {
+	p.Helper()
+	program := p.buildLedger()
+	single, replicated := p.startLoad(program, 1), p.startLoad(program, 3)
+	var r3 gaps
+	r1 := single.during("change", func() { r3 = replicated.during("change", change) })
+	single.finish()
+	replicated.finish()
+	p.Logf("publish gaps: R3 %+v, R1 %+v", r3, r1)
+	p.Expect(r3.P99Millis).To(gomega.BeNumerically("<", 1000))
+}
+
+func toThreeServers(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 3 }
+
+// A stream with too many replicas blocks the scale-down. Once it is deleted, the other streams move with their data.
+func TestScaleDownMovesStreams(t *testing.T) {
+	t.Parallel()
+	p := startPopulated(t, 4)
+	wide := p.addStream(4).Config.Name
+	p.change("demo", toThreeServers)
+	cluster := p.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonScaleDownBlocked))
+	p.Expect(conditionsOf(cluster)).To(gomega.ContainSubstring("3 servers are too few for stream APP/" + wide))
+	p.Expect(conditionsOf(cluster)).To(gomega.ContainSubstring("of 4 servers ready"))
+	js := p.connect(p.user)
+	p.Expect(js.DeleteStream(t.Context(), wide)).To(gomega.Succeed())
+	js.Conn().Close()
+	delete(p.streams, wide)
+	p.untilThreeServers(wait)
+	p.Expect(p.stops(0)).To(gomega.ConsistOf("demo-3"))
+}
+
+func TestScaleDownUnderLoad(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	p := startPopulated(t, 5)
+	p.underLoad(func() {
+		p.change("demo", toThreeServers)
+		p.untilThreeServers(wait)
+	})
+	p.Expect(p.stops(0)).To(gomega.Equal([]string{"demo-4", "demo-3"}))
+}
+
+func TestStorageClassChangeUnderLoad(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	p := startPopulated(t, 3)
+	p.underLoad(func() {
+		p.change("demo", func(spec *v1beta1.NatsClusterSpec) {
+			spec.JetStream.VolumeClaimTemplate.Spec.StorageClassName = new("fast")
+		})
+		p.untilThreeServers(3 * replacementWait)
+	})
+	p.oneAtATime(0)
+	p.Expect(p.stops(0)).To(gomega.ConsistOf(trio))
+	for _, name := range trio {
+		pvc := get(p.lab, "data-"+name+"-0", &corev1.PersistentVolumeClaim{})
+		p.Expect(pvc.Spec.StorageClassName).To(gomega.HaveValue(gomega.Equal("fast")))
+	}
+}
+
+// A server dies and its Pod cannot be scheduled again. Only its R1 streams are lost, and the status names them.
+func TestDeadServerIsReplacedUnderLoad(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	p := startPopulated(t, 3)
+	pair := p.addStream(2).Cluster // loses its quorum with the server
+	dead := max(pair.Leader, pair.Replicas[0].Name)
+	load := p.startLoad(p.buildLedger(), 3)
+	p.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(false) }) // observe the streams
+	p.untilSteady("demo")
+	load.during("replacement", func() {
+		pod := get(p.lab, dead+"-0", &corev1.Pod{})
+		p.kubelet.MarkUnschedulable(pod.Name)
+		p.kubelet.Freeze(pod.Name)
+		p.Expect(p.client.Delete(t.Context(), pod, client.GracePeriodSeconds(0))).To(gomega.Succeed())
+		p.Eventually(func() error { // report the next Pod as the scheduler would
+			return p.client.Status().Patch(t.Context(), pod, client.RawPatch(types.MergePatchType,
+				[]byte(`{"status":{"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable"}]}}`)))
+		}).Should(gomega.Succeed())
+		p.edit(p.cluster("demo"), func(o client.Object) {
+			o.SetAnnotations(map[string]string{v1beta1.AnnotationReplaceServer: dead})
+		})
+		p.untilProgress("(Rejoining)")
+		p.kubelet.MarkSchedulable(pod.Name)
+		entry := p.cluster("demo").Status.Removals[0]
+		p.untilProgress(entry.RejoinAfter.UTC().Format(time.RFC3339))
+		p.Expect(entry.LostStreams).NotTo(gomega.BeEmpty())
+		for _, lost := range entry.LostStreams {
+			name := strings.TrimPrefix(lost, "APP/")
+			p.Expect(p.streams).To(gomega.HaveKeyWithValue(name, 1))
+			delete(p.streams, name)
+		}
+		p.untilThreeServers(replacementWait)
+	})
+	load.finish()
+}
+
+// onPVCDelete is a client that calls before ahead of every attempt to delete a PVC.
+type onPVCDelete struct {
+	client.Client
+	before func()
+}
+
+func (c onPVCDelete) Delete(ctx context.Context, object client.Object, options ...client.DeleteOption) error {
+	if _, is := object.(*corev1.PersistentVolumeClaim); is {
+		c.before()
+	}
+	return c.Client.Delete(ctx, object, options...)
+}
+
+// Removes the meta leader while the controller crashes before and after every write. Whenever a controller tries to
+// delete the PVC, the other servers must already have all the data and a meta group of their own.
+func TestRemovalSurvivesCrashes(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	p := startPopulated(t, 4)
+	system := p.connect(p.admin).Conn()
+	p.Expect(system.Request("$JS.API.META.LEADER.STEPDOWN", []byte(`{"placement":{"preferred":"demo-3"}}`), wait)).
+		NotTo(gomega.BeNil())
+	system.Close()
+	p.stopControllers()
+	var checks atomic.Int32
+	checked := fault{api: func(c client.Client, live client.Reader) (client.Client, client.Reader) {
+		return onPVCDelete{c, func() {
+			checks.Add(1)
+			p.checkPlacement(gomega.NewGomega(func(message string, _ ...int) { t.Error(message) }), trio...)
+		}}, live
+	}}
+	r := newInjector("removal", func(c crashinject.Call, _ string) []crashinject.Ending {
+		if !c.Effect() || c.Verb == "VARZ" || c.Verb == "JSZ" || dependsOnTiming(c) {
+			return nil
+		}
+		return []crashinject.Ending{crashinject.Before, crashinject.After}
+	})
+	p.change("demo", toThreeServers)
+	crashes := r.RunAll(func(v *crashinject.Victim) func() { return victimOf(v).start(p.lab, checked) },
+		p.waitSteadyOrDead)
+	t.Logf("%d crashes", crashes)
+	p.untilThreeServers(wait)
+	p.Expect(checks.Load()).To(gomega.BeNumerically(">=", 2))
+	for _, call := range []crashinject.Call{
+		{Step: "removal of Evacuating", Verb: "EVACUATE", Object: "demo-3"},
+		{Step: "removal of Evacuating", Verb: "STEPDOWN", Object: "meta"},
+		{Step: "removal of Removed", Verb: "REMOVE", Object: "demo-3"},
+		{Step: "removal of Deleting", Verb: http.MethodDelete, Object: "statefulsets/demo-3"},
+		{Step: "removal of Deleting", Verb: http.MethodDelete, Object: "persistentvolumeclaims/data-demo-3-0"},
+	} {
+		p.Expect(r.Saw(call)).To(gomega.BeTrue(), call.String())
+		p.Expect(r.Left()).NotTo(gomega.ContainElement(gomega.HaveField("Call", call)))
+	}
+}
