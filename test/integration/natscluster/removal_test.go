@@ -198,7 +198,7 @@ func TestStorageClassChangeUnderLoad(t *testing.T) {
 		p.untilThreeServers(3 * replacementWait)
 	})
 	p.oneAtATime(0)
-	p.Expect(p.stops(0)).To(gomega.ConsistOf(trio))
+	p.Expect(p.stops(0)).To(gomega.ConsistOf("demo-0", "demo-1", "demo-2", "demo-3"), "each server and the spare")
 	for _, name := range trio {
 		pvc := get(p.lab, "data-"+name+"-0", &corev1.PersistentVolumeClaim{})
 		p.Expect(pvc.Spec.StorageClassName).To(gomega.HaveValue(gomega.Equal("fast")))

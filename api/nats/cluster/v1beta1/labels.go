@@ -33,7 +33,8 @@ const (
 	// immediately, ignoring the safety gates and spec.rollout.paused, and removes the annotation.
 	AnnotationForceStep = "cluster.nats.mikluko.io/force-step"
 	// AnnotationReplaceServer on a NatsCluster names a server to recreate with a new volume. If that server is down and
-	// cannot start, streams that exist only there lose their messages. The controller removes the annotation.
+	// cannot start, streams that exist only there lose their messages. An empty value cancels the requests that have not
+	// begun. The controller removes the annotation.
 	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.

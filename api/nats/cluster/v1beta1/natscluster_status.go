@@ -49,6 +49,12 @@ type NatsClusterStatus struct {
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=128
 	Removals []RemovalStatus `json:"removals,omitempty"`
+	// spareServer names a temporary server beyond spec.replicas. It keeps streams fully replicated while other servers
+	// are replaced, and is removed afterwards.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	SpareServer string `json:"spareServer,omitempty"`
 	// jetstream is the state of JetStream. It is absent if JetStream is disabled.
 	// +optional
 	JetStream *JetStreamStatus `json:"jetstream,omitempty"`
@@ -182,7 +188,7 @@ type RemovalStatus struct {
 	Name string `json:"name,omitempty"`
 	// phase is the current step.
 	// +required
-	Phase RemovalPhase `json:"phase,omitempty"`
+	Phase RemovalPhase `json:"phase,omitempty"` //nolint:kubeapilinter // a journal entry, not a health summary
 	// since is when the phase began.
 	// +required
 	Since metav1.Time `json:"since,omitzero"`

@@ -1232,6 +1232,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              spareServer:
+                description: |-
+                  spareServer names a temporary server beyond spec.replicas. It keeps streams fully replicated while other servers
+                  are replaced, and is removed afterwards.
+                maxLength: 63
+                minLength: 1
+                type: string
               version:
                 description: version is the last nats-server version that all desired
                   servers reported. It changes when an upgrade completes.

@@ -62,7 +62,7 @@ func (rc *reconciliation) budgetMembers(servers observe.Servers) []disruption.Me
 	for _, name := range names {
 		state := memberState(servers.Get(name), rc.report.Settled)
 		if active := removal.Active(rc.cluster.Status.Removals); active != nil && active.Name == name {
-			state = max(state, disruption.Impaired) // its groups may be one replica short
+			state = max(state, disruption.Impaired) // its groups are changing members
 		}
 		members = append(members, disruption.Member{Name: name, State: state})
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -43,21 +44,23 @@ func (rc *reconciliation) consumeReplaceRequest(ctx context.Context) outcome.Out
 		return outcome.Continue()
 	}
 	servers, _ := rc.report.Servers.Get()
-	journal := rc.cluster.Status.Removals
+	journal, spare := rc.cluster.Status.Removals, rc.cluster.Status.SpareServer
 	why := removal.Unsupported(rc.cluster, name)
 	switch {
-	case servers.Get(name) == observe.Server{Name: name}:
+	case name != "" && servers.Get(name) == observe.Server{Name: name}:
 		rc.Events.Warning(rc.cluster, nil, "ReplaceServerIgnored", "Replace",
 			fmt.Sprintf("Ignored and removed %s: server %q does not exist.", v1beta1.AnnotationReplaceServer, name))
-	case why != "":
+	case name != "" && why != "":
 		rc.report.Removal = &removal.Plan{
-			Journal: journal, Server: name, Blocked: true,
+			Journal: journal, Server: name,
+			Spare: spare, Blocked: true,
 			Waiting: why + ". To cancel, remove the annotation " + v1beta1.AnnotationReplaceServer,
 		}
 		return outcome.Continue()
 	default:
 		rc.report.Removal = &removal.Plan{
 			Journal: removal.Request(journal, name, rc.report.Settled, metav1.NewTime(rc.Clock.Now())), Server: name,
+			Spare: spare,
 		}
 		if err := rc.writeStatus(ctx); err != nil {
 			return outcome.Failed(err)
@@ -75,7 +78,8 @@ func (rc *reconciliation) consumeReplaceRequest(ctx context.Context) outcome.Out
 // at the end of the reconcile.
 func (rc *reconciliation) advanceRemoval(ctx context.Context) outcome.Outcome {
 	servers, _ := rc.report.Servers.Get()
-	if len(rc.cluster.Status.Removals)+len(rc.surplus(servers))+len(rc.outdated) == 0 {
+	if len(rc.cluster.Status.Removals)+len(rc.surplus(servers))+len(rc.outdated) == 0 &&
+		rc.cluster.Status.SpareServer == "" {
 		return outcome.Continue()
 	}
 	now := metav1.NewTime(rc.Clock.Now())
@@ -116,7 +120,7 @@ func (rc *reconciliation) surplus(servers observe.Servers) []string {
 	everUp := rc.everUp()
 	for _, server := range servers.Existing() {
 		_, answers := rc.report.Settled.Servers[server.Name]
-		if server.Ordinal >= int(rc.cluster.Spec.Replicas) &&
+		if server.Ordinal >= render.Size(rc.cluster) &&
 			(answers || everUp[server.Name] || !workload.NeverStarted(server)) {
 			names = append(names, server.Name)
 		}

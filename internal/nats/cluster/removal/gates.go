@@ -75,6 +75,15 @@ func (v *view) unreplicated() []string {
 	return nil
 }
 
+// needsSpare reports whether a replacement must first add a server, because a group has a replica on every server or
+// has already lost one for lack of a destination.
+func (v *view) needsSpare() bool {
+	return v.planned() && !v.isLost(v.server.Name) && v.spare != render.SpareName(v.Cluster) &&
+		slices.ContainsFunc(v.Placement.Groups, func(g settled.PlacedGroup) bool {
+			return g.Replicas >= int(v.Cluster.Spec.Replicas) || !g.Moving && len(g.Servers) < g.Replicas
+		})
+}
+
 // Each of the following gates returns why it blocks, or "".
 
 func (v *view) tooManyReplicas() string {
@@ -142,18 +151,14 @@ func (v *view) unreachable() string {
 
 const placementHint = "If this lasts, check placement tags and free storage on the other servers"
 
-// notEvacuated blocks while the server has a group or may be the destination of one. During a replacement, a group with
-// a replica on every server has one fewer until the new server has rejoined.
+// notEvacuated blocks while the server has a group or may be the destination of one, or a group lacks a replica.
 func (v *view) notEvacuated() string {
 	if v.isLost(v.server.Name) {
 		return ""
 	}
 	moving := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || g.Includes(v.server.Name) })
-	switch {
-	case len(moving) > 0:
+	if len(moving) > 0 {
 		return fmt.Sprintf("moving %s. %s", msgfmt.Names(moving), placementHint)
-	case v.planned():
-		return ""
 	}
 	return v.underReplicated()
 }

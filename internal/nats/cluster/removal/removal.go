@@ -5,6 +5,9 @@
 // meta leadership, it is removed from the meta group, and its StatefulSet, PVC and ConfigMap are deleted. If the spec
 // still includes the server, package workload creates it again, and the next removal waits until it has rejoined.
 //
+// An evacuation with no free destination drops a replica, and nats-server never gives it back to a server of the same
+// name. A replacement therefore adds a spare server if a stream needs one, and scales it down at the end.
+//
 // A server is removed without evacuation only if the user requested that while it did not respond, and Kubernetes
 // reports that it cannot start. No timeout ever leads to a removal.
 //
@@ -31,6 +34,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -67,6 +71,8 @@ const (
 type Plan struct {
 	// Journal is the new status.removals.
 	Journal []v1beta1.RemovalStatus
+	// Spare is the new status.spareServer.
+	Spare string
 	// Server is the server that is being removed or is next, or "".
 	Server string
 	// Action is the request to send now, if any. Journal is then unchanged.
@@ -104,11 +110,14 @@ func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus
 }
 
 // Request returns the journal with the user's request to replace server. If other servers respond but this one does
-// not, the request includes consent to lose its data.
+// not, the request includes consent to lose its data. An empty name cancels the requests that have not begun.
 func Request(
 	journal []v1beta1.RemovalStatus, server string, verdict settled.Verdict, now metav1.Time,
 ) []v1beta1.RemovalStatus {
 	journal = slices.Clone(journal)
+	if server == "" {
+		return slices.DeleteFunc(journal, func(e v1beta1.RemovalStatus) bool { return e.Phase == v1beta1.RemovalRequested })
+	}
 	if Find(journal, server) == nil {
 		journal = append(journal, v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now})
 	}
@@ -124,13 +133,16 @@ func Request(
 
 // Decide returns the next step. now only timestamps a new phase.
 func Decide(in Input, now metav1.Time) Plan {
-	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), now: now}
+	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), spare: in.Cluster.Status.SpareServer, now: now}
+	v.Outdated = slices.DeleteFunc(slices.Clone(in.Outdated), func(name string) bool {
+		return name == render.SpareName(in.Cluster)
+	})
 	for i, entry := range v.journal {
 		if entry.AcceptDataLoss != nil && entry.Phase != v1beta1.RemovalRejoining &&
 			slices.Contains(in.Placement.Complete, entry.Name) && in.Placement.Meta.Includes(entry.Name) {
 			// It is back, so a later outage needs a new request.
 			v.journal[i].AcceptDataLoss, v.journal[i].LostStreams = nil, nil
-			return Plan{Journal: v.journal, Server: entry.Name}
+			return Plan{Journal: v.journal, Spare: v.spare, Server: entry.Name}
 		}
 	}
 	var plan Plan
@@ -138,8 +150,10 @@ func Decide(in Input, now metav1.Time) Plan {
 		v.server = in.Servers.Get(name)
 		plan = v.step()
 		plan.Server = name
+	} else {
+		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
 	}
-	plan.Journal = v.journal
+	plan.Journal, plan.Spare = v.journal, v.spare
 	return plan
 }
 
@@ -147,6 +161,7 @@ func Decide(in Input, now metav1.Time) Plan {
 type view struct {
 	Input
 	journal []v1beta1.RemovalStatus
+	spare   string
 	server  observe.Server
 	now     metav1.Time
 }
@@ -221,12 +236,26 @@ func (v *view) start() Plan {
 	if why := v.cannotStart(); why != "" {
 		return Plan{Waiting: why}
 	}
+	if v.needsSpare() {
+		return v.addSpare()
+	}
 	return v.enter(v1beta1.RemovalEvacuating)
+}
+
+func (v *view) addSpare() Plan {
+	v.spare = render.SpareName(v.Cluster)
+	return Plan{}
 }
 
 func (v *view) evacuate() Plan {
 	if why := v.unsafe(); why != "" {
 		return Plan{Waiting: why}
+	}
+	if v.needsSpare() {
+		return v.addSpare()
+	}
+	if why := v.tooManyReplicas(); why != "" {
+		return Plan{Waiting: why, Blocked: true}
 	}
 	if why := v.notEvacuated(); why != "" {
 		plan := Plan{Waiting: why}

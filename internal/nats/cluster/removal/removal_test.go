@@ -138,7 +138,9 @@ func TestDecide(t *testing.T) {
 		"only the leader is left": {
 			given(replacing, func(in *Input) { in.Outdated = []string{"q-0"} }), "q-0 Evacuating", "",
 		},
-		"request comes first": {given(request("q-1")), "q-1 Evacuating", ""},
+		"request comes first": {given(replacing, request("q-1")), "q-1 Evacuating", ""},
+		"request cancelled":   {given(request("q-1"), request("")), "q-3 Evacuating", ""},
+		"too late to cancel":  {given(removed, request("")), "q-3 Removed RemovePeer", ""},
 		"paused":              {given(paused), "q-3", "paused"},
 		"no credentials":      {given(func(in *Input) { in.Cluster.Spec.Auth = &v1beta1.Auth{} }), "q-3", "create a user"},
 		"two servers": {
@@ -151,17 +153,16 @@ func TestDecide(t *testing.T) {
 		"other server outside": {given(request("q-1"), outside), "q-1 Requested", "q-3 to join"},
 		"server unready":       {given(stuck(3)), "q-3", "not Ready"},
 
-		"evacuates while paused":      {given(evacuating, single, paused), "q-3 Evacuating Evacuate", "moving"},
-		"move in progress":            {given(evacuating, single, moving), "q-3 Evacuating", "moving"},
-		"may be a destination":        {given(evacuating, replacing, moving), "q-3 Evacuating", "moving"},
-		"recovering is not empty":     {given(evacuating, recovering), "q-3 Evacuating", "JetStream up"},
-		"scale-down keeps replicas":   {given(evacuating, short), "q-3 Evacuating", "all replicas"},
-		"replacement lends a replica": {given(evacuating, replacing, short), "q-3 Removed", ""},
-		"steps down":                  {given(evacuating, leads), "q-3 Evacuating StepDown", ""},
-		"removes":                     {given(removed), "q-3 Removed RemovePeer", ""},
-		"new stream before removal":   {given(removed, single), "q-3 Evacuating", ""},
-		"failure before removal":      {given(removed, silent("q-1")), "q-3 Removed", "Settled"},
-		"removal confirmed":           {given(removed, outside, recovering), "q-3 Deleting", ""},
+		"evacuates while paused":    {given(evacuating, single, paused), "q-3 Evacuating Evacuate", "moving"},
+		"move in progress":          {given(evacuating, single, moving), "q-3 Evacuating", "moving"},
+		"may be a destination":      {given(evacuating, replacing, moving), "q-3 Evacuating", "moving"},
+		"recovering is not empty":   {given(evacuating, recovering), "q-3 Evacuating", "JetStream up"},
+		"scale-down keeps replicas": {given(evacuating, short), "q-3 Evacuating", "all replicas"},
+		"steps down":                {given(evacuating, leads), "q-3 Evacuating StepDown", ""},
+		"removes":                   {given(removed), "q-3 Removed RemovePeer", ""},
+		"new stream before removal": {given(removed, single), "q-3 Evacuating", ""},
+		"failure before removal":    {given(removed, silent("q-1")), "q-3 Removed", "Settled"},
+		"removal confirmed":         {given(removed, outside, recovering), "q-3 Deleting", ""},
 
 		"dead without a request":     {given(silent("q-3"), stuck(3)), "q-3", "loses the messages of A/ONE"},
 		"died after the request":     {given(request("q-3"), silent("q-3"), stuck(3)), "q-3 Requested", "replace-server"},
@@ -227,5 +228,29 @@ func TestConsentEndsWhenTheServerReturns(t *testing.T) {
 	}
 	if Request(nil, "q-3", settled.NotObserved("no connection"), now)[0].AcceptDataLoss != nil {
 		t.Error("a failed observation counts as a dead server")
+	}
+}
+
+func TestSpareServer(t *testing.T) {
+	three := func(in *Input) { in.Surplus, in.Outdated = nil, []string{"q-2"} }
+	spare := func(in *Input) { in.Cluster.Status.SpareServer = "q-3" }
+	evacuating, short := phase(v1beta1.RemovalEvacuating), stream(3, "q-0", "q-1")
+	for name, tc := range map[string]struct {
+		in     Input
+		spare  string
+		active bool
+	}{
+		"added before the evacuation": {given(three), "q-3", false},
+		"must have joined":            {given(three, spare, outside), "q-3", false},
+		"has joined":                  {given(three, spare), "q-3", true},
+		"enough servers":              {given(replacing), "", true},
+		"not for a lost server":       {given(three, lost(2)), "", true},
+		"a replica was dropped":       {given(replacing, evacuating, short), "q-4", true},
+		"a replica is moving":         {given(replacing, evacuating, short, moving), "", true},
+		"released, not replaced":      {given(three, spare, func(in *Input) { in.Outdated = []string{"q-3"} }), "", false},
+	} {
+		if plan := Decide(tc.in, now); plan.Spare != tc.spare || (Active(plan.Journal) != nil) != tc.active {
+			t.Errorf("%s: %+v", name, plan)
+		}
 	}
 }

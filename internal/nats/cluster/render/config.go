@@ -151,8 +151,8 @@ func tlsAt(dir string) *tlsConfig {
 // number of routes as the initial size of the meta group.
 func routes(p plan) []string {
 	var out []string
-	for ordinal := range maxReplicas {
-		if ordinal < int(p.cluster.Spec.Replicas) || slices.Contains(p.leaving, ordinal) {
+	for ordinal := range maxReplicas + 1 {
+		if ordinal < Size(p.cluster) || slices.Contains(p.leaving, ordinal) {
 			out = append(out, fmt.Sprintf("nats-route://%s:%d", RouteHost(p.cluster, ordinal), portRoute))
 		}
 	}

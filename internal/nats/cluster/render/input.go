@@ -13,7 +13,7 @@ import (
 
 // Input is everything that the objects depend on.
 type Input struct {
-	// Cluster is the NatsCluster. Of its status, only the JetStream limits are used.
+	// Cluster is the NatsCluster. Of its status, only the JetStream limits and the spare server are used.
 	Cluster *v1beta1.NatsCluster
 	// ControllerNamespace may reach the monitoring port. If it is empty, the NetworkPolicy closes that port.
 	ControllerNamespace string

@@ -51,10 +51,23 @@ func ServerName(cluster string, ordinal int) string {
 	return cluster + "-" + strconv.Itoa(ordinal)
 }
 
+// SpareName returns the name that a spare server has at the current spec.replicas.
+func SpareName(cluster *v1beta1.NatsCluster) string {
+	return ServerName(cluster.Name, int(cluster.Spec.Replicas))
+}
+
+// Size returns the number of planned servers: spec.replicas, and the spare server during a replacement.
+func Size(cluster *v1beta1.NatsCluster) int {
+	if cluster.Status.SpareServer == SpareName(cluster) {
+		return int(cluster.Spec.Replicas) + 1
+	}
+	return int(cluster.Spec.Replicas)
+}
+
 // ServerNames returns the names of all planned servers, sorted by ordinal.
 func ServerNames(cluster *v1beta1.NatsCluster) []string {
 	names := make([]string, 0, cluster.Spec.Replicas)
-	for ordinal := range int(cluster.Spec.Replicas) {
+	for ordinal := range Size(cluster) {
 		names = append(names, ServerName(cluster.Name, ordinal))
 	}
 	return names

@@ -48,7 +48,7 @@ func Render(in Input) (Output, error) {
 	if err != nil {
 		return Output{}, err
 	}
-	servers := make([]Server, p.cluster.Spec.Replicas)
+	servers := make([]Server, Size(p.cluster))
 	configs := make([]config, len(servers))
 	for ordinal := range servers {
 		name := ServerName(p.cluster.Name, ordinal)

@@ -143,7 +143,10 @@ func creating(r Report, next v1beta1.NatsClusterStatus) string {
 	if !r.Settled.Known && countReady(next.Servers) > 0 {
 		why = []string{"the controller cannot reach the ready servers: " + r.Settled.Message}
 	}
-	total := int(r.Cluster.Spec.Replicas)
+	if slices.Contains(missing, next.SpareServer) {
+		why = append(why, next.SpareServer+" is a temporary spare for a replacement")
+	}
+	total := len(planned(r))
 	return fmt.Sprintf("creating servers (%d of %d are up); %s", total-len(missing), total, msgfmt.Reasons(why))
 }
 

@@ -26,7 +26,7 @@ func removalLeads(r Report) bool {
 func removing(r Report, now time.Time) metav1.Condition {
 	plan := r.Removal
 	verb, reason, blocked := "removing", v1beta1.ReasonScalingDown, v1beta1.ReasonScaleDownBlocked
-	if slices.Contains(planned(r), plan.Server) {
+	if slices.Contains(planned(r), plan.Server) && plan.Server != r.Cluster.Status.SpareServer {
 		verb, reason, blocked = "replacing", v1beta1.ReasonReplacingServer, v1beta1.ReasonReplacementBlocked
 	}
 	step, lost := fmt.Sprintf("before %s %s", verb, plan.Server), ""

@@ -74,7 +74,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		next.NeverReady = new(true)
 	}
 	if r.Removal != nil {
-		next.Removals = r.Removal.Journal
+		next.Removals, next.SpareServer = r.Removal.Journal, r.Removal.Spare
 	}
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal

@@ -100,7 +100,7 @@ func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
 			return versionSkew(wanted, one.Name+" runs "+given+manualEditHint(ran, wanted))
 		case ran != "" && !withinOneMinor(ran, wanted):
 			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", one.Name, ran))
-		case !in.VersionConfirmed[one.Name] && (given != "" || !in.NeverReady):
+		case in.mayHaveRunUnobserved(servers.Get(one.Name)):
 			if i := slices.IndexFunc(in.RolloutMinors, func(minor string) bool {
 				return !withinOneMinor(minor, wanted)
 			}); i >= 0 {
@@ -110,6 +110,11 @@ func checkVersionSkew(in Input, servers observe.Servers) *Blocker {
 		}
 	}
 	return nil
+}
+
+// mayHaveRunUnobserved reports whether the server may have run any version of the current rollout.
+func (in Input) mayHaveRunUnobserved(server observe.Server) bool {
+	return !in.VersionConfirmed[server.Name] && (server.StatefulSet != nil || !in.NeverReady)
 }
 
 // manualEditHint suggests reverting the StatefulSet's image if the version that the server last ran is compatible.
