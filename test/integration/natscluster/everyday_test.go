@@ -36,7 +36,7 @@ func TestRolloutRestartIsGated(t *testing.T) {
 	cluster := l.untilSteady("demo")
 	l.oneAtATime(from)
 	l.checkAllRestarted(before)
-	l.Expect(cluster.Status.Config.RestartReason).To(gomega.ContainSubstring("kubectl rollout restart"))
+	l.Expect(cluster.Status.Config.RestartReason).To(gomega.ContainSubstring("rollout restart"))
 
 	// While a server hangs in a Ready Pod, only that server can be evicted.
 	budget := func() string {

@@ -49,7 +49,7 @@ func (in Input) RestartReason(name string) string {
 	server := servers.Get(name)
 	if in.Restarts[name] == "" && server.AwaitsRestart() && !server.MarkedForRestart() &&
 		server.Pod.Annotations[v1beta1.AnnotationConfigRevision] == server.TemplateRevision() {
-		return "another client changed the Pod template, for example with kubectl rollout restart"
+		return "another client changed the Pod template, for example for a rollout restart"
 	}
 	return in.Restarts[name]
 }
