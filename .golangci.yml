@@ -233,6 +233,11 @@ linters:
       - path: ^api/nats/auth/
         linters: [kubeapilinter]
         text: \.(Spec|Status|\w+Ref|Credentials|At|ObservedGeneration) has a valid zero value|\.(Revocations|Exports) is an array
+      # The linter asks for omitempty on the structs exempted above. It has no effect on a struct, and omitzero does.
+      - path: ^api/
+        linters: [kubeapilinter]
+        text: should have the omitempty tag
+        source: ',omitzero"'
       # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]

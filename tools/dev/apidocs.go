@@ -14,6 +14,9 @@ func (r *repo) generateAPIReference(ctx context.Context) error {
 		return err
 	}
 	for _, op := range operators {
+		if len(groupsOfCharts["charts/holdfast-"+op.system]) == 0 {
+			continue // no CRDs
+		}
 		file := r.path("docs", "reference", op.system+"-api.md")
 		err := r.run(ctx, ".", generator, "--config=tools/crd-ref-docs/config.yaml", "--renderer=markdown",
 			"--log-level=ERROR", "--max-depth=20", "--source-path=api/"+op.system, "--output-path="+file)

@@ -36,7 +36,7 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 		return scanDisks(ctx, args[1:], terminationLog)
 	}
 	if len(args) > 2 && recovery.Tasks[args[0]] != nil {
-		return recovery.Tasks[args[0]](args[1], args[2:])
+		return recovery.Tasks[args[0]](ctx, args[1], args[2:])
 	}
 	var webhooks webhook.Options
 	options, settings, err := parse(args, &webhooks)

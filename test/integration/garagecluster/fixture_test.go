@@ -106,7 +106,7 @@ func scanDisks(args []string, folder func(string) (string, error)) (message stri
 		directories = append(directories, directory)
 	}
 	if task := recovery.Tasks[args[0]]; task != nil {
-		if err := task(directories[0], directories[1:]); err != nil {
+		if err := task(context.Background(), directories[0], directories[1:]); err != nil {
 			return err.Error(), 1
 		}
 		return "", 0

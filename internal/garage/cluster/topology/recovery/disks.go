@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"encoding/hex"
 	"errors"
 	"io/fs"
@@ -12,7 +13,7 @@ import (
 )
 
 // Tasks are the operator subcommands that recovery Pods run, by name.
-var Tasks = map[string]func(metadata string, args []string) error{
+var Tasks = map[string]func(ctx context.Context, metadata string, args []string) error{
 	render.TaskResetDataLayout: removeDataLayout,
 	render.TaskCheckIdentity:   checkIdentity,
 }
@@ -20,7 +21,7 @@ var Tasks = map[string]func(metadata string, args []string) error{
 // removeDataLayout deletes Garage's record of its data directories if one of them has no marker file. Garage refuses
 // to start in that state. Without the record it creates a new one, which still finds the blocks in the other
 // directories. It returns an error if every marker exists.
-func removeDataLayout(metadata string, data []string) error {
+func removeDataLayout(_ context.Context, metadata string, data []string) error {
 	for _, directory := range data {
 		switch _, err := os.Stat(filepath.Join(directory, "garage-marker")); {
 		case errors.Is(err, fs.ErrNotExist):
@@ -34,7 +35,7 @@ func removeDataLayout(metadata string, data []string) error {
 
 // checkIdentity returns an error if the metadata directory belongs to one of the lost nodes, or contains a database
 // that a new identity would inherit.
-func checkIdentity(metadata string, lostIDs []string) error {
+func checkIdentity(_ context.Context, metadata string, lostIDs []string) error {
 	key, err := os.ReadFile(filepath.Join(metadata, "node_key"))
 	if ignoreNotExist(err) != nil {
 		return err
