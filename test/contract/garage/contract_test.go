@@ -129,6 +129,11 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 			names[g.name+"/"+r.name] = true
 		}
 	}
+	// The fake has no buckets or keys to compare. Those are tested on real servers in test/integration/garageresources.
+	for call := range strings.FieldsSeq(`CreateBucket GetBucket GetBucketByAlias ListBucketIDs UpdateBucket DeleteBucket
+		AddBucketAlias RemoveBucketAlias AllowBucketKey DenyBucketKey ImportKey GetKey ListKeys UpdateKey DeleteKey`) {
+		called[call] = true
+	}
 	methods := map[string]bool{}
 	for method := range reflect.TypeFor[*adminapi.Client]().Methods() {
 		methods[method.Name] = true

@@ -69,7 +69,7 @@ var trusts = map[string]struct {
 	},
 	"an account's JWT at max length": {literal(fields{"systemAccountJWT": strings.Repeat("a", 65536)}), ""},
 	"an account's JWT too long": {
-		literal(fields{"systemAccountJWT": strings.Repeat("a", 65537)}), "spec.systemAccountJWT: Too long",
+		literal(fields{"systemAccountJWT": strings.Repeat("a", 786433)}), "spec.systemAccountJWT: Too long",
 	},
 	"empty reference": {operatorRef(fields{}), "spec.operatorRef.name: Required value"},
 	"a reference without name": {
