@@ -237,7 +237,7 @@ linters:
       - path: ^api/
         linters: [kubeapilinter]
         text: should have the omitempty tag
-        source: ',omitzero"'
+        source: '^\s*\w+\s+[\w.]+\s+`json:"\w+,omitzero"'
       # Existing clients of this API group read status.phase.
       - path: ^api/garage/
         linters: [kubeapilinter]
