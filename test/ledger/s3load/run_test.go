@@ -218,9 +218,10 @@ func onceOld() func(http.ResponseWriter, *http.Request, http.Handler) bool {
 // A single stale read is reported with its time and member, even though the final state is correct.
 func TestTransientStaleReadIsReported(t *testing.T) {
 	s := inMemory(t)
+	// A finding has the time at which its read began, which can be before the fault is injected.
+	begun := time.Now()
 	client := s.startRun(t, nil)
 	awaitWrites(t, client, 20)
-	begun := time.Now()
 	s.members[1].set(onceOld())
 	eventually(t, time.Minute, "the old answer to be found", func(ctx context.Context) error {
 		report, err := client.Report(ctx)
