@@ -116,7 +116,7 @@ func (rc *reconciliation) writeStatus(ctx context.Context) error {
 			}
 		}
 	}()
-	emptied, removals := status.EmptiedServers(rc.cluster.Status, next), slices.Clone(rc.cluster.Status.Removals)
+	emptied, removals := status.EmptiedServers(rc.cluster, next), slices.Clone(rc.cluster.Status.Removals)
 	if err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next); err != nil {
 		return err
 	}

@@ -151,13 +151,15 @@ func volumeUID(r Report, server observe.Server) string {
 	return ""
 }
 
-// EmptiedServers returns the servers that have started on new storage between two statuses, other than by a planned
-// step.
-func EmptiedServers(before, after v1beta1.NatsClusterStatus) []string {
+// EmptiedServers returns the servers that have started on new storage between the cluster's status and the next
+// one. It omits planned changes: a removal, and the restart of a server that has no PVC or has never run.
+func EmptiedServers(cluster *v1beta1.NatsCluster, after v1beta1.NatsClusterStatus) []string {
 	var names []string
+	before, js := cluster.Status, cluster.Spec.JetStream
+	ephemeral := js == nil || js.VolumeClaimTemplate == nil
 	for _, old := range before.Servers {
-		planned := before.Rollout != nil && before.Rollout.Current == old.Name ||
-			removal.Find(before.Removals, old.Name) != nil
+		restarting := before.Rollout != nil && before.Rollout.Current == old.Name
+		planned := restarting && (ephemeral || old.Version == "") || removal.Find(before.Removals, old.Name) != nil
 		changed := func(s v1beta1.ServerStatus) bool { return s.Name == old.Name && s.VolumeUID != old.VolumeUID }
 		if old.VolumeUID != "" && !planned && slices.ContainsFunc(after.Servers, changed) {
 			names = append(names, old.Name)

@@ -621,3 +621,24 @@ func TestRestartReasonStays(t *testing.T) {
 		t.Errorf("after the rollout the reason is %q", got)
 	}
 }
+
+func TestNewVolumeDuringARestartIsReported(t *testing.T) {
+	for name, c := range map[string]struct {
+		template *v1beta1.VolumeClaimTemplate
+		version  string
+		want     []string
+	}{
+		"deleted PVC": {&v1beta1.VolumeClaimTemplate{}, "2.15.3", []string{"demo-0"}},
+		"never ran":   {&v1beta1.VolumeClaimTemplate{}, "", nil},
+		"emptyDir":    {nil, "2.15.3", nil},
+	} {
+		cluster := &v1beta1.NatsCluster{}
+		cluster.Spec.JetStream = &v1beta1.JetStream{VolumeClaimTemplate: c.template}
+		cluster.Status.Rollout = &v1beta1.RolloutStatus{Current: "demo-0"}
+		cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "demo-0", Version: c.version, VolumeUID: "old"}}
+		after := v1beta1.NatsClusterStatus{Servers: []v1beta1.ServerStatus{{Name: "demo-0", VolumeUID: "new"}}}
+		if diff := cmp.Diff(c.want, EmptiedServers(cluster, after)); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}
