@@ -123,6 +123,9 @@ func (a *app) describe(ctx context.Context, s *kube.Session, request *operate.Re
 	c, p := request.Cluster, a.printer
 	p.Heading(fmt.Sprintf("%s in %s %s/%s", request.Title, c.Kind, c.Namespace, c.Name))
 	p.Field(view.Plain, string(c.Health), c.Summary)
+	for _, warning := range c.Warnings {
+		p.Field(view.Yellow, "Warning", warning)
+	}
 	p.Field(view.Plain, "Effect", request.Effect)
 	p.Field(view.Red, "Warning", request.Danger)
 	if request.Preview == nil {

@@ -25,7 +25,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Show each cluster's members and health, the running operation, what it waits for, and the next command to run.
 Without an argument, also count the streams, buckets and other resources.
 
-Exits with 2 if anything is unhealthy or needs action, and with 3 if a cluster's health is unknown.`,
+Exits with 2 if anything is unhealthy or needs action, and with 3 if the health is unknown or nothing was found.`,
 		Example: `  kubectl holdfast status --all-namespaces
   kubectl holdfast status natscluster/demo --watch`,
 		ValidArgsFunction: a.complete(clusterNames),
@@ -36,6 +36,7 @@ Exits with 2 if anything is unhealthy or needs action, and with 3 if a cluster's
 			}
 			if len(found.Clusters)+len(found.Resources) == 0 {
 				fmt.Fprintf(a.ErrOut, "No Holdfast resources found in %s.\n", status.Scope(s.Namespace))
+				a.answer(false, !watch) // a mistyped namespace must not look healthy
 			}
 			if watch {
 				return a.watchStatus(ctx, s, cmp.Or(args...))

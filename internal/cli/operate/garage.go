@@ -3,6 +3,8 @@ package operate
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -23,7 +25,7 @@ func Drain(ctx context.Context, s *kube.Session, ref string, o Options) (*Reques
 	}
 	node, isGarage := member.Object.(*v1beta1.GarageNode)
 	if !isGarage || node.IsGateway() {
-		return nil, fmt.Errorf("%s is not a Garage storage node: use replace, or lower the replica count", member.Name)
+		return nil, fmt.Errorf("%s is not a Garage storage node: drain moves only Garage data", member.Name)
 	}
 	if o.Cancel {
 		if node.Status.CyclePhase != "" {
@@ -74,6 +76,10 @@ func (r *Request) keepNode(node *v1beta1.GarageNode, annotations fields) (*Reque
 			ErrRefused, node.Name)
 	}
 	annotations[v1beta2.AnnotationAcknowledgeLostSource], annotations[v1beta2.AnnotationRemoveLostRole] = nil, nil
+	isSet := func(key string) bool { return metav1.HasAnnotation(node.ObjectMeta, key) }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(annotations)), isSet) {
+		return nil, nothingToCancel(node.Name)
+	}
 	r.Effect = "The node keeps its role in the layout, or gets it back."
 	r.Done = func(c *status.Cluster) (bool, error) { return len(c.Operations) == 0, nil }
 	return r.annotating(node, annotations), nil

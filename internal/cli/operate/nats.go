@@ -21,6 +21,9 @@ func (r *Request) replaceServer(member *status.Member, o Options) (*Request, err
 	switch why := removal.Unsupported(cluster, name); {
 	case o.Cancel:
 		return r.cancelServerReplacement(cluster, name)
+	case why != "" && o.Lost:
+		return nil, fmt.Errorf(`%w: %s; if the disk is lost, follow "Replace a lost disk" in the NATS maintenance guide`,
+			ErrRefused, why)
 	case why != "":
 		return nil, fmt.Errorf("%w: %s", ErrRefused, why)
 	case !member.Ready && !o.Lost: // for a server that is down, the annotation accepts the loss
@@ -45,6 +48,9 @@ func (r *Request) replaceServer(member *status.Member, o Options) (*Request, err
 }
 
 func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name string) (*Request, error) {
+	if !isRequested(cluster, name) {
+		return nil, nothingToCancel(name)
+	}
 	r.Effect = "This withdraws all of the cluster's replacement requests that have not begun."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)

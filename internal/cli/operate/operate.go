@@ -23,6 +23,10 @@ import (
 // ErrRefused marks a request that the operator does not carry out.
 var ErrRefused = errors.New("refused")
 
+func nothingToCancel(member string) error {
+	return fmt.Errorf("%w: %s has no such request, so there is nothing to cancel", ErrRefused, member)
+}
+
 // A Request is an operation that has not been submitted yet.
 type Request struct {
 	Cluster *status.Cluster

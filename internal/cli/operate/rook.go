@@ -21,7 +21,10 @@ func (r *Request) replaceOSD(name string, d *appsv1.Deployment, o Options) (*Req
 	}
 	if o.Cancel {
 		r.Effect = "The controller starts the OSD and marks it in again, if it had changed that."
-		_, err := r.Done(r.Cluster)
+		done, err := r.Done(r.Cluster)
+		if done {
+			return nil, nothingToCancel(name)
+		}
 		return r.annotating(d, fields{rookapi.AnnotationReplace: nil}), err
 	}
 	r.Confirmation = name

@@ -55,6 +55,10 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		} else if err == nil {
 			steps, err = p.previewGarage(ctx, c, cluster, object)
 		}
+	case *garagev1beta1.GarageBucket:
+		if object.Spec.BucketID != "" && object.Status.BucketID == "" {
+			steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", object.Name)
+		}
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
 		*natsjetstream.NatsObjectStore:
 		pool := p.Session.NATSConnections(c)

@@ -3,9 +3,12 @@ package status
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -46,6 +49,23 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated)
 	c.warnIf(conditions, metav1.ConditionFalse,
 		v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady)
+	return c.warnOfDeletedPVCs(ctx, reader, cluster.Status.Removals)
+}
+
+// warnOfDeletedPVCs reports PVCs that disappear with their server's Pod. It skips them if RBAC denies access.
+func (c *Cluster) warnOfDeletedPVCs(ctx context.Context, reader client.Reader, removals []v1beta1.RemovalStatus) error {
+	var pvcs corev1.PersistentVolumeClaimList
+	err := reader.List(ctx, &pvcs, client.InNamespace(c.Namespace), client.MatchingLabels{v1beta1.LabelCluster: c.Name})
+	if err != nil && !apierrors.IsForbidden(err) {
+		return err
+	}
+	for _, pvc := range pvcs.Items {
+		server := pvc.Labels[v1beta1.LabelServer]
+		if pvc.DeletionTimestamp != nil && c.Member(server) != nil && removal.Find(removals, server) == nil {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("PVC %s is being deleted, so the next Pod of %s starts with an "+
+				"empty volume. Replicated streams are then copied from the other servers.", pvc.Name, server))
+		}
+	}
 	return nil
 }
 

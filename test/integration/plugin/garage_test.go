@@ -5,6 +5,7 @@ package plugin
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,7 +80,9 @@ func TestInspectsAndExportsGarage(t *testing.T) {
 		Website: &adminapi.Website{Enabled: true, IndexDocument: "home.html"},
 	})
 	f.must(err)
-	f.must(f.apply(f.await("export garagecluster/garage", 0, "maxSize: 1Gi", "prefix: tmp/", "home.html").stdout))
+	exported := f.await("export garagecluster/garage", 0, "maxSize: 1Gi", "prefix: tmp/", "home.html").stdout
+	f.plan(exported, "Adopt")
+	f.must(f.apply(exported))
 	f.await("status", 0, "GarageBucket 1/1")
 	f.Expect(f.admin().GetBucketByAlias(t.Context(), "www.example")).To(gomega.Equal(bucket))
 	f.expect("export garage/garage", 0, "skipped bucket www.example")
@@ -94,6 +97,7 @@ func TestDrainsAndReplacesGarageNodes(t *testing.T) {
 	f.expect("restart garage "+name+" --yes -o json", 0, `"kind": "GarageCluster"`, "] 1/2 "+name)
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Restart " + name))
 
+	f.expect("drain --cancel "+name, cli.ExitNo, "nothing to cancel")
 	f.expect("drain "+name+" <<< y", 0, "Next kubectl delete garagenode "+name)
 	f.Expect(get(f, name, &garagev1beta1.GarageNode{}).Status.DrainProof.CompletedAt).NotTo(gomega.BeNil())
 	f.expect("drain --cancel "+name, 0, "The drain is cancelled.")
@@ -102,6 +106,15 @@ func TestDrainsAndReplacesGarageNodes(t *testing.T) {
 	f.awaitIdle("garage")
 	f.expect("replace --yes "+name, 0, name+" is replaced.")
 	f.Expect(f.podChanges(before)).To(gomega.ConsistOf("Drain "+name, "Create garage-r1-storage-1"))
+}
+
+func TestRefusesAReplacementWhoseDrainWouldBlock(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	current := f.startGarage(1, 1)
+	f.must(f.apply(strings.Replace(current, "factor: 1", "factor: 1, consistencyMode: degraded", 1)))
+	f.awaitIdle("garage")
+	f.expect("replace --yes garage-storage-0", cli.ExitNo, "The replacement ends with a drain", "nothing was changed")
 }
 
 func TestDeclaresGarageNodeLost(t *testing.T) {

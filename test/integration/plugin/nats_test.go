@@ -131,6 +131,11 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.plan(manifest("NatsStream", "rival", "name: NEW_ORDERS, adoptionPolicy: Adopt, connectionRef: {name: demo}"),
 		"Blocked")
 
+	f.expect("status -n mistyped", cli.ExitUnknown, "No Holdfast resources found")
+	f.expect("replace demo-0 --cancel", cli.ExitNo, "nothing to cancel")
+	f.must(f.env.Client.Delete(ctx, get(f, "data-demo-0-0", &corev1.PersistentVolumeClaim{})))
+	f.expect("restart demo <<< n", cli.ExitNo, "Warning PVC data-demo-0-0 is being deleted")
+
 	f.unreachable.Store(true)
 	f.expect("check-node "+f.node(0), cli.ExitUnknown, "port forwarding to Pod demo-0-0", "do not power off")
 }

@@ -51,6 +51,7 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":true},"status":{"ceph":{"health":"HEALTH_OK"}}}`)
 	expect("replace osd.1 --yes", "", cli.ExitNo, "removeOSDsIfOutAndSafeToRemove")
 	expect("replace osd.1 --cancel", "", 0, "is cancelled")
+	expect("replace osd.1 --cancel", "", cli.ExitNo, "nothing to cancel")
 	f.patch(f.cluster, `{"spec":{"removeOSDsIfOutAndSafeToRemove":false}}`)
 	expect("replace osd.1", "osd.1", 0, "Swap the disk now")
 	f.Expect(f.osd(1).ReadyForSwap).To(gomega.BeTrue())

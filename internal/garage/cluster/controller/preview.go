@@ -72,7 +72,8 @@ func (r *Reconciler) Preview(
 	if layoutInput.ReadOnly && p.steps.Has(preview.Create, preview.Rebalance) {
 		p.steps.Note(preview.Wait, layout.ReadOnlyReason)
 	}
-	if err := errors.Join(p.previewRollout(ctx, inputs, layoutPlan), p.previewDrain(ctx, inputs, layoutPlan)); err != nil {
+	if err := errors.Join(p.previewRollout(ctx, inputs, layoutPlan), p.previewDrain(ctx, inputs, layoutPlan),
+		p.previewCycleDrain(ctx, inputs, layoutPlan)); err != nil {
 		p.steps.Note(preview.Unknown, err.Error())
 	}
 	if p.steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
@@ -223,6 +224,32 @@ func (p *previewer) previewDrain(ctx context.Context, inputs topology.Inputs, la
 			p.steps.Note(preview.Blocked, gate.Why)
 		default:
 			p.steps.Note(preview.Wait, gate.Why)
+		}
+	}
+	return nil
+}
+
+// cycleGates are the preconditions of a drain that adding a node does not satisfy.
+var cycleGates = []string{drain.GateMode, drain.GatePeers, drain.GateVersions, drain.GateEngine}
+
+// previewCycleDrain reports what would block the drain that ends a new cycle. By then the replacement has joined, and
+// cancelling needs a drain too.
+func (p *previewer) previewCycleDrain(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) error {
+	snap, cycles := p.snap, cycle.Decide(p.snap, true)
+	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == cycle.Create })
+	if i < 0 {
+		return nil
+	}
+	snap.Nodes = slices.Clone(snap.Nodes)
+	snap.Nodes[i].GarageNode = snap.Nodes[i].GarageNode.DeepCopy()
+	metav1.SetMetaDataAnnotation(&snap.Nodes[i].GarageNode.ObjectMeta, v1beta2.AnnotationDrain, "true")
+	in, err := inputs.Drain(ctx, snap, layoutPlan)
+	if err != nil {
+		return err
+	}
+	for _, gate := range drain.Decide(in, p.env.Clock.Now()).Gates {
+		if slices.Contains(cycleGates, gate.Name) {
+			p.steps.Note(preview.Blocked, "The replacement ends with a drain: "+gate.Why)
 		}
 	}
 	return nil
