@@ -44,6 +44,8 @@ type Config struct {
 	Images []string
 	// PrivateDevices hides the host's block devices from the nodes, and enables InsertDisk.
 	PrivateDevices bool
+	// Tools are the programs to run. By default, Up calls PrepareTools, which needs Go and the repository.
+	Tools *Tools
 }
 
 // Cluster is a running local cluster.

@@ -20,37 +20,26 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/cgroups"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/components"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/initd"
 	"github.com/holdfast-dev/holdfast/test/cluster/internal/layout"
-	"github.com/holdfast-dev/holdfast/test/cluster/internal/preflight"
-	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
-// timeout bounds each wait in Up.
-const timeout = 5 * time.Minute
+// timeout bounds each wait in Up. On an emulated CPU, the API server needs several minutes to start.
+const timeout = 10 * time.Minute
 
 func (u *upRun) clean(ctx context.Context) error { return clean(ctx, u.state) }
 
-func (u *upRun) tools(ctx context.Context) error {
-	box, err := toolbox.New(".", u.config.Progress)
-	if err != nil {
-		return err
-	}
-	if err := box.Check(ctx, preflight.Tools()...); err != nil {
-		return err
-	}
-	u.state.Version = box.KubernetesVersion()
-	u.state.Tools = map[string]string{}
-	for _, tool := range preflight.Tools() {
-		if u.state.Tools[tool], err = box.Bin(ctx, tool); err != nil {
+func (u *upRun) tools(ctx context.Context) (err error) {
+	tools := u.config.Tools
+	if tools == nil {
+		if tools, err = PrepareTools(ctx, u.config.Progress); err != nil {
 			return err
 		}
 	}
-	u.pause, err = images.Pause(ctx, box)
-	return err
+	u.state.Version, u.state.Tools, u.pause = tools.KubernetesVersion, tools.Dirs, tools.PauseImage
+	return nil
 }
 
 // hub starts the ancestor of all the cluster's processes.

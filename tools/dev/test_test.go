@@ -2,8 +2,10 @@ package main
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,8 +35,16 @@ func TestPackagesAreSelectedByBuildTagAndSystem(t *testing.T) {
 	}
 }
 
-func TestSlowestPackagesExist(t *testing.T) {
-	for _, dir := range slowestPackages {
+func TestExclusivePackageRunsAlone(t *testing.T) {
+	guest := rootModule + "/test/e2e/natsguest"
+	want := map[string][]string{"e2e": {"a", "b"}, "e2e-natsguest": {guest}}
+	if got := maps.Collect(batches("e2e", []string{"a", guest, "b"})); !maps.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestListedPackagesExist(t *testing.T) {
+	for _, dir := range slices.Concat(slowestPackages, exclusivePackages) {
 		if tests, err := filepath.Glob(filepath.Join("..", "..", dir, "*_test.go")); err != nil || len(tests) == 0 {
 			t.Errorf("%s has no tests (%v)", dir, err)
 		}

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"iter"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 )
@@ -81,6 +83,26 @@ func startOrder(importPath string) int {
 	return len(slowestPackages)
 }
 
+// exclusivePackages run alone. They emulate a CPU, and time out if they have to share the host's.
+var exclusivePackages = []string{"test/e2e/natsguest"}
+
+// batches yields the groups of packages that run together, each with the name of its output directory.
+func batches(tier string, packages []string) iter.Seq2[string, []string] {
+	isExclusive := func(importPath string) bool {
+		return slices.Contains(exclusivePackages, strings.TrimPrefix(importPath, rootModule+"/"))
+	}
+	return func(yield func(string, []string) bool) {
+		if shared := slices.DeleteFunc(slices.Clone(packages), isExclusive); len(shared) > 0 && !yield(tier, shared) {
+			return
+		}
+		for _, importPath := range packages {
+			if isExclusive(importPath) && !yield(tier+"-"+path.Base(importPath), []string{importPath}) {
+				return
+			}
+		}
+	}
+}
+
 // testPackages returns the import paths of the module's packages that have test files in the tier, in start order.
 func (r *repo) testPackages(ctx context.Context, module string, t tier, system string) ([]string, error) {
 	listed, err := r.listTestFiles(ctx, module, t.tag)
@@ -95,8 +117,8 @@ func (r *repo) testPackages(ctx context.Context, module string, t tier, system s
 	}
 	var packages []string
 	for _, line := range listed {
-		if path, _, ok := strings.Cut(line, " "); ok && !slices.Contains(untagged, line) && inSystem(path, system) {
-			packages = append(packages, path)
+		if name, _, ok := strings.Cut(line, " "); ok && !slices.Contains(untagged, line) && inSystem(name, system) {
+			packages = append(packages, name)
 		}
 	}
 	slices.SortStableFunc(packages, func(a, b string) int { return startOrder(a) - startOrder(b) })

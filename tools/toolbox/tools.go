@@ -138,6 +138,7 @@ func developerTools() []Tool {
 		released("1.21.3", goTool("cert-manager", ".", nil)),
 		released("0.3.0", goTool("crd-ref-docs", "github.com/elastic/crd-ref-docs", nil)),
 		released("0.5.0", Tool{Name: "natscli", Programs: map[string]string{"nats": "github.com/nats-io/natscli/nats"}}),
+		released("0.8.0", goTool("kube-network-policies", "sigs.k8s.io/kube-network-policies/cmd", nil)),
 		released("0.18.1", goTool("ko", "github.com/google/ko", conda("ko=0.18.1"))),
 		goTool("controller-gen", "sigs.k8s.io/controller-tools/cmd/controller-gen", nil),
 		// The conda-forge build lacks the Kubernetes API linter plugin.

@@ -61,8 +61,7 @@ func sources() []source {
 			program: "prometheus-nats-exporter", ports: []string{"7777/tcp"}, system: NATS,
 		},
 		{
-			ref: "holdfast.dev/testbox:dev", module: "test/cluster", pkg: "images/testbox", program: "testbox",
-			user: unprivileged,
+			ref: Testbox, module: "test/cluster", pkg: "images/testbox", program: "testbox", user: unprivileged,
 		},
 		{
 			ref: "holdfast.dev/nats-cluster-controller:dev", module: ".", pkg: "cmd/nats-cluster-controller",
@@ -168,6 +167,22 @@ func BuildFor(ctx context.Context, box *toolbox.Box, arch, dir string, refs ...s
 		paths = append(paths, path)
 	}
 	return paths, nil
+}
+
+// Retag builds the image ref under another tag in dir, and returns the archive's path.
+func Retag(ctx context.Context, box *toolbox.Box, dir, ref, tag string) (string, error) {
+	for _, s := range sources() {
+		if s.ref != ref {
+			continue
+		}
+		program, err := s.binary(ctx, box)
+		if err != nil {
+			return "", fmt.Errorf("image %s: %w", ref, err)
+		}
+		s.ref = ref[:strings.LastIndex(ref, ":")+1] + tag
+		return s.write(dir, program)
+	}
+	return "", fmt.Errorf("unknown image %q", ref)
 }
 
 // FromBinary writes an image of a host binary and its shared libraries to dir, and returns the archive's path. ref must

@@ -10,6 +10,8 @@ import (
 const (
 	// Ledger is the image of the load generator.
 	Ledger = "holdfast.dev/ledger:dev"
+	// Testbox is the image of a small program that reads files and opens connections.
+	Testbox = "holdfast.dev/testbox:dev"
 	// Exporter is the default metrics sidecar of a NatsCluster. The local image contains a stand-in.
 	Exporter = "docker.io/natsio/prometheus-nats-exporter:0.20.2"
 )

@@ -25,8 +25,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
+	"github.com/holdfast-dev/holdfast/test/e2e/guest"
 	"github.com/holdfast-dev/holdfast/test/e2e/realceph"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
 // osds is indexed by OSD ID. osd.N starts on the disk oldN, and moves to newN.
@@ -56,10 +58,18 @@ func TestMain(m *testing.M) {
 
 func TestReplaceLVMOSDs(t *testing.T) {
 	tier.FullOnly(t)
-	if os.Getenv("HOLDFAST_GUEST") == "" {
-		runInGuest(t, "meta", "old0", "old1", "old2", "old3", "new0", "new1", "new2")
+	if !guest.Inside() {
+		box, err := toolbox.New(".", t.Output())
+		must(t, err)
+		rootfs, err := realceph.RootFS(t.Context(), box, realceph.Stable)
+		must(t, err)
+		guest.Run(t, box, guest.Config{
+			RootFS: rootfs, Files: realceph.Files(box),
+			Disks: []string{"meta", "old0", "old1", "old2", "old3", "new0", "new1", "new2"},
+		})
 		return
 	}
+	sh(t, "modprobe --all xts dm-crypt")
 	startCeph(t)
 	verified := make(chan error, 1)
 	go func() {
@@ -280,4 +290,19 @@ func run(ctx context.Context, argv ...string) ([]byte, error) {
 		return out, fmt.Errorf("%v: %w\n%s", argv, err, exit.Stderr)
 	}
 	return out, err
+}
+
+// sh runs a shell script and returns its trimmed standard output.
+func sh(t *testing.T, format string, args ...any) string {
+	t.Helper()
+	out, err := run(t.Context(), "bash", "-ec", fmt.Sprintf(format, args...))
+	must(t, err)
+	return strings.TrimSpace(string(out))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

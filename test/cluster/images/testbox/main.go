@@ -1,15 +1,19 @@
-// Command testbox reads and writes files in test Pods, whose images have no shell.
+// Command testbox reads and writes files and opens connections in test Pods, whose images have no shell.
 //
 //	testbox write FILE TEXT   append TEXT as a line, print the file, then wait for a signal
 //	testbox append FILE TEXT  append TEXT as a line and exit
 //	testbox read FILE         print the file and exit
+//	testbox dial ADDRESS...   print the TCP addresses that accept a connection within ten seconds
 package main
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
+	"time"
 )
 
 func main() {
@@ -36,8 +40,24 @@ func run(args []string) error {
 		return add(args[1], args[2])
 	case len(args) == 2 && args[0] == "read":
 		return show(args[1])
+	case len(args) > 1 && args[0] == "dial":
+		dial(args[1:])
+		return nil
 	}
-	return fmt.Errorf("usage: testbox write FILE TEXT | append FILE TEXT | read FILE; not %q", args)
+	return fmt.Errorf("usage: testbox write FILE TEXT | append FILE TEXT | read FILE | dial ADDRESS...; not %q", args)
+}
+
+func dial(addresses []string) {
+	var done sync.WaitGroup
+	for _, address := range addresses {
+		done.Go(func() {
+			if conn, err := net.DialTimeout("tcp", address, 10*time.Second); err == nil {
+				fmt.Println(address)
+				_ = conn.Close()
+			}
+		})
+	}
+	done.Wait()
 }
 
 func add(file, text string) error {
