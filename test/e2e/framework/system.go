@@ -198,7 +198,13 @@ func (e *Env) Use(ctx context.Context, system System) error {
 // Install installs or upgrades the system's chart and waits until the operator is ready. values are extra
 // "key=value" chart settings.
 func (e *Env) Install(ctx context.Context, system System, values ...string) error {
-	_, err := e.Helm(ctx, "upgrade", "--install", system.Release, filepath.Join(e.Box.Root, "charts", system.chart),
+	return e.installChart(ctx, system, e.chartDir(system), values...)
+}
+
+func (e *Env) chartDir(system System) string { return filepath.Join(e.Box.Root, "charts", system.chart) }
+
+func (e *Env) installChart(ctx context.Context, system System, chart string, values ...string) error {
+	_, err := e.Helm(ctx, "upgrade", "--install", system.Release, chart,
 		"--namespace", Namespace, "--create-namespace", "--wait", "--timeout", "3m", "--set", system.settings(values...))
 	return err
 }

@@ -205,9 +205,15 @@ func (f *Test) ExpectReadThrough(report ledger.Report, members uint64) {
 	}
 }
 
-// ExpectSteadyState checks that the operator writes nothing. It first waits for the status fields that come from
-// gossip, which appear one reconcile after Ready.
+// ExpectSteadyState checks that the operator writes nothing once the status is complete.
 func (f *Test) ExpectSteadyState() {
+	f.Helper()
+	f.UntilGossiped()
+	f.Test.ExpectSteadyState()
+}
+
+// UntilGossiped waits for the status fields that come from gossip, which appear one reconcile after Ready.
+func (f *Test) UntilGossiped() {
 	f.Helper()
 	f.Must(framework.Until(f.Context(), 2*time.Minute, "every node's hostname and address",
 		func(context.Context) (bool, string) {
@@ -218,5 +224,4 @@ func (f *Test) ExpectSteadyState() {
 			}
 			return true, ""
 		}))
-	f.Test.ExpectSteadyState()
 }

@@ -1,0 +1,45 @@
+//go:build linux && e2e
+
+package garage_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
+)
+
+// TestChartUpgradeRestartsOnlyChangedNodes upgrades, uninstalls and reinstalls the chart under load. None of these
+// touches a node. A new default Garage image restarts each node once. No object is lost.
+func TestChartUpgradeRestartsOnlyChangedNodes(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(faults.Start(t, framework.Garage()))
+	ctx := f.Context()
+	load := f.StartLoad(f.Apply("quickstart/cluster.yaml", 3*time.Minute), "--rate=1")
+	f.UntilGossiped()
+
+	f.Must(load.Mark(ctx, "upgrade"))
+	f.ExpectServersUntouched(func() { f.Upgrade("operator.logLevel=debug") })
+	f.Must(load.EndWithEnough(ctx))
+
+	f.Must(load.Mark(ctx, "uninstall and reinstall"))
+	f.ExpectServersUntouched(func() {
+		f.Must(f.Uninstall(ctx, f.System))
+		f.Must(load.EndWithEnough(ctx)) // The cluster accepts writes without an operator.
+		f.Upgrade()
+	})
+
+	version := toolbox.Newest(toolbox.GarageServers)
+	f.LoadRetagged(images.GarageServer(version), "v"+version+"-next")
+	next := images.GarageServer(version + "-next")
+	f.Must(load.Mark(ctx, "new default image"))
+	f.ExpectRolledOnce(garageenv.Name, next, 3, func() { f.Upgrade("operator.garageImage=" + next) })
+	f.Until(3*time.Minute, "ready", garageenv.Ready)
+	f.Must(load.EndWithEnough(ctx))
+
+	f.ExpectReadThrough(f.VerifyLoad(load), 3)
+}
