@@ -201,7 +201,9 @@ func (e *Env) Install(ctx context.Context, system System, values ...string) erro
 	return e.installChart(ctx, system, e.chartDir(system), values...)
 }
 
-func (e *Env) chartDir(system System) string { return filepath.Join(e.Box.Root, "charts", system.chart) }
+func (e *Env) chartDir(system System) string {
+	return filepath.Join(e.Box.Root, "charts", system.chart)
+}
 
 func (e *Env) installChart(ctx context.Context, system System, chart string, values ...string) error {
 	_, err := e.Helm(ctx, "upgrade", "--install", system.Release, chart,
