@@ -44,12 +44,12 @@ func (b *fixture) throughManager() *atomic.Int64 {
 	app, err := labels.NewRequirement("test.holdfast.dev/app", selection.Exists, nil)
 	b.must(err)
 	narrow := cache.ByObject{Label: labels.NewSelector().Add(*app)}
+	cached := map[client.Object]cache.ByObject{
+		&corev1.ConfigMap{}: narrow, &corev1.Service{}: narrow, &appsv1.StatefulSet{}: narrow,
+		&networkingv1.NetworkPolicy{}: narrow, &policyv1.PodDisruptionBudget{}: narrow,
+	}
 	m, err := manager.New(cluster, manager.Options{
-		Scheme: env.NewScheme(), FieldOwner: fieldOwner, MetricsAddress: "0",
-		Cached: map[client.Object]cache.ByObject{
-			&corev1.ConfigMap{}: narrow, &corev1.Service{}: narrow, &appsv1.StatefulSet{}: narrow,
-			&networkingv1.NetworkPolicy{}: narrow, &policyv1.PodDisruptionBudget{}: narrow,
-		},
+		Scheme: env.NewScheme(), FieldOwner: fieldOwner, MetricsAddress: "0", Cached: cached,
 	})
 	b.must(err)
 	ctx, cancel := context.WithCancel(b.Context())
@@ -57,6 +57,12 @@ func (b *fixture) throughManager() *atomic.Int64 {
 	go func() { ended <- m.Start(ctx) }()
 	b.Cleanup(func() { cancel(); b.must(<-ended) })
 	b.Applier = apply.Applier{Client: m.GetClient(), Reader: m.GetAPIReader(), Owner: fieldOwner, DigestAnnotation: digest}
+	// The manager starts its informers in the background, and WaitForCacheSync covers only those that already exist.
+	// Start them all now, so that their initial List requests are not counted later.
+	for kind := range cached {
+		_, err := m.GetCache().GetInformer(ctx, kind)
+		b.must(err)
+	}
 	if !m.GetCache().WaitForCacheSync(ctx) {
 		b.Fatal("caches did not sync")
 	}
