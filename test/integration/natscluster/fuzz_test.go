@@ -23,9 +23,10 @@ const seed = 20261129
 
 // Submits random, often invalid specs. A rejection must name the field. An accepted spec must create servers or report
 // the offending field. A valid cluster must be reconciled regardless of the others.
+//
+// The test is not parallel, because its 120 clusters saturate the API server that the package's tests share.
 func TestRandomSpecs(t *testing.T) {
 	tier.FullOnly(t)
-	t.Parallel()
 	l := newLab(t)
 	l.startController(controllerOptions{})
 	secret, _ := selfSigned(t, "there", "f.svc")
