@@ -207,7 +207,7 @@ func garageProgress(cluster v1beta2.GarageClusterStatus, found metav1.Condition)
 			o.Done, o.Total = i, len(drainPhases)
 		}
 	case found.Reason == v1beta2.ReasonRollingOut: // only the message has the count
-		if _, err := fmt.Sscanf(found.Message, "%s is being replaced (%d of %d", &o.Step, &o.Done, &o.Total); err == nil {
+		if _, err := fmt.Sscanf(found.Message, "%s is restarting (%d of %d", &o.Step, &o.Done, &o.Total); err == nil {
 			o.Done--
 		}
 	}

@@ -35,7 +35,7 @@ func TestUpgradeRecoversFromBadImage(t *testing.T) {
 	f.Must(load.Mark(ctx, "a missing image"))
 	f.ApplyManifest("upgrade/missing-image.yaml")
 	untilMessage(f, v1beta2.ConditionStorageRolloutReady, v1beta2.ReasonRollingOut,
-		"garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for 3s), from "+
+		"garage-storage-0 is restarting (1 of 3, each must catch up and stay healthy for 3s), from "+
 			"dxflrs/garage:v2.3.0 to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not "+
 			"ready: container garage, ImagePullBackOff")
 	f.Must(load.EndWithEnough(ctx))

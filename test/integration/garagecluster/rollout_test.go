@@ -139,7 +139,7 @@ func TestMissingImageStopsRollout(t *testing.T) {
 	}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = "dxflrs/garage:v2.99.0" })
 	l.Eventually(func() string { return l.rolloutCondition(cluster) }).Should(gomega.ContainSubstring(
-		"False RollingOut: garage-storage-0 is being replaced (1 of 3, each must catch up and stay healthy for " +
+		"False RollingOut: garage-storage-0 is restarting (1 of 3, each must catch up and stay healthy for " +
 			"3s), from " + image + " to dxflrs/garage:v2.99.0. The rollout waits for this node: its new Pod is not " +
 			"ready: container garage, ImagePullBackOff"))
 	l.Consistently(func(g gomega.Gomega) {

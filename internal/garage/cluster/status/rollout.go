@@ -57,13 +57,13 @@ func (r Report) hasUnreadyMember(next v1beta2.GarageClusterStatus, nodes map[str
 	})
 }
 
-// replacing describes the node being replaced, what it is waiting for, and what the user can do.
+// replacing describes the node whose Pod is being replaced, what it is waiting for, and what the user can do.
 func (r Report) replacing() string {
 	plan := r.Rollout
 	name := plan.Journal.GarageNodeName
 	after := slices.DeleteFunc(slices.Clone(plan.Behind), func(behind string) bool { return behind == name })
 	// Each node needs two healthy observations, however quickly it restarts.
-	message := fmt.Sprintf("%s is being replaced (%d of %d, each must catch up and stay healthy for %s)%s", name,
+	message := fmt.Sprintf("%s is restarting (%d of %d, each must catch up and stay healthy for %s)%s", name,
 		len(r.nodes())-len(after), len(r.nodes()), health.StablePeriod, r.images(name))
 	switch {
 	case plan.Action != nil:

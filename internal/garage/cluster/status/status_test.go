@@ -264,7 +264,7 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)",
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay healthy for 3s)",
 			},
 		},
 		"image change": {
@@ -278,7 +278,7 @@ func TestConditions(t *testing.T) {
 				(*r.Nodes)[2].Pod = nil
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (1 of 3, each must catch up and stay " +
+				rolled: "False RollingOut: g-storage-0 is restarting (1 of 3, each must catch up and stay " +
 					"healthy for 3s), from garage:2 to garage:3",
 			},
 		},
@@ -291,7 +291,7 @@ func TestConditions(t *testing.T) {
 				setImages(r, 1, "garage:2", "garage:2")
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay " +
+				rolled: "False RollingOut: g-storage-0 is restarting (2 of 3, each must catch up and stay " +
 					"healthy for 3s), from garage:2 to garage:3",
 			},
 		},
@@ -305,7 +305,7 @@ func TestConditions(t *testing.T) {
 				setImages(r, 2, "garage:2", "garage:2")
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (2 of 3, each must catch up and stay healthy for 3s)",
+				rolled: "False RollingOut: g-storage-0 is restarting (2 of 3, each must catch up and stay healthy for 3s)",
 			},
 		},
 		"no shared layout and a missing PVC": {
@@ -327,7 +327,7 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay " +
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
 					"healthy for 3s). The rollout waits for this node: its new Pod is not ready: container garage, " +
 					"ImagePullBackOff. The Pod cannot start: check kubectl describe pod g-storage-0-0 -n ns, and " +
 					"fix or revert the spec",
@@ -341,7 +341,7 @@ func TestConditions(t *testing.T) {
 				r.Cluster.Status.LayoutVersion = new(int64(1))
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay " +
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
 					"healthy for 3s). The rollout waits for this node: it is not ready. " +
 					"If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix or revert the spec; " +
 					"or recreate the node, which holds no data yet: kubectl delete garagenode g-storage-0 -n ns",
@@ -355,7 +355,7 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay " +
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay " +
 					"healthy for 3s). The rollout waits for this node: it is not ready. " +
 					"If this persists, check kubectl describe pod g-storage-0-0 -n ns, and fix its GarageNode, " +
 					"because the cluster spec is locked during a drain",
@@ -369,7 +369,7 @@ func TestConditions(t *testing.T) {
 				}
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s). " +
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay healthy for 3s). " +
 					"Waiting for PVCsRetained (claim c is being deleted). The rollout then continues automatically.",
 			},
 		},
@@ -378,7 +378,7 @@ func TestConditions(t *testing.T) {
 				r.Rollout = &rollout.Plan{Journal: &v1beta2.StorageRollout{GarageNodeName: "g-storage-0"}}
 			},
 			want: map[string]string{
-				rolled: "False RollingOut: g-storage-0 is being replaced (3 of 3, each must catch up and stay healthy for 3s)",
+				rolled: "False RollingOut: g-storage-0 is restarting (3 of 3, each must catch up and stay healthy for 3s)",
 			},
 		},
 		"warning keeps Ready true": {

@@ -145,7 +145,7 @@ func classify(snap observe.Snapshot, node observe.Node, restarted []string) (dis
 	case process.FullDisk() != "":
 		return disruption.Impaired, "has a full disk"
 	case node.Name() == snap.Cluster.Status.StorageRollout.GarageNodeName:
-		return disruption.Impaired, "is being replaced"
+		return disruption.Impaired, "is restarting"
 	case snap.Cluster.Status.FactorMigration.Running():
 		return disruption.Impaired, "is changing its replication factor"
 	case slices.Contains(restarted, node.Name()):

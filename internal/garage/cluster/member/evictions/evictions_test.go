@@ -58,7 +58,7 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 			"a has a full disk",
 		},
 		"rollout": {
-			func(s observe.Snapshot) { s.Cluster.Status.StorageRollout.GarageNodeName = "a" }, "a is being replaced",
+			func(s observe.Snapshot) { s.Cluster.Status.StorageRollout.GarageNodeName = "a" }, "a is restarting",
 		},
 		"joining node": {func(s observe.Snapshot) { s.Nodes[0].Pod, s.Nodes[0].GarageNode.Status.InLayout = nil, nil }, ""},
 		"fixed budget": {func(s observe.Snapshot) {

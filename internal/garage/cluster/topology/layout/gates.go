@@ -256,4 +256,4 @@ func full(v view) (string, bool) {
 }
 
 // replaced blocks while a rollout step is in progress.
-func replaced(v view) (string, bool) { return v.Replaced + " is being replaced", v.Replaced != "" }
+func replaced(v view) (string, bool) { return v.Replaced + " is restarting", v.Replaced != "" }
