@@ -95,7 +95,7 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, erro
 	if o.full {
 		env = []string{"HOLDFAST_FULL=1"}
 		// The test cache ignores variables that are read before the first test, as the model searches do.
-		t.flags = append(t.flags, "-count=1")
+		t.flags = slices.Concat(t.flags, t.fullFlags, []string{"-count=1"})
 	}
 	if t.name == "integration" {
 		programs, err := r.integrationEnv(ctx, selectServers(o.full, o.system))
@@ -113,15 +113,13 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, erro
 	start := time.Now()
 	for _, module := range modules {
 		packages, err := r.testPackages(ctx, module, t, o.system)
+		if err == nil && len(packages) > 0 {
+			// An e2e test may have to compile its tools first, hence the long timeout.
+			args := slices.Concat([]string{"-tags=" + t.tag, "-run=" + o.pattern, "-timeout=90m"}, t.flags, packages)
+			err = r.goTest(ctx, t.name, module, env, args, events)
+		}
 		if err != nil {
 			return res, err
-		}
-		for name, batch := range batches(t.name, packages) {
-			// An e2e test may have to compile its tools first, hence the long timeout.
-			args := slices.Concat([]string{"-tags=" + t.tag, "-run=" + o.pattern, "-timeout=90m"}, t.flags, batch)
-			if err := r.goTest(ctx, name, module, env, args, events); err != nil {
-				return res, err
-			}
 		}
 	}
 	res.tally, res.took = events.tally, time.Since(start)

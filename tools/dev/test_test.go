@@ -2,10 +2,8 @@ package main
 
 import (
 	"bytes"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -35,16 +33,8 @@ func TestPackagesAreSelectedByBuildTagAndSystem(t *testing.T) {
 	}
 }
 
-func TestExclusivePackageRunsAlone(t *testing.T) {
-	guest := rootModule + "/test/e2e/natsguest"
-	want := map[string][]string{"e2e": {"a", "b"}, "e2e-natsguest": {guest}}
-	if got := maps.Collect(batches("e2e", []string{"a", guest, "b"})); !maps.EqualFunc(got, want, slices.Equal) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-func TestListedPackagesExist(t *testing.T) {
-	for _, dir := range slices.Concat(slowestPackages, exclusivePackages) {
+func TestSlowestPackagesExist(t *testing.T) {
+	for _, dir := range slowestPackages {
 		if tests, err := filepath.Glob(filepath.Join("..", "..", dir, "*_test.go")); err != nil || len(tests) == 0 {
 			t.Errorf("%s has no tests (%v)", dir, err)
 		}

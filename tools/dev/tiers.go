@@ -3,10 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"iter"
 	"os"
 	"os/exec"
-	"path"
 	"slices"
 	"strings"
 )
@@ -22,17 +20,18 @@ type tier struct {
 	name string
 	// tag is the build tag of the tier's test files. Unit tests have none.
 	tag string
-	// flags are passed to go test.
-	flags []string
+	// flags are passed to go test. fullFlags follow them in a run that includes the slow tests, and so override them.
+	flags, fullFlags []string
 }
 
 // tiers returns the tiers in the order they run. Tests on real servers mostly wait, so more of their packages run at
-// once than there may be CPUs.
+// once than there may be CPUs. The slow e2e tests are an exception: one package runs two clusters or emulates a CPU,
+// and times out if it has to share the host.
 func tiers() []tier {
 	return []tier{
 		{name: "unit"},
 		{name: "integration", tag: "integration", flags: []string{"-count=1", "-p=3"}},
-		{name: "e2e", tag: "e2e", flags: []string{"-count=1", "-p=2"}},
+		{name: "e2e", tag: "e2e", flags: []string{"-count=1", "-p=2"}, fullFlags: []string{"-p=1"}},
 	}
 }
 
@@ -83,26 +82,6 @@ func startOrder(importPath string) int {
 	return len(slowestPackages)
 }
 
-// exclusivePackages run alone. They emulate a CPU, and time out if they have to share the host's.
-var exclusivePackages = []string{"test/e2e/natsguest"}
-
-// batches yields the groups of packages that run together, each with the name of its output directory.
-func batches(tier string, packages []string) iter.Seq2[string, []string] {
-	isExclusive := func(importPath string) bool {
-		return slices.Contains(exclusivePackages, strings.TrimPrefix(importPath, rootModule+"/"))
-	}
-	return func(yield func(string, []string) bool) {
-		if shared := slices.DeleteFunc(slices.Clone(packages), isExclusive); len(shared) > 0 && !yield(tier, shared) {
-			return
-		}
-		for _, importPath := range packages {
-			if isExclusive(importPath) && !yield(tier+"-"+path.Base(importPath), []string{importPath}) {
-				return
-			}
-		}
-	}
-}
-
 // testPackages returns the import paths of the module's packages that have test files in the tier, in start order.
 func (r *repo) testPackages(ctx context.Context, module string, t tier, system string) ([]string, error) {
 	listed, err := r.listTestFiles(ctx, module, t.tag)
@@ -117,8 +96,8 @@ func (r *repo) testPackages(ctx context.Context, module string, t tier, system s
 	}
 	var packages []string
 	for _, line := range listed {
-		if name, _, ok := strings.Cut(line, " "); ok && !slices.Contains(untagged, line) && inSystem(name, system) {
-			packages = append(packages, name)
+		if path, _, ok := strings.Cut(line, " "); ok && !slices.Contains(untagged, line) && inSystem(path, system) {
+			packages = append(packages, path)
 		}
 	}
 	slices.SortStableFunc(packages, func(a, b string) int { return startOrder(a) - startOrder(b) })
