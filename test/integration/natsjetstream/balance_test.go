@@ -165,8 +165,9 @@ func TestBalancersLoseNoMessages(t *testing.T) {
 			f.unpin(stream)
 		}
 	}
-	f.pileLeaders(3)
 	ledger := f.startLedger(3, 0)
+	f.pileLeaders(3)
+	f.pileConsumerLeaders("ledger-0") // randomly placed consumer leaders could even out every pool
 	balancers := f.sample("jetstream-balancers.yaml", "interval: 1m", "interval: 500ms\n  dryRun: true")
 	system, account := balancers[0], balancers[1]
 	t.Logf("leader moves: %+v", ledger.During("leaders", func() { f.edit(account, "dryRun: false", balanced) }))

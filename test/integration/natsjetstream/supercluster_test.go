@@ -195,6 +195,21 @@ func (f *supercluster) pileLeaders(n int) {
 	}).WithPolling(time.Second).Should(gomega.HaveLen(n))
 }
 
+// pileConsumerLeaders makes east-0 the leader of the stream's consumers, of which there must be at least one.
+func (f *supercluster) pileConsumerLeaders(name string) {
+	f.Helper()
+	stream, err := f.js.Stream(f.Context(), name)
+	f.must(err)
+	f.Eventually(func() (leaders []string) {
+		for info := range stream.ListConsumers(f.Context()).Info() {
+			if leaders = append(leaders, info.Cluster.Leader); info.Cluster.Leader != "east-0" {
+				_ = jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(f.Context(), name, info.Name, "east-0")
+			}
+		}
+		return leaders
+	}).WithPolling(time.Second).Should(gomega.And(gomega.Not(gomega.BeEmpty()), gomega.HaveEach("east-0")))
+}
+
 // startLedger publishes to the streams ledger-0, ledger-1 and so on, through east-0.
 func (f *supercluster) startLedger(streams, counters int) *ledgerproc.Ledger {
 	dir := f.TempDir()
