@@ -34,6 +34,8 @@ const (
 	ExitNo = 2
 	// ExitUnknown means that there is no answer, or not within the timeout.
 	ExitUnknown = 3
+	// ExitLoss means that applying the manifests would discard data or credentials.
+	ExitLoss = 4
 )
 
 // pollInterval applies to --watch and to following an operation.

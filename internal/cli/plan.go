@@ -25,7 +25,8 @@ func (a *app) planCommand() *cobra.Command {
 The API server validates each object in a dry run, and the operators' own code decides on the live state.
 Nothing is changed.
 
-Exits with 2 if a change would be rejected or blocked, and with 3 if its effect is unknown.`,
+Exits with 4 if a change would discard data or credentials. Otherwise, exits with 2 if a change would be rejected or
+blocked, and with 3 if its effect is unknown.`,
 		Example: `  kubectl holdfast plan -f nats.yaml
   kubectl holdfast plan -k overlays/production --server-side --field-manager kustomize-controller`,
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
@@ -43,6 +44,9 @@ Exits with 2 if a change would be rejected or blocked, and with 3 if its effect 
 				result.Objects = append(result.Objects, object)
 			}
 			a.answer(result.Has(preview.Rejected, preview.Blocked), result.Has(preview.Unknown))
+			if result.Has(preview.Discard) {
+				a.exitCode = ExitLoss
+			}
 			return a.print(&result)
 		}),
 	}

@@ -18,6 +18,7 @@ import (
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
 // ErrRefused marks a request that the operator does not carry out.
@@ -36,6 +37,11 @@ type Request struct {
 	Danger string
 	// Confirmation is what the user must type. It is empty for a cancellation, and a name if data can be lost.
 	Confirmation string
+	// Loss is what the operation discards, in addition to what the prediction for Preview reports. If either is not
+	// empty, the user must type a name even if Confirmation is Yes.
+	Loss loss.Loss
+	// AcceptsLoss reports that the command line already gives up the data of a member that it names.
+	AcceptsLoss bool
 	// Preview, if set, is the annotated object, for which the operator's response can be predicted.
 	Preview client.Object
 	// Done reports whether the operation has ended or needs the user's next step. Outcome describes that state.
@@ -105,6 +111,7 @@ func Replace(ctx context.Context, s *kube.Session, ref string, o Options) (*Requ
 	}
 	r := &Request{
 		Cluster: cluster, Title: "Replace " + member.Name, Confirmation: Yes, Outcome: member.Name + " is replaced.",
+		AcceptsLoss: o.Lost,
 	}
 	if o.Cancel {
 		r.Title, r.Confirmation, r.Outcome = "Cancel the replacement of "+member.Name, "", "The replacement is cancelled."

@@ -144,7 +144,7 @@ var boilerplate = regexp.MustCompile(`^.*strict decoding error: |^\S+ "[^"]*" is
 var colors = map[preview.Action]view.Color{
 	preview.Restart: view.Yellow, preview.Drain: view.Yellow, preview.Remove: view.Yellow, preview.Replace: view.Yellow,
 	preview.Rebalance: view.Yellow, preview.Wait: view.Yellow, preview.Unknown: view.Yellow, preview.Skipped: view.Cyan,
-	preview.Migrate: view.Red, preview.Blocked: view.Red, preview.Rejected: view.Red,
+	preview.Migrate: view.Red, preview.Blocked: view.Red, preview.Rejected: view.Red, preview.Discard: view.Red,
 }
 
 // Print writes the result for people.
@@ -156,13 +156,25 @@ func (r *Result) Print(p *view.Printer) {
 		}
 		PrintSteps(p, object.Steps)
 	}
+	if !r.Has(preview.Discard) {
+		return
+	}
+	// The summary comes last, where a long plan cannot hide it.
+	p.Heading("DATA LOSS: applying these manifests discards the following without further confirmation")
+	for _, object := range r.Objects {
+		for _, phrase := range object.Steps.Loss().Phrases() {
+			p.Field(view.Red, "Lost", phrase+" ("+object.Kind+" "+path.Join(object.Namespace, object.Name)+")")
+		}
+	}
 }
 
 // PrintSteps writes one field per step.
 func PrintSteps(p *view.Printer, steps preview.Steps) {
 	for _, step := range steps {
 		text := step.Reason
-		if len(step.Targets) > 0 {
+		if len(step.Loss) > 0 {
+			text = step.Loss.String() + ", because " + step.Reason
+		} else if len(step.Targets) > 0 {
 			text = msgfmt.Because(strings.Join(step.Targets, ", "), step.Reason)
 		}
 		p.Field(cmp.Or(colors[step.Action], view.Green), string(step.Action), text)

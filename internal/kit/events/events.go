@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/events"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -101,6 +102,17 @@ func (r Recorder) Action(obj, related runtime.Object, reason, action, note strin
 // Warning is like Action, but emits a Warning event and logs at warn level.
 func (r Recorder) Warning(obj, related runtime.Object, reason, action, note string) {
 	r.emit(obj, related, action, Event{Type: corev1.EventTypeWarning, Reason: reason, Note: note})
+}
+
+// ReasonDiscarding is the reason of the event that states a loss.
+const ReasonDiscarding = "Discarding"
+
+// Discard emits and logs a Warning event for an action that discards something with the user's consent. cause is a
+// clause such as "spec.maxMsgs is lowered". Discard does nothing if lost is empty.
+func (r Recorder) Discard(obj, related runtime.Object, cause string, lost loss.Loss) {
+	if len(lost) > 0 {
+		r.Warning(obj, related, ReasonDiscarding, "Discard", "Discarding "+lost.String()+", because "+cause)
+	}
 }
 
 // Gates emits and logs the gates that block an operation, such as "Rollout". An empty list is only logged, because

@@ -4,6 +4,8 @@ package preview
 
 import (
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
 // An Action is one kind of consequence. docs/reference/kubectl-holdfast.md explains each.
@@ -23,6 +25,7 @@ const (
 	Remove    Action = "Remove"
 	Replace   Action = "Replace"
 	Migrate   Action = "Migrate"
+	Discard   Action = "Discard"
 )
 
 // Actions that delay or prevent the change, or its prediction.
@@ -39,6 +42,8 @@ type Step struct {
 	Action  Action   `json:"action"`
 	Targets []string `json:"targets,omitempty"`
 	Reason  string   `json:"reason,omitempty"`
+	// Loss is set if the action is Discard.
+	Loss loss.Loss `json:"loss,omitempty"`
 }
 
 // Steps is the predicted response to a change.
@@ -62,6 +67,23 @@ func (s *Steps) Note(action Action, reason string) {
 	if reason != "" {
 		*s = append(*s, Step{Action: action, Reason: reason})
 	}
+}
+
+// Discard records what the operator would discard without further confirmation, if anything. cause is a clause such as
+// "spec.maxMsgs is lowered". A loss on which the operator would block is a Blocked step instead.
+func (s *Steps) Discard(cause string, lost loss.Loss) {
+	if len(lost) > 0 {
+		*s = append(*s, Step{Action: Discard, Reason: cause, Loss: lost})
+	}
+}
+
+// Loss returns everything that the steps discard.
+func (s Steps) Loss() loss.Loss {
+	var all loss.Loss
+	for _, step := range s {
+		all = append(all, step.Loss...)
+	}
+	return all
 }
 
 // Has reports whether any step has one of the actions.

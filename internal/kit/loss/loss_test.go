@@ -1,0 +1,22 @@
+package loss_test
+
+import (
+	"testing"
+
+	. "github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+)
+
+func TestLossNamesObjectsAndCounts(t *testing.T) {
+	lost := loss.Loss{
+		loss.Exactly("stream", "a", 90, "message"), loss.Exactly("stream", "b", 1, "message"),
+		loss.AtMost("stream", "c", 7, "message"), loss.Unknown("bucket", "d", "object"), loss.Whole("key", "e"),
+		loss.Whole("PVC", "f"),
+	}
+	g := NewWithT(t)
+	g.Expect(lost.String()).To(Equal("90 messages of stream a, 1 message of stream b, up to 7 messages of stream c, " +
+		"an unknown number of objects of bucket d, key e and 1 more"))
+	g.Expect(lost.Objects()).To(Equal("stream a, stream b, stream c, bucket d, key e and 1 more"))
+	g.Expect(lost.Phrases()).To(HaveLen(6))
+}
