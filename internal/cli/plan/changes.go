@@ -7,18 +7,20 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/holdfast-dev/holdfast/internal/cli/redact"
+	"github.com/holdfast-dev/holdfast/internal/cli/sanitize"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
 // changes describes the differences in spec, labels and annotations. It does not show values that can be secret.
 func changes(before, after *unstructured.Unstructured) []string {
 	old, next := flatten(before.Object), flatten(after.Object)
-	shownOld, shownNext := flatten(redact.Object(before.Object)), flatten(redact.Object(after.Object))
+	shownOld, shownNext := flatten(sanitize.Object(before.Object)), flatten(sanitize.Object(after.Object))
 	show := func(values, shown map[string]string, field string) string {
 		if values[field] == "" {
 			return "(unset)"
@@ -35,6 +37,17 @@ func changes(before, after *unstructured.Unstructured) []string {
 		}
 	}
 	return found
+}
+
+// hideSecrets removes the manifest's secret values from a message of the API server, which quotes what it rejects.
+func hideSecrets(message string, manifest *unstructured.Unstructured) string {
+	shown := flatten(sanitize.Object(manifest.Object))
+	for field, value := range flatten(manifest.Object) {
+		if value != shown[field] {
+			message = strings.ReplaceAll(message, strconv.Quote(value), redact.Placeholder)
+		}
+	}
+	return redact.Text(message)
 }
 
 var declared = regexp.MustCompile(`^(spec|metadata\.(labels|annotations))\.`)

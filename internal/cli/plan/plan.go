@@ -70,7 +70,7 @@ func (p Planner) Plan(ctx context.Context, manifest *unstructured.Unstructured) 
 	}
 	switch err := p.dryRun(ctx, manifest, live); {
 	case isRejection(err):
-		object.Steps = preview.Only(preview.Rejected, boilerplate.ReplaceAllString(err.Error(), ""))
+		object.Steps = preview.Only(preview.Rejected, hideSecrets(boilerplate.ReplaceAllString(err.Error(), ""), manifest))
 		return object, nil
 	case apierrors.IsNotFound(err): // the namespace, which may be applied together with the object
 		object.Steps = preview.Only(preview.Unknown, err.Error())

@@ -27,10 +27,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
-	"github.com/holdfast-dev/holdfast/internal/cli/redact"
+	"github.com/holdfast-dev/holdfast/internal/cli/sanitize"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -108,7 +109,7 @@ func (b *Bundle) addObjects(
 	objects, err := kube.List(ctx, b.session, kind, options...)
 	b.note(err)
 	for _, object := range objects {
-		text, err := yaml.Marshal(redact.Object(object.Object))
+		text, err := yaml.Marshal(sanitize.Object(object.Object))
 		b.note(err)
 		b.collected[object.GetUID()] = true
 		b.files[path.Join(object.GetNamespace(), strings.ToLower(kind.Kind), object.GetName()+".yaml")] = string(text)

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/gates"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
 // maxNote is the API server's limit for an event note, in bytes.
@@ -135,6 +136,7 @@ func (r Recorder) emit(obj, related runtime.Object, action string, event Event, 
 	if value := reflect.ValueOf(related); value.Kind() == reflect.Pointer && value.IsNil() {
 		related = nil // client-go would dereference a typed nil
 	}
+	event.Note = redact.Text(event.Note)
 	r.Events.Eventf(obj, related, event.Type, event.Reason, action, "%s", truncate(event.Note))
 	if target, ok := related.(metav1.Object); ok {
 		keys = append(keys, "related", kindOf(related)+"/"+target.GetName())

@@ -21,6 +21,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
 const (
@@ -152,7 +154,19 @@ func parseNamespaces(list string) ([]string, error) {
 
 // StartLogging sends all logs of the process to standard error, as one JSON object per line.
 func (o *Options) StartLogging() {
-	logger := logr.FromSlogHandler(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
+	options := &slog.HandlerOptions{Level: o.LogLevel, ReplaceAttr: redactAttr}
+	logger := logr.FromSlogHandler(slog.NewJSONHandler(os.Stderr, options))
 	log.SetLogger(logger)
 	klog.SetLogger(logger)
+}
+
+// redactAttr removes credentials from the message and from every string or error of a log line.
+func redactAttr(_ []string, attr slog.Attr) slog.Attr {
+	switch value := attr.Value.Any().(type) {
+	case string:
+		return slog.String(attr.Key, redact.Text(value))
+	case error:
+		return slog.String(attr.Key, redact.Text(fmt.Sprint(value)))
+	}
+	return attr
 }

@@ -6,6 +6,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
 
 // maxMessage limits a condition message, in runes, so that the status does not grow with the cluster.
@@ -15,12 +17,13 @@ const maxMessage = 1024
 // ObservedGeneration, which lets callers carry it over without re-evaluating it. The others get generation.
 //
 // LastTransitionTime is copied from previous while the status is unchanged, so that steady state needs no write. New
-// times are truncated to seconds, as the API server stores them. Messages are truncated to 1024 runes.
+// times are truncated to seconds, as the API server stores them. Messages are redacted, and truncated to
+// 1024 runes.
 func Set(previous []metav1.Condition, generation int64, now time.Time, wanted ...metav1.Condition) []metav1.Condition {
 	var next []metav1.Condition
 	for _, want := range wanted {
 		condition := metav1.Condition{
-			Type: want.Type, Status: want.Status, Reason: want.Reason, Message: truncate(want.Message),
+			Type: want.Type, Status: want.Status, Reason: want.Reason, Message: truncate(redact.Text(want.Message)),
 			ObservedGeneration: cmp.Or(want.ObservedGeneration, generation),
 			LastTransitionTime: metav1.NewTime(now.Truncate(time.Second)),
 		}

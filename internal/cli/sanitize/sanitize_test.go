@@ -1,4 +1,4 @@
-package redact
+package sanitize
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ spec:
   importKey: {accessKeyId: KEEP, secretAccessKey: HIDE}
   secretTemplate: {name: KEEP, additionalData: {a: HIDE}}
   extraConfig: {inline: {authorization: {token: HIDE}}}
-  servers: ["nats://user:HIDE@HIDE@KEEP:4222"]
+  servers: ["nats://user:HIDE@HIDE@KEEP:4222", "app:a/ HIDE@KEEP"]
   podAnnotations: {a: HIDE}
   containers: [{args: [HIDE], env: [{name: KEEP, value: HIDE}], tolerations: [{value: KEEP}]}]
 status:

@@ -1,31 +1,27 @@
-// Package redact removes the values that can be secret from Kubernetes objects and logs.
-package redact
+// Package sanitize removes the values that can be secret from Kubernetes objects.
+package sanitize
 
 import (
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-)
 
-// Placeholder replaces each removed value.
-const Placeholder = "REDACTED"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
+)
 
 // sensitiveFields hold credentials or free-form configuration.
-var sensitiveFields = []string{"secretAccessKey", "additionalData", "inline", "args", "command", "httpHeaders"}
+var sensitiveFields = []string{
+	"secretAccessKey", "additionalData", "inline", "args", "command", "httpHeaders", "volumeAttributes", "mountOptions",
+	"cephConfig", "connectionDetails",
+}
 
 var (
-	// The last pattern is the password or token in a URL.
-	credentials = regexp.MustCompile(`eyJ[\w-]+\.[\w-]+\.[\w-]+|\bS[OAUNCX][A-Z2-7]{56}\b|` +
-		`(?i:(signature=|bearer ))[^&\s"]+|(://)[^/\s"]+(@)`)
+	// urlField matches the fields whose whole value is a URL, which is then redacted even if it is malformed.
+	urlField = regexp.MustCompile(`(?i)(servers|urls?|endpoints?|addr|address)$`)
 	// Other annotations can contain anything, including a copy of the object.
-	knownAnnotation = regexp.MustCompile(`^[\w.]*(rajsingh\.info|mikluko\.io|rook\.io|kubernetes\.io)/`)
+	knownAnnotation = regexp.MustCompile(`^[\w.]*(rajsingh\.info|mikluko\.io|rook\.io|kubernetes\.io|holdfast\.dev)/`)
 )
-
-// Text removes JWTs, NKey seeds, bearer tokens, S3 signatures and the credentials in URLs.
-func Text(text string) string {
-	return credentials.ReplaceAllString(text, "${1}${2}"+Placeholder+"${3}")
-}
 
 // Object returns a redacted copy of an unstructured object.
 func Object(object map[string]any) map[string]any { return fields("", object) }
@@ -38,7 +34,7 @@ func fields(parent string, object map[string]any) map[string]any {
 		case slices.Contains(sensitiveFields, key), parent == "env" && key == "value",
 			strings.HasSuffix(strings.ToLower(parent), "annotations") &&
 				(!knownAnnotation.MatchString(key) || strings.Contains(fmt.Sprint(field), "{")):
-			out[key] = Placeholder
+			out[key] = redact.Placeholder
 		default:
 			out[key] = value(key, field)
 		}
@@ -57,7 +53,10 @@ func value(key string, field any) any {
 		}
 		return items
 	case string:
-		return Text(field)
+		if urlField.MatchString(key) {
+			field = redact.URL(field)
+		}
+		return redact.Text(field)
 	}
 	return field
 }
