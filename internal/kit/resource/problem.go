@@ -1,0 +1,88 @@
+package resource
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A Problem is the reason why a resource is not Ready. Sync and Finalize return it as an error, possibly wrapped.
+type Problem struct {
+	// Reason and Message become the Ready condition. Message must not contain secrets or change with time.
+	Reason, Message string
+	// Stalled reports that the user must act. The loop then also sets the Stalled condition, so that kstatus, and with
+	// it Flux, reports the resource as Failed instead of InProgress.
+	Stalled bool
+	// RetryAfter is the delay until the next reconcile. It defaults to Env.RetryPeriod, and for a stalled resource to
+	// Env.ResyncPeriod.
+	RetryAfter time.Duration
+	// Cause, if set, is a failed request. It is logged, counted, and retried with backoff instead of after RetryAfter.
+	Cause error
+}
+
+// Error returns the message.
+func (p *Problem) Error() string { return p.Message }
+
+// Unwrap returns the cause.
+func (p *Problem) Unwrap() error { return p.Cause }
+
+// Waiting returns a problem that can end without an edit of the resource, such as a missing reference.
+func Waiting(reason, format string, args ...any) *Problem {
+	return &Problem{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// Stalled returns a problem that lasts until the user acts, such as an invalid spec.
+func Stalled(reason, format string, args ...any) *Problem {
+	return &Problem{Reason: reason, Message: fmt.Sprintf(format, args...), Stalled: true}
+}
+
+// After returns a copy of the problem that is retried after the given delay.
+func (p *Problem) After(delay time.Duration) *Problem {
+	next := *p
+	next.RetryAfter = delay
+	return &next
+}
+
+// Because returns a copy of the problem that a failed request caused.
+func (p *Problem) Because(cause error) *Problem {
+	next := *p
+	next.Cause = cause
+	return &next
+}
+
+// ReasonOf returns the reason of the Problem in err, or "" if there is none.
+func ReasonOf(err error) string {
+	if p, found := errors.AsType[*Problem](err); found {
+		return p.Reason
+	}
+	return ""
+}
+
+// IgnoreProblem returns nil if err is a Problem without a cause, and err otherwise. What remains is a failed request,
+// after which the caller does not know the state.
+func IgnoreProblem(err error) error {
+	if p, found := errors.AsType[*Problem](err); found && p.Cause == nil {
+		return nil
+	}
+	return err
+}
+
+type skipError struct {
+	why   string
+	after time.Duration
+}
+
+func (e *skipError) Error() string { return e.why }
+
+// Skip returns an error that ends the reconcile without a status write, for a state that is too brief to report or
+// already reported. The next reconcile follows after the delay or, if that is zero, on the next watch event.
+func Skip(after time.Duration, why string) error { return &skipError{why: why, after: after} }
+
+// IsSkip reports whether err contains an error from Skip.
+func IsSkip(err error) bool {
+	_, found := errors.AsType[*skipError](err)
+	return found
+}
+
+// ErrStale skips a reconcile that read an outdated object.
+var ErrStale = Skip(500*time.Millisecond, "the cached object is out of date")

@@ -1,0 +1,185 @@
+package resource_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	clientevents "k8s.io/client-go/tools/events"
+	clocktesting "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+// A PodDisruptionBudget has the status fields that the loop needs.
+type object = policyv1.PodDisruptionBudget
+
+var key = client.ObjectKey{Namespace: "ns", Name: "a"}
+
+type fixture struct {
+	*testing.T
+	api       client.Client
+	clock     *clocktesting.FakeClock
+	sent      *clientevents.FakeRecorder
+	loop      reconcile.Reconciler
+	run       func(context.Context, *resource.Session) error
+	forgotten bool
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	stored := &object{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Generation: 3}}
+	f := &fixture{
+		T: t, api: fake.NewClientBuilder().WithObjects(stored).WithStatusSubresource(stored).Build(),
+		clock: clocktesting.NewFakeClock(time.Unix(1000, 0)), sent: clientevents.NewFakeRecorder(10),
+	}
+	f.loop = resource.NewReconciler(resource.Env{
+		Client: f.api, Live: f.api, Events: events.Recorder{Events: f.sent}, Clock: f.clock,
+		Metrics:      metrics.New(prometheus.NewRegistry(), "test"),
+		ResyncPeriod: time.Minute, RetryPeriod: 5 * time.Second, FailureReason: "Failed",
+	}, resource.Kind[*object]{
+		Name: "Test", Object: &object{}, Finalizer: "holdfast.dev/test", ReadyReason: "Synced",
+		Forget: func(client.ObjectKey) { f.forgotten = true },
+		Start: func(s *resource.Session, _ *object) resource.Handler {
+			run := func(ctx context.Context) error { return f.run(ctx, s) }
+			return resource.Handler{Sync: run, Finalize: run}
+		},
+	})
+	return f
+}
+
+func (f *fixture) reconcile(err error) (reconcile.Result, error) {
+	f.run = func(context.Context, *resource.Session) error { return err }
+	return f.again()
+}
+
+func (f *fixture) again() (reconcile.Result, error) {
+	f.clock.Step(time.Hour)
+	return f.loop.Reconcile(f.Context(), reconcile.Request{NamespacedName: key})
+}
+
+func (f *fixture) get() *object {
+	found := &object{}
+	if err := f.api.Get(f.Context(), key, found); client.IgnoreNotFound(err) != nil {
+		f.Fatal(err)
+	}
+	return found
+}
+
+func (f *fixture) conditions() string {
+	var list []string
+	for _, c := range f.get().Status.Conditions {
+		list = append(list, fmt.Sprintf("%s=%s/%s", c.Type, c.Status, c.Reason))
+	}
+	return strings.Join(list, " ")
+}
+
+func TestErrorBecomesConditionsEventAndRequeue(t *testing.T) {
+	refused := errors.New("refused")
+	for name, c := range map[string]struct {
+		err               error
+		conditions, event string
+		after             time.Duration
+		backoff           bool
+	}{
+		"success": {nil, "Ready=True/Synced", "Normal", time.Minute, false},
+		"waiting": {resource.Waiting("Missing", "m"), "Ready=False/Missing", "Normal", 5 * time.Second, false},
+		"wrapped with a delay": {
+			fmt.Errorf("w: %w", resource.Waiting("Missing", "m").After(time.Second)),
+			"Ready=False/Missing", "Normal", time.Second, false,
+		},
+		"stalled": {resource.Stalled("Bad", "m"), "Ready=False/Bad Stalled=True/Bad", "Warning", time.Minute, false},
+		"cause":   {resource.Waiting("Down", "m").Because(refused), "Ready=False/Down", "Normal", 0, true},
+		"failure": {refused, "Ready=False/Failed", "Warning", 0, true},
+		"skip":    {resource.Skip(2*time.Second, "busy"), "", "", 2 * time.Second, false},
+		"outage":  {apierrors.NewServiceUnavailable("etcd"), "", "", 0, true},
+		"conflict": {
+			apierrors.NewConflict(schema.GroupResource{}, "a", refused), "", "", time.Second, false,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			result, err := f.reconcile(c.err)
+			if got := f.conditions(); got != c.conditions || result.RequeueAfter != c.after || (err != nil) != c.backoff {
+				t.Errorf("got conditions %q, a requeue after %s and error %v", got, result.RequeueAfter, err)
+			}
+			first := f.get()
+			if c.event != "" && (!strings.HasPrefix(<-f.sent.Events, c.event) || first.Status.ObservedGeneration != 3) {
+				t.Errorf("expected a %s event and the observed generation: %+v", c.event, first.Status)
+			}
+			_, _ = f.again()
+			if f.get().ResourceVersion != first.ResourceVersion || len(f.sent.Events) > 0 {
+				t.Error("the same result was written or reported again")
+			}
+		})
+	}
+}
+
+func TestStalledIsRemovedWhenTheProblemEnds(t *testing.T) {
+	f := newFixture(t)
+	_, _ = f.reconcile(resource.Stalled("Bad", "m"))
+	_, _ = f.reconcile(resource.Waiting("Missing", "m"))
+	if got := f.conditions(); got != "Ready=False/Missing" {
+		t.Error(got)
+	}
+}
+
+func TestShortestRequeueApplies(t *testing.T) {
+	f := newFixture(t)
+	f.run = func(_ context.Context, s *resource.Session) error {
+		s.RequeueAfter(2 * time.Second)
+		s.RequeueAfter(time.Hour)
+		return resource.Waiting("Missing", "m")
+	}
+	if result, _ := f.again(); result.RequeueAfter != 2*time.Second {
+		t.Error(result.RequeueAfter)
+	}
+}
+
+func TestFinalizerStaysUntilFinalizeSucceeds(t *testing.T) {
+	f := newFixture(t)
+	f.run = func(ctx context.Context, s *resource.Session) error { return s.AddFinalizer(ctx) }
+	_, err := f.again()
+	if err := errors.Join(err, f.api.Delete(t.Context(), f.get())); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = f.reconcile(resource.Waiting("InUse", "m"))
+	if got := f.conditions(); got != "Ready=False/InUse" || !slices.Contains(f.get().Finalizers, "holdfast.dev/test") {
+		t.Fatal(got)
+	}
+	_, _ = f.reconcile(nil)
+	_, _ = f.again()
+	if f.get().Name != "" || !f.forgotten {
+		t.Error("the object still exists, or was not forgotten")
+	}
+}
+
+func TestCheckCurrentDetectsAConcurrentEdit(t *testing.T) {
+	f := newFixture(t)
+	var before, after error
+	f.run = func(ctx context.Context, s *resource.Session) error {
+		before = s.CheckCurrent(ctx)
+		edited := f.get()
+		edited.Labels = map[string]string{"a": "b"}
+		err := f.api.Update(ctx, edited)
+		after = s.CheckCurrent(ctx)
+		return errors.Join(err, after)
+	}
+	if _, err := f.again(); err != nil || before != nil || !errors.Is(after, resource.ErrStale) {
+		t.Error(err, before, after)
+	}
+}

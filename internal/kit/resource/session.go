@@ -1,0 +1,141 @@
+package resource
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/status"
+)
+
+// A Session gives a Handler the loop's services for one reconcile of one object.
+type Session struct {
+	Env
+
+	finalizer  string
+	eventRules EventRules
+	// saved is a copy of object with the status that the API server has.
+	object, saved client.Object
+	requeueAfter  time.Duration
+}
+
+// AddFinalizer adds the kind's finalizer, unless the object has it. Call it before creating anything on a server.
+func (s *Session) AddFinalizer(ctx context.Context) error {
+	if controllerutil.ContainsFinalizer(s.object, s.finalizer) {
+		return nil
+	}
+	return apply.Edit(ctx, s.Client, s.object, func(next client.Object) { controllerutil.AddFinalizer(next, s.finalizer) })
+}
+
+// RemoveFinalizer removes the kind's finalizer, if the object has it. The loop calls it when Finalize succeeds.
+func (s *Session) RemoveFinalizer(ctx context.Context) error {
+	if !controllerutil.ContainsFinalizer(s.object, s.finalizer) {
+		return nil
+	}
+	return client.IgnoreNotFound(apply.Edit(ctx, s.Client, s.object, func(next client.Object) {
+		controllerutil.RemoveFinalizer(next, s.finalizer)
+	}))
+}
+
+// CheckCurrent returns ErrStale if the object has changed on the API server. Call it before destroying anything,
+// because the cache may not have a deletion policy that the user has just set.
+func (s *Session) CheckCurrent(ctx context.Context) error {
+	kind, err := s.Client.GroupVersionKindFor(s.object)
+	if err != nil {
+		return err
+	}
+	live := &metav1.PartialObjectMetadata{}
+	live.SetGroupVersionKind(kind)
+	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	if live.ResourceVersion != s.object.GetResourceVersion() {
+		return ErrStale
+	}
+	return nil
+}
+
+// SaveStatus writes the status if it changed, and emits the events of its transitions. The loop calls it last. It
+// returns a conflict if the object changed after it was read, so a journal entry fences the action that follows it.
+func (s *Session) SaveStatus(ctx context.Context) error {
+	if equality.Semantic.DeepEqual(statusOf(s.saved).Addr().Interface(), statusOf(s.object).Addr().Interface()) {
+		return nil
+	}
+	// The response is decoded into a copy, so that it does not overwrite what the handler still refers to.
+	next := s.object.DeepCopyObject().(client.Object)
+	if err := s.Client.Status().Update(ctx, next); err != nil {
+		return fmt.Errorf("writing the status: %w", err)
+	}
+	s.object.SetResourceVersion(next.GetResourceVersion())
+	before, after := *conditionsOf(s.saved), *conditionsOf(s.object)
+	s.Events.Report(s.object, events.Transitions(before, after, s.eventRules(before, after)))
+	s.saved = s.object.DeepCopyObject().(client.Object)
+	return nil
+}
+
+// SetCondition sets one condition for the current generation. Conditions that a reconcile does not set keep their
+// previous value.
+func (s *Session) SetCondition(conditionType string, isTrue bool, reason, message string) {
+	condition := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, Reason: reason, Message: message}
+	if isTrue {
+		condition.Status = metav1.ConditionTrue
+	}
+	s.SetConditions(condition)
+}
+
+// SetConditions is like SetCondition, for conditions that are already built.
+func (s *Session) SetConditions(conditions ...metav1.Condition) {
+	list := conditionsOf(s.object)
+	for _, next := range status.Set(*conditionsOf(s.saved), s.object.GetGeneration(), s.Clock.Now(), conditions...) {
+		if existing := meta.FindStatusCondition(*list, next.Type); existing != nil {
+			*existing = next
+		} else {
+			*list = append(*list, next)
+		}
+	}
+}
+
+// RemoveConditions removes the conditions of the given types.
+func (s *Session) RemoveConditions(conditionTypes ...string) {
+	for _, conditionType := range conditionTypes {
+		meta.RemoveStatusCondition(conditionsOf(s.object), conditionType)
+	}
+}
+
+// RequeueAfter makes the next reconcile happen within the given delay. The shortest of several delays applies.
+func (s *Session) RequeueAfter(delay time.Duration) {
+	s.requeueAfter = min(s.requeueAfter, max(delay, time.Millisecond))
+}
+
+// Emit reports an action as a Normal event and a log line.
+func (s *Session) Emit(reason, format string, args ...any) {
+	s.Events.Action(s.object, nil, reason, "Sync", fmt.Sprintf(format, args...))
+}
+
+// The kinds share no status type, and their API packages must not import this one. Reflection saves each of them the
+// same three accessors.
+func statusOf(object client.Object) reflect.Value {
+	return reflect.ValueOf(object).Elem().FieldByName("Status")
+}
+
+func conditionsOf(object client.Object) *[]metav1.Condition {
+	return statusOf(object).FieldByName("Conditions").Addr().Interface().(*[]metav1.Condition)
+}
+
+func setObservedGeneration(object client.Object) {
+	field, generation := statusOf(object).FieldByName("ObservedGeneration"), object.GetGeneration()
+	if field.Kind() == reflect.Pointer {
+		field.Set(reflect.ValueOf(&generation))
+	} else {
+		field.SetInt(generation)
+	}
+}
