@@ -78,6 +78,8 @@ func (a *app) operation(
 ) *cobra.Command {
 	flags := command.Flags()
 	yes := flags.BoolP("yes", "y", false, "Do not ask for confirmation")
+	acceptLoss := flags.String("accept-loss", "",
+		"With --yes, the name that the prompt would ask for if the operation discards data")
 	follow := flags.Bool("wait", true, "Follow the operation until it ends")
 	timeout := flags.Duration("timeout", 0, "Stop following after this time and exit with 3; the operation continues")
 	command.GroupID = "operate"
@@ -85,22 +87,15 @@ func (a *app) operation(
 		if a.output != "" {
 			a.printer = view.New(a.ErrOut) // standard output gets only the final status
 		}
-		request, err := build(ctx, s, args)
+		request, err := a.obtainConsent(*yes, *acceptLoss, func() (*operate.Request, preview.Steps, error) {
+			request, err := build(ctx, s, args)
+			if err != nil {
+				return nil, nil, err
+			}
+			return request, a.predict(ctx, s, request), nil
+		})
 		if err != nil {
 			return err
-		}
-		if err := a.describe(ctx, s, request); err != nil {
-			return err
-		}
-		if !*yes {
-			if !a.confirm(request.Confirmation) {
-				a.exitCode = ExitNo
-				return errors.New("not confirmed, so nothing was changed; in a script, use --yes")
-			}
-			// A member that failed during the prompt must not be treated as lost.
-			if _, err := build(ctx, s, args); err != nil {
-				return err
-			}
 		}
 		if err := request.Submit(ctx, s); err != nil {
 			return err
@@ -118,8 +113,56 @@ func (a *app) operation(
 	return a.withOutput(command)
 }
 
-// describe prints the consequences of a request. It fails if the operator would block the request.
-func (a *app) describe(ctx context.Context, s *kube.Session, request *operate.Request) error {
+// predict returns the operator's response to a request, and adds what that discards to the request's loss.
+func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Request) preview.Steps {
+	if request.Preview == nil {
+		return nil
+	}
+	steps, err := plan.Planner{Session: s, Warn: a.warn}.Preview(ctx, request.Preview)
+	if err != nil {
+		a.warn("cannot check the request in advance, but the operator will: " + err.Error())
+		return nil
+	}
+	request.AddLoss(steps.Loss())
+	return steps
+}
+
+// obtainConsent describes a request and returns it if the user confirms it. yes and acceptLoss are the flags.
+func (a *app) obtainConsent(
+	yes bool, acceptLoss string, build func() (*operate.Request, preview.Steps, error),
+) (*operate.Request, error) {
+	request, steps, err := build()
+	if err != nil {
+		return nil, err
+	}
+	a.describe(request, steps)
+	expected, unaccepted := request.Expected(), len(request.Loss) > 0 && !request.AcceptsLoss
+	switch {
+	case steps.Has(preview.Blocked):
+		return nil, fmt.Errorf("%w: the operator would block this request, so nothing was changed", operate.ErrRefused)
+	case yes && unaccepted && acceptLoss != expected:
+		return nil, fmt.Errorf("%w: --yes does not cover a loss of data, so nothing was changed; to discard it, add "+
+			"--accept-loss %s", operate.ErrRefused, expected)
+	case yes:
+		return request, nil
+	case !a.confirm(expected):
+		a.exitCode = ExitNo
+		return nil, errors.New("not confirmed, so nothing was changed; in a script, use --yes")
+	}
+	// The answer covers only what the prompt showed. A member can fail, or gain data, while the user decides.
+	now, _, err := build()
+	if err != nil {
+		return nil, err
+	}
+	if more := now.Loss.Without(request.Loss); len(more) > 0 {
+		return nil, fmt.Errorf("%w: the operation would now also discard %s, so nothing was changed; run it again",
+			operate.ErrRefused, more)
+	}
+	return request, nil
+}
+
+// describe prints the consequences of a request. The loss comes last, directly above the prompt.
+func (a *app) describe(request *operate.Request, steps preview.Steps) {
 	c, p := request.Cluster, a.printer
 	p.Heading(fmt.Sprintf("%s in %s %s/%s", request.Title, c.Kind, c.Namespace, c.Name))
 	p.Field(view.Plain, string(c.Health), c.Summary)
@@ -128,16 +171,13 @@ func (a *app) describe(ctx context.Context, s *kube.Session, request *operate.Re
 	}
 	p.Field(view.Plain, "Effect", request.Effect)
 	p.Field(view.Red, "Warning", request.Danger)
-	if request.Preview == nil {
-		return nil
+	plan.PrintSteps(p, steps)
+	if len(request.Loss) > 0 {
+		p.Heading("DATA LOSS: this operation discards the following")
 	}
-	steps, err := plan.Planner{Session: s, Warn: a.warn}.Preview(ctx, request.Preview)
-	if err != nil {
-		a.warn("cannot check the request in advance, but the operator will: " + err.Error())
-	} else if plan.PrintSteps(p, steps); steps.Has(preview.Blocked) {
-		return fmt.Errorf("%w: the operator would block this request, so nothing was changed", operate.ErrRefused)
+	for _, phrase := range request.Loss.Phrases() {
+		p.Field(view.Red, "Lost", phrase)
 	}
-	return nil
 }
 
 func (a *app) confirm(expected string) bool {

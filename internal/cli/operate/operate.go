@@ -55,6 +55,17 @@ type Request struct {
 // Yes is the confirmation of an operation that keeps all data.
 const Yes = "yes"
 
+// AddLoss adds the objects that the request's loss does not name yet.
+func (r *Request) AddLoss(lost loss.Loss) { r.Loss = append(r.Loss, lost.Without(r.Loss)...) }
+
+// Expected returns what the user must type. An operation that discards data always requires a name.
+func (r *Request) Expected() string {
+	if len(r.Loss) > 0 && (r.Confirmation == Yes || r.Confirmation == "") {
+		return r.Cluster.Name
+	}
+	return r.Confirmation
+}
+
 type fields = map[string]any
 
 // Submit sets the annotations.

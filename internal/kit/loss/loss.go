@@ -7,6 +7,7 @@ package loss
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
@@ -62,6 +63,16 @@ func (i Item) String() string {
 // A Loss lists everything that one action would discard, in a stable order. An empty Loss means that the action is
 // known to discard nothing, so a decision that could not read an object must include it as Unknown.
 type Loss []Item
+
+// Without returns the items whose object is not in other, whatever their counts.
+func (l Loss) Without(other Loss) Loss {
+	type object struct{ kind, name string }
+	known := map[object]bool{}
+	for _, item := range other {
+		known[object{item.Kind, item.Name}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(l), func(item Item) bool { return known[object{item.Kind, item.Name}] })
+}
 
 // Phrases describes every item.
 func (l Loss) Phrases() []string {

@@ -3,8 +3,6 @@ package loss_test
 import (
 	"testing"
 
-	. "github.com/onsi/gomega"
-
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
@@ -14,9 +12,15 @@ func TestLossNamesObjectsAndCounts(t *testing.T) {
 		loss.AtMost("stream", "c", 7, "message"), loss.Unknown("bucket", "d", "object"), loss.Whole("key", "e"),
 		loss.Whole("PVC", "f"),
 	}
-	g := NewWithT(t)
-	g.Expect(lost.String()).To(Equal("90 messages of stream a, 1 message of stream b, up to 7 messages of stream c, " +
-		"an unknown number of objects of bucket d, key e and 1 more"))
-	g.Expect(lost.Objects()).To(Equal("stream a, stream b, stream c, bucket d, key e and 1 more"))
-	g.Expect(lost.Phrases()).To(HaveLen(6))
+	want := "90 messages of stream a, 1 message of stream b, up to 7 messages of stream c, " +
+		"an unknown number of objects of bucket d, key e and 1 more"
+	if got := lost.String(); got != want {
+		t.Errorf("String returned %q", got)
+	}
+	if got := lost.Objects(); got != "stream a, stream b, stream c, bucket d, key e and 1 more" {
+		t.Errorf("Objects returned %q", got)
+	}
+	if got := lost.Phrases(); len(got) != len(lost) {
+		t.Errorf("Phrases returned %q", got)
+	}
 }
