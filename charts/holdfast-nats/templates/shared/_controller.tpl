@@ -11,6 +11,7 @@ Each template takes a dict that describes one controller:
   env       environment variables (optional)
   webhook   the port of the webhook server (optional)
   recreate  true if two replicas must never run at once, even during an update (optional)
+  revokes   true if the controller records credentials that it could not revoke (optional)
 */}}
 {{- define "holdfast.controller" -}}
 {{- range list "serviceaccount" "rbac" "services" "poddisruptionbudget" "networkpolicy" "deployment" "monitoring" "test" }}

@@ -131,6 +131,14 @@ spec:
   labels: {severity: warning}
   annotations:
     summary: {{ .program }} keeps failing to reconcile a {{ "{{ $labels.controller }}" }}.
+{{- if .revokes }}
+- alert: HoldfastCredentialNotRevoked
+  expr: sum by (namespace, service) (increase(holdfast_unrevoked_credentials_total{ {{- $target -}} }[1d])) > 0
+  for: 1m
+  labels: {severity: critical}
+  annotations:
+    summary: {{ .program }} could not revoke the credential of a deleted resource.
+{{- end }}
 {{- end -}}
 
 {{/* Renders the chart's Grafana dashboard. Takes the root scope. */}}

@@ -73,7 +73,7 @@ roleRef:
 {{- include "holdfast.subjects" $ }}
 {{- end }}
 ---
-# Leader election and its events.
+# Leader election, its events, and the records of credentials that could not be revoked.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -94,6 +94,11 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  {{- if .revokes }}
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [create]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

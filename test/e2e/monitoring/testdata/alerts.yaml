@@ -282,10 +282,15 @@ tests:
       - series: controller_runtime_reconcile_errors_total{namespace="holdfast",
           service="holdfast-nats-cluster-controller"}
         values: 0+1x10 10+0x25
+      - series: holdfast_unrevoked_credentials_total{namespace="holdfast", service="holdfast-garage-garage-operator"}
+        values: 0+0x10 1+0x25
+      - series: holdfast_unrevoked_credentials_total{namespace="holdfast", service="holdfast-nats-auth-controller"}
+        values: 0+0x35
     promql_expr_test:
       - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="HoldfastControllerDown", service="holdfast-nats-auth-controller"}', value: 1}
           - {labels: '{alertname="HoldfastControllerDown", service="holdfast-rook-osd-controller"}', value: 1}
+          - {labels: '{alertname="HoldfastCredentialNotRevoked", service="holdfast-garage-garage-operator"}', value: 1}
           - {labels: '{alertname="HoldfastReconcileErrors", service="holdfast-garage-garage-operator"}', value: 1}

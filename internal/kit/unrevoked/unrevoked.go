@@ -1,0 +1,97 @@
+// Package unrevoked reports credentials that stay valid after their resource is gone.
+//
+// A condition disappears with its resource, and no event can be created in a namespace that is being deleted. Each
+// credential therefore gets a ConfigMap in the operator's namespace. The administrator revokes the credential by hand
+// and then deletes the ConfigMap. The operator only needs permission to create ConfigMaps there.
+package unrevoked
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/redact"
+)
+
+const (
+	// Label is set on every record. Its value is the namespace of the deleted resource.
+	Label = "holdfast.dev/unrevoked-credential"
+	// Reason is the reason of the event that accompanies a record.
+	Reason = "CredentialNotRevoked"
+
+	// maxValue limits each value of a record, in bytes, because a tenant controls some of them.
+	maxValue      = 1024
+	namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+)
+
+var recorded = promauto.With(metrics.Registry).NewCounter(prometheus.CounterOpts{
+	Name: "holdfast_unrevoked_credentials_total",
+	Help: "Number of credentials that stayed valid when their resource was deleted.",
+})
+
+// A Credential is a key that a server may still accept. No field may contain a secret.
+type Credential struct {
+	// Kind, Namespace and Name identify the resource that issued the credential.
+	Kind, Namespace, Name string
+	// ID is the public identifier, such as an access key ID or a public NKey.
+	ID string
+	// Server names the cluster or account that accepts the credential.
+	Server string
+	// Cause is a clause that explains why the credential was not revoked.
+	Cause string
+}
+
+// A Recorder writes the records.
+type Recorder struct {
+	Client client.Writer
+	Events events.Recorder
+	// Namespace receives the records. It defaults to $POD_NAMESPACE, then to the namespace of the Pod's
+	// ServiceAccount, and outside a Pod to "default".
+	Namespace string
+}
+
+// Record creates the record of a credential, unless it exists. Call it before removing the resource's finalizer, and
+// keep the finalizer if it returns an error.
+func (r Recorder) Record(ctx context.Context, c Credential) error {
+	hash := digest.Of([]string{c.Namespace, c.Name, c.ID, c.Server})[:16]
+	record := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: r.namespace(), Labels: map[string]string{Label: c.Namespace},
+			Name: "unrevoked-" + strings.ToLower(c.Kind) + "-" + hash,
+		},
+		Data: map[string]string{
+			"kind": c.Kind, "namespace": c.Namespace, "name": c.Name, "id": c.ID, "server": c.Server, "cause": c.Cause,
+		},
+	}
+	for key, value := range record.Data {
+		record.Data[key] = msgfmt.Truncate(redact.Text(value), maxValue)
+	}
+	if err := r.Client.Create(ctx, record); apierrors.IsAlreadyExists(err) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("recording in namespace %s that key %s stays valid: %w", record.Namespace, c.ID, err)
+	}
+	recorded.Inc()
+	r.Events.Warning(record, nil, Reason, "Revoke", fmt.Sprintf(
+		"Key %s of %s %s/%s may still be valid on %s. Revoke it by hand, then delete this ConfigMap. Cause: %s",
+		c.ID, c.Kind, c.Namespace, c.Name, c.Server, c.Cause))
+	return nil
+}
+
+func (r Recorder) namespace() string {
+	own, _ := os.ReadFile(namespaceFile) // absent outside a Pod
+	return cmp.Or(r.Namespace, os.Getenv("POD_NAMESPACE"), strings.TrimSpace(string(own)), metav1.NamespaceDefault)
+}
