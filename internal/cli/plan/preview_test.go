@@ -20,3 +20,13 @@ func TestV1beta1GarageClusterIsPreviewedAsV1beta2(t *testing.T) {
 		t.Errorf("got %+v, %v", typed, err)
 	}
 }
+
+func TestRejectionDoesNotQuoteSecrets(t *testing.T) {
+	manifest := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{
+		"importKey": map[string]any{"accessKeyId": "GK1", "secretAccessKey": "CANARY"},
+	}}}
+	got := hideSecrets(`Invalid value: "CANARY": too short, Invalid value: "GK1": too short`, manifest)
+	if want := `Invalid value: REDACTED: too short, Invalid value: "GK1": too short`; got != want {
+		t.Error(got)
+	}
+}

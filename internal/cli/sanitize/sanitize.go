@@ -13,7 +13,7 @@ import (
 // sensitiveFields hold credentials or free-form configuration.
 var sensitiveFields = []string{
 	"secretAccessKey", "additionalData", "inline", "args", "command", "httpHeaders", "volumeAttributes", "mountOptions",
-	"cephConfig", "connectionDetails",
+	"gmsaCredentialSpec", "cephConfig", "connectionDetails", "jwt", "operatorJWT", "systemAccountJWT",
 }
 
 var (

@@ -21,6 +21,9 @@ spec:
   secretTemplate: {name: KEEP, additionalData: {a: HIDE}}
   extraConfig: {inline: {authorization: {token: HIDE}}}
   servers: ["nats://user:HIDE@HIDE@KEEP:4222", "app:a/ HIDE@KEEP"]
+  operatorJWT: a truncated credentials file HIDE
+  cephConfig: {global: {rgw_keystone_admin_password: HIDE}}
+  extraVolumes: [{name: KEEP, csi: {volumeAttributes: {password: HIDE}}}]
   podAnnotations: {a: HIDE}
   containers: [{args: [HIDE], env: [{name: KEEP, value: HIDE}], tolerations: [{value: KEEP}]}]
 status:
