@@ -82,9 +82,9 @@ spec:
               adoptionPolicy:
                 default: Never
                 description: |-
-                  adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and replaces
-                  the configuration in this spec with the server's. AdoptOrCreate applies this spec, then fills in omitted fields from
-                  the server. Defaults to Never.
+                  adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
+                  nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
+                  and blocks on all others. Both fill in omitted fields from the server. Defaults to Never.
                 enum:
                 - Never
                 - Adopt
@@ -127,8 +127,9 @@ spec:
                   rule: self == oldSelf
               deletionPolicy:
                 default: Delete
-                description: deletionPolicy selects whether deleting this resource
-                  also deletes the consumer. Defaults to Delete.
+                description: |-
+                  deletionPolicy selects whether deleting this resource also deletes the consumer. Defaults to Delete. A consumer
+                  with unprocessed messages of an Interest stream is retained, unless the discard-messages annotation names it.
                 enum:
                 - Retain
                 - Delete
@@ -314,7 +315,8 @@ spec:
               recreateOnImmutableChange:
                 description: |-
                   recreateOnImmutableChange lets the controller delete and recreate the consumer to change an immutable field. This
-                  discards its position and pending acknowledgements. Defaults to false.
+                  discards its position and pending acknowledgements. On an Interest stream, the controller waits until the consumer
+                  has processed its messages, unless the discard-messages annotation names it. Defaults to false.
                 type: boolean
               replayPolicy:
                 description: replayPolicy selects the pace of delivery. Defaults to
@@ -427,6 +429,25 @@ spec:
             description: status is the observed state.
             minProperties: 1
             properties:
+              applied:
+                description: applied describes the last spec that was applied. It
+                  distinguishes an edit of a limit from drift.
+                properties:
+                  generation:
+                    description: generation is the metadata.generation that was applied.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  limits:
+                    additionalProperties:
+                      type: string
+                    description: limits maps field names of the JetStream API to their
+                      values. A long value is stored as a digest.
+                    maxProperties: 32
+                    type: object
+                required:
+                - generation
+                type: object
               conditions:
                 description: conditions include Ready and Synced. Terminal, Stalled,
                   Adopted and ReferencesResolved appear when they apply.
@@ -548,7 +569,7 @@ spec:
                     type: string
                   hadMessages:
                     description: hadMessages is true if the stream has ever stored
-                      a message. Such a stream is not recreated automatically.
+                      a message. Such a stream is recreated only on request.
                     type: boolean
                   leader:
                     description: leader is the server that leads the object's Raft

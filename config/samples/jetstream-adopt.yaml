@@ -20,7 +20,7 @@ metadata:
 spec:
   connectionRef:
     name: external
-  # Copies the existing stream's configuration into this spec.
+  # Changes nothing, and fills in this spec from the existing stream.
   adoptionPolicy: Adopt
 ---
 apiVersion: jetstream.nats.mikluko.io/v1beta1
@@ -30,7 +30,7 @@ metadata:
 spec:
   connectionRef:
     name: external
-  # Applies maxAge, whether or not the stream exists, and fills in the other fields.
+  # Applies maxAge and fills in the other fields. It blocks if an existing stream keeps messages for longer.
   adoptionPolicy: AdoptOrCreate
   maxAge: 720h
 ---

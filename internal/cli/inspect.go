@@ -50,7 +50,7 @@ func (a *app) exportCommand() *cobra.Command {
 		Short: "Print manifests that adopt existing streams, consumers and buckets",
 		Long: `Print manifests for the streams, durable consumers, key-value buckets and object stores in the account of a
 NatsConnection, or for the buckets of a GarageCluster. Applying them adopts the objects with their current settings.
-Deleting them keeps the data.`,
+Deleting them keeps the data. With --all, an existing JetStream resource is printed as it is, including its policies.`,
 		Example: `  kubectl holdfast export natsconnection/demo > streams.yaml
   kubectl holdfast export garagecluster/garage | kubectl apply -f -`,
 		ValidArgsFunction: a.complete(namesOf(

@@ -1,30 +1,26 @@
-// Package export builds manifests that adopt the streams, consumers and buckets of a running server. Every manifest has
-// deletionPolicy Retain, so deleting it again deletes no data.
+// Package export builds manifests that adopt the streams, consumers and buckets of a running server. Applying them
+// changes nothing. A manifest that adopts has deletionPolicy Retain, so deleting it again deletes no data.
 package export
 
 import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
-	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
 // An Exporter collects manifests.
@@ -43,8 +39,8 @@ type Exporter struct {
 // A Manifest is an object without status.
 type Manifest struct {
 	metav1.TypeMeta `json:",inline"`
-	Metadata        map[string]string `json:"metadata"`
-	Spec            any               `json:"spec"`
+	Metadata        map[string]any `json:"metadata"`
+	Spec            any            `json:"spec"`
 }
 
 const alreadyManaged = "a resource manages it or used to; --all includes it"
@@ -61,8 +57,25 @@ func (e *Exporter) add(kind schema.GroupVersionKind, serverName string, spec any
 		name = fmt.Sprintf("%s-%d", base, i)
 	}
 	e.taken[kind.Kind+"/"+name] = true
-	manifest := Manifest{Metadata: map[string]string{"name": name, "namespace": e.Session.Namespace}, Spec: spec}
+	manifest := Manifest{Metadata: map[string]any{"name": name, "namespace": e.Session.Namespace}, Spec: spec}
 	manifest.SetGroupVersionKind(kind)
+	e.Manifests = append(e.Manifests, manifest)
+}
+
+// addExisting records the manifest of a resource as it is, so that applying it changes neither its name nor its
+// policies. kubectl apply would remove labels and annotations that the manifest omits.
+func (e *Exporter) addExisting(object *unstructured.Unstructured) {
+	manifest := Manifest{
+		Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()}, Spec: object.Object["spec"],
+	}
+	annotations := object.GetAnnotations()
+	delete(annotations, corev1.LastAppliedConfigAnnotation)
+	for field, values := range map[string]map[string]string{"labels": object.GetLabels(), "annotations": annotations} {
+		if len(values) > 0 {
+			manifest.Metadata[field] = values
+		}
+	}
+	manifest.SetGroupVersionKind(object.GroupVersionKind())
 	e.Manifests = append(e.Manifests, manifest)
 }
 
@@ -79,94 +92,6 @@ func (e *Exporter) reserveNames(ctx context.Context, version schema.GroupVersion
 		}
 	}
 	return nil
-}
-
-// JetStream exports the account of a NatsConnection.
-func (e *Exporter) JetStream(ctx context.Context, name string) error {
-	connection, ref := &natsv1beta1.NatsConnection{}, natsv1beta1.ObjectReference{Name: name}
-	if err := cmp.Or(
-		e.reserveNames(ctx, natsjetstream.GroupVersion, natsjetstream.KindNatsStream, natsjetstream.KindNatsConsumer,
-			natsjetstream.KindNatsKeyValue, natsjetstream.KindNatsObjectStore),
-		e.Session.Get(ctx, client.ObjectKey{Namespace: e.Session.Namespace, Name: name}, connection),
-	); err != nil {
-		return err
-	}
-	pool := e.Session.NATSConnections(e.Session)
-	defer pool.Close()
-	conn, err := pool.Get(ctx, connection)
-	if err != nil {
-		return err
-	}
-	return each(ctx, jsapi.Client{Transport: jsapi.Over(conn)}, func(stream string, current config.Config) error {
-		if strings.HasPrefix(stream, "$MQTT_") {
-			return nil // internal to the server
-		}
-		e.addStream(ref, stream, current)
-		consumers := jsapi.Client{Transport: jsapi.Over(conn), Stream: stream}
-		return each(ctx, consumers, func(consumer string, current config.Config) error {
-			e.addConsumer(ref, stream, consumer, current)
-			return nil
-		})
-	})
-}
-
-// each visits the streams or consumers in the order of their names.
-func each(ctx context.Context, api jsapi.Client, visit func(string, config.Config) error) error {
-	configs := map[string]config.Config{}
-	if err := api.List(ctx, func(name string, info *jsapi.Info) { configs[name] = info.Config }); err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		if err := visit(name, configs[name]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (e *Exporter) addStream(connection natsv1beta1.ObjectReference, stream string, current config.Config) {
-	if current.Owner().UID != "" && !e.All {
-		e.Skip("stream "+stream, alreadyManaged)
-		return
-	}
-	// as exports the stream as the kind, if it has that kind's name and layout.
-	as := func(kind, name string, spec, fields any, lifecycle *natsjetstream.StreamLifecycle) bool {
-		target := config.Spec{Name: name, Fields: fields}
-		if target.ServerName() != stream || !target.Fits(current) {
-			return false
-		}
-		target.Fill(current)
-		lifecycle.Name, lifecycle.ConnectionRef = name, connection
-		lifecycle.AdoptionPolicy, lifecycle.DeletionPolicy = natsjetstream.AdoptionAdopt, natsjetstream.DeletionRetain
-		e.add(natsjetstream.GroupVersion.WithKind(kind), name, spec)
-		return true
-	}
-	var (
-		kv    natsjetstream.NatsKeyValueSpec
-		store natsjetstream.NatsObjectStoreSpec
-		plain natsjetstream.NatsStreamSpec
-	)
-	_, bucketName, _ := strings.Cut(stream, "_")
-	if !as(natsjetstream.KindNatsKeyValue, bucketName, &kv, &kv.KeyValueConfig, &kv.StreamLifecycle) &&
-		!as(natsjetstream.KindNatsObjectStore, bucketName, &store, &store.ObjectStoreConfig, &store.StreamLifecycle) {
-		as(natsjetstream.KindNatsStream, stream, &plain, &plain.StreamConfig, &plain.StreamLifecycle)
-	}
-}
-
-func (e *Exporter) addConsumer(connection natsv1beta1.ObjectReference, stream, name string, current config.Config) {
-	switch what := "consumer " + stream + "/" + name; {
-	case current.Text("durable_name") == "":
-		e.Skip(what, "it is not durable")
-	case current.Owner().UID != "" && !e.All:
-		e.Skip(what, alreadyManaged)
-	default:
-		spec := natsjetstream.NatsConsumerSpec{
-			Lifecycle:     natsjetstream.Lifecycle{Name: name, AdoptionPolicy: natsjetstream.AdoptionAdopt},
-			ConnectionRef: connection, Stream: stream, DeletionPolicy: natsjetstream.DeletionRetain,
-		}
-		config.Spec{Name: name, Fields: &spec.ConsumerConfig}.Fill(current)
-		e.add(natsjetstream.GroupVersion.WithKind(natsjetstream.KindNatsConsumer), stream+"-"+name, spec)
-	}
 }
 
 // Garage exports the buckets of a GarageCluster.

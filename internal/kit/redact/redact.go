@@ -18,8 +18,9 @@ var (
 		`-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*|(?i:(signature=))[^&\s"]+|(Bearer )[^&\s"]+`)
 	// A password that is not percent-encoded can contain any character, so the match extends to the last @. Only a
 	// quoted URL can be followed across white space.
-	userInfo = regexp.MustCompile(`"[a-zA-Z][\w+.-]*://(?:\\.|[^"\\\n])*@(?:sha256:)?|://\S*@(?:sha256:)?`)
-	scheme   = regexp.MustCompile(`^[a-zA-Z][\w+.-]*://`)
+	userInfo  = regexp.MustCompile(`"[a-zA-Z][\w+.-]*://(?:\\.|[^"\\\n])*@(?:sha256:)?|://\S*@(?:sha256:)?`)
+	namedPort = regexp.MustCompile(`^[^:/\[]+:\d*[^\d:/][^:]*$`)
+	scheme    = regexp.MustCompile(`^[a-zA-Z][\w+.-]*://`)
 )
 
 // Text removes JWTs, NKey seeds, private keys, bearer tokens, S3 signatures and the credentials in URLs.
@@ -42,6 +43,10 @@ func Text(text string) string {
 func URL(value string) string {
 	if at := strings.LastIndex(value, "@"); at >= 0 {
 		return scheme.FindString(value) + Placeholder + value[at:]
+	}
+	// A comma in a password splits a URL in a YAML list. The first part then has the password in place of the port.
+	if prefix := scheme.FindString(value); namedPort.MatchString(value[len(prefix):]) {
+		return prefix + Placeholder
 	}
 	return value
 }

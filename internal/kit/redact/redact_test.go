@@ -37,6 +37,9 @@ func TestURLRemovesCredentialsFromMalformedValues(t *testing.T) {
 		"nats://host:4222":            "nats://host:4222",
 		"nats://app:a b/@c@host:4222": "nats://REDACTED@host:4222",
 		"app:pass://word@host":        "REDACTED@host",
+		"nats://app:pass":             "nats://REDACTED",
+		"http://[::1]:80/a":           "http://[::1]:80/a",
+		"http://host:80/a":            "http://host:80/a",
 	} {
 		if got := redact.URL(value); got != want {
 			t.Errorf("%s became %s", value, got)

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -124,6 +125,7 @@ func (p *Pool) Get(ctx context.Context, connection *natsv1beta1.NatsConnection) 
 // refresh updates the entry of connection. If an attempt is running, it returns a channel that signals its end.
 func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnection) (<-chan struct{}, error) {
 	settings, err := Resolve(ctx, p.Secrets, connection)
+	err = cmp.Or(checkURLs(connection.Spec.Servers), err)
 	if _, invalid := errors.AsType[*Error](err); err != nil && !invalid {
 		return nil, err // an API server outage leaves the connection open
 	}
@@ -204,6 +206,10 @@ func (p *Pool) dial(key types.NamespacedName, settings Settings) (*nats.Conn, er
 func dialError(err error, wasConnected bool) *Error {
 	if network, ok := errors.AsType[*net.OpError](err); ok {
 		err = network.Err // drop the local port, which would change the message on every attempt
+	}
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok {
+		// In a mistyped URL, the host name can be part of a password or token.
+		err = errors.New("the host name of a server cannot be resolved: " + lookup.Err)
 	}
 	if wasConnected {
 		return &Error{natsv1beta1.ReasonDisconnected, fmt.Sprintf("The connection was lost. Cannot reconnect: %v.", err)}

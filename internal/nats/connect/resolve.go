@@ -7,6 +7,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -77,4 +80,26 @@ func checkCA(bundle []byte) error {
 		return errors.New("no PEM certificate found")
 	}
 	return nil
+}
+
+// checkURLs returns an *Error for the first URL that nats.go would reject or misread. The errors of nats.go quote the
+// URL, or the part of a password that it took for the host and port.
+func checkURLs(servers []string) error {
+	for i, server := range servers {
+		if !strings.Contains(server, "://") {
+			server = "nats://" + server
+		}
+		if u, err := url.Parse(server); err != nil || strings.Contains(server, ",") || !isWellFormed(u) {
+			return &Error{natsv1beta1.ReasonInvalidURL, fmt.Sprintf("spec.servers[%d] is not a valid URL. Use the form "+
+				"nats://host:port, and percent-encode special characters in a password, such as %%2F for a slash.", i)}
+		}
+	}
+	return nil
+}
+
+func isWellFormed(u *url.URL) bool {
+	_, err := strconv.ParseUint(cmp.Or(u.Port(), "0"), 10, 16)
+	host := u.Hostname()
+	return err == nil && host != "" && (!strings.Contains(host, ":") || strings.HasPrefix(u.Host, "[")) &&
+		!strings.Contains(u.Path+u.RawQuery+u.Fragment, "@")
 }

@@ -72,6 +72,17 @@ func Get(
 	ctx context.Context, reader client.Reader, scheme *runtime.Scheme,
 	from Referrer, ref natsv1beta1.ObjectReference, target client.Object,
 ) error {
+	if err := Check(ctx, reader, scheme, from, ref, target); err != nil {
+		return err
+	}
+	return reader.Get(ctx, client.ObjectKey{Namespace: ref.NamespaceFrom(from.Namespace), Name: ref.Name}, target)
+}
+
+// Check is like Get, but does not read the object.
+func Check(
+	ctx context.Context, reader client.Reader, scheme *runtime.Scheme,
+	from Referrer, ref natsv1beta1.ObjectReference, target client.Object,
+) error {
 	gvk, err := apiutil.GVKForObject(target, scheme)
 	if err != nil {
 		return err
@@ -84,5 +95,5 @@ func Get(
 	if !admitted {
 		return &DeniedError{From: from, To: to}
 	}
-	return reader.Get(ctx, client.ObjectKey{Namespace: to.Namespace, Name: to.Name}, target)
+	return nil
 }

@@ -82,6 +82,7 @@ func TestCrashesPreserveOwnership(t *testing.T) {
 			existing := f.foreignStream("adopted")
 			adopted := reach(f.create("Stream", "adopted", "maxMsgs: 1, deletionPolicy: Delete"), "ExistsUnowned")
 			f.patch(adopted, "spec: {adoptionPolicy: Adopt}")
+			f.patch(reach(adopted, "SpecDiffers"), "spec: {maxMsgs: null}")
 			f.expectUntouched(existing, reach(adopted, synced).GetUID())
 
 			f.ok(f.js.CreateConsumer(t.Context(), "adopted", jetstream.ConsumerConfig{Durable: "c"}))
@@ -90,6 +91,12 @@ func TestCrashesPreserveOwnership(t *testing.T) {
 			reach(consumer, synced)
 			f.Expect(f.consumer("adopted", "c").Config.DeliverPolicy).To(gomega.Equal(jetstream.DeliverNewPolicy))
 			remove(consumer)
+
+			f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "jobs", Retention: jetstream.InterestPolicy}))
+			worker := reach(f.create("Consumer", "worker", "stream: jobs"), synced)
+			f.publish("jobs", 3)
+			remove(worker)
+			f.expectMessages("jobs", 3)
 			remove(adopted)
 			f.Expect(f.stream("adopted")).To(gomega.BeNil())
 		})

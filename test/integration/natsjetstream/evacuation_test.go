@@ -5,6 +5,7 @@ package natsjetstream
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -121,4 +122,27 @@ func TestEvacuationSurvivesCrashes(t *testing.T) {
 		f.must(f.env.Client.Delete(t.Context(), evacuation))
 		f.crashUntil(fault, func() bool { return f.isGone(evacuation) })
 	}
+}
+
+func TestEvacuationDoesNotTakeAnUnloadedAccountForEmpty(t *testing.T) {
+	tier.FullOnly(t)
+	f := newSupercluster(t, 3, 3)
+	f.place(f.js, "hidden", 1, "east-1")
+	server := f.servers[1]
+	restart := func(preload map[string]string) {
+		f.must(server.Stop())
+		server.Config["resolver_preload"] = preload
+		f.must(server.Write(server.Config))
+		f.must(server.Start())
+	}
+	all := server.Config["resolver_preload"].(map[string]string)
+	without := maps.Clone(all)
+	delete(without, f.orders.Key)
+	restart(without)
+	f.run(f.user, f.intercept)
+	evacuation := f.sample("jetstream-evacuation.yaml")[0]
+	f.await(evacuation, "Ready=False/SourceUnverified", "east-1", f.orders.Key)
+	restart(all)
+	f.await(evacuation, evacuated)
+	f.Eventually(f.located(f.js, "hidden")).Should(gomega.MatchRegexp(inWest))
 }

@@ -79,7 +79,7 @@ func TestReplacedStreamReportsDataLoss(t *testing.T) {
 	f.connect()
 	f.foreignStream("s")
 	stop := f.run(f.user, f.intercept)
-	o := f.createSynced("Stream", "s", "adoptionPolicy: AdoptOrCreate, maxMsgs: 5")
+	o := f.createSynced("Stream", "s", "adoptionPolicy: AdoptOrCreate, maxMsgs: 500")
 	stop()
 	f.must(f.js.DeleteStream(t.Context(), "s"))
 	replacement := f.foreignStream("s")
@@ -89,7 +89,7 @@ func TestReplacedStreamReportsDataLoss(t *testing.T) {
 
 	f.patch(o, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationRecreate, lost))
 	f.await(o, synced)
-	replacement.Config.MaxMsgs = 5
+	replacement.Config.MaxMsgs = 500
 	f.expectUntouched(replacement, o.GetUID())
 }
 
@@ -111,7 +111,7 @@ func TestAdoptionPreservesValuesOutsideTheSchema(t *testing.T) {
 		}))
 		want, o := f.stream("KV_"+name), f.create("KeyValue", name, c.spec)
 		if c.rejected {
-			f.await(o, "Terminal=True/Rejected", "spec.history", "Remove that field")
+			f.await(o, "Terminal=True/SpecDiffers", "history (spec: 1, server: 100)")
 			f.patch(o, "spec: {history: null}")
 		}
 		f.await(o, synced)

@@ -32,8 +32,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -116,13 +114,7 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	f.plan(manifest("NatsStream", "new-orders", "connectionRef: {name: demo}"), "Blocked")
 	f.must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://`+f.kubelet.Addr("demo-0-0")+`:4222"]`) +
 		exported))
-	f.runController("holdfast-nats", jetstreamcontroller.ManagerOptions(),
-		func(mgr ctrlmanager.Manager, o controller.Options) error {
-			return (&jetstreamcontroller.Controller{
-				ResyncPeriod: time.Minute, Metrics: metrics.New(prometheus.NewRegistry(), "nats"), Transport: jsapi.Over,
-				Registry: prometheus.NewRegistry(),
-			}).Setup(ctx, mgr, o)
-		})
+	f.runJetStreamController()
 	f.await("status", 0, "NatsConsumer 1/1", "NatsKeyValue 1/1", "NatsObjectStore 1/1", "NatsStream 2/2")
 	f.Expect(get(f, "new-orders", &natsjetstream.NatsStream{}).Status.Server.Messages).To(gomega.BeEquivalentTo(1))
 	f.expect("export natsconnection/demo", 0, "nothing to export")

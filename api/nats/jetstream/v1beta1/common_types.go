@@ -60,9 +60,9 @@ type Lifecycle struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	Name string `json:"name,omitempty"`
-	// adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and replaces
-	// the configuration in this spec with the server's. AdoptOrCreate applies this spec, then fills in omitted fields from
-	// the server. Defaults to Never.
+	// adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
+	// nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
+	// and blocks on all others. Both fill in omitted fields from the server. Defaults to Never.
 	// +optional
 	// +kubebuilder:default=Never
 	AdoptionPolicy AdoptionPolicy `json:"adoptionPolicy,omitempty"`
@@ -85,6 +85,10 @@ type StreamLifecycle struct {
 	// +optional
 	// +kubebuilder:default=Retain
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+	// recreateOnLoss creates the stream again, empty, whenever the server reports that it no longer exists, instead of
+	// reporting DataLossSuspected. Use it for caches in Memory storage, which a restart can remove. Defaults to false.
+	// +optional
+	RecreateOnLoss *bool `json:"recreateOnLoss,omitempty"`
 }
 
 // StorageConfig contains the settings that streams and buckets share.

@@ -6,6 +6,9 @@ const (
 	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value must equal
 	// status.server.created, so that it cannot apply to a later loss. The controller removes it.
 	AnnotationRecreate = "jetstream.nats.mikluko.io/recreate"
+	// AnnotationDiscardMessages lets the controller delete or recreate a consumer although its Interest stream then drops
+	// unprocessed messages. Its value must equal status.server.created, so that it cannot apply to a later consumer.
+	AnnotationDiscardMessages = "jetstream.nats.mikluko.io/discard-messages"
 	// MetadataOwner is the metadata key on the server object that contains the UID of the owning resource.
 	MetadataOwner = "jetstream.nats.mikluko.io/owner"
 	// MetadataOrigin is the metadata key on the server object that contains its Origin.
@@ -35,6 +38,7 @@ const (
 	ReasonConnectionNotFound    = "ConnectionNotFound"
 	ReasonConnectionFailed      = "ConnectionFailed"
 	ReasonDataLossSuspected     = "DataLossSuspected"
+	ReasonWouldDiscard          = "WouldDiscard"
 	ReasonNotFound              = "NotFound"
 	ReasonReconfiguring         = "Reconfiguring"
 	ReasonSyncFailed            = "SyncFailed"
@@ -52,6 +56,7 @@ const (
 	ReasonOwnedByOther   = "OwnedByOther"
 	ReasonNotABucket     = "NotABucket"
 	ReasonExistsUnowned  = "ExistsUnowned"
+	ReasonSpecDiffers    = "SpecDiffers"
 	ReasonImmutableField = "ImmutableField"
 	ReasonRejected       = "Rejected"
 )
@@ -92,6 +97,7 @@ const (
 const (
 	ReasonEvacuated          = "Evacuated"
 	ReasonServersDown        = "ServersDown"
+	ReasonSourceUnverified   = "SourceUnverified"
 	ReasonTargetTagsInSource = "TargetTagsInSource"
 	ReasonPinnedObjects      = "PinnedObjects"
 	ReasonAwaitingOwners     = "AwaitingOwners"

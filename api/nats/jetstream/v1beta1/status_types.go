@@ -32,12 +32,27 @@ type ResourceStatus struct {
 	// ownership is set once this resource has owned the server object.
 	// +optional
 	Ownership Ownership `json:"ownership,omitzero"`
+	// applied describes the last spec that was applied. It distinguishes an edit of a limit from drift.
+	// +optional
+	Applied AppliedSpec `json:"applied,omitzero"`
 	// server is the last observed state of the server object. Counters are updated at most once per resync period.
 	// +optional
 	Server ServerStatus `json:"server,omitzero"`
 	// transfer is set while a stream or bucket moves to another NATS cluster. Consumers move with their stream.
 	// +optional
 	Transfer Transfer `json:"transfer,omitzero"`
+}
+
+// AppliedSpec records the declared fields whose change can discard messages.
+type AppliedSpec struct {
+	// generation is the metadata.generation that was applied.
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	Generation int64 `json:"generation,omitempty"`
+	// limits maps field names of the JetStream API to their values. A long value is stored as a digest.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=32
+	Limits map[string]string `json:"limits,omitempty"`
 }
 
 // Transfer is the progress of a stream's move to another NATS cluster.
@@ -121,7 +136,7 @@ type ServerStatus struct {
 	// bytes is the size of the stored messages.
 	// +optional
 	Bytes *resource.Quantity `json:"bytes,omitempty"`
-	// hadMessages is true if the stream has ever stored a message. Such a stream is not recreated automatically.
+	// hadMessages is true if the stream has ever stored a message. Such a stream is recreated only on request.
 	// +optional
 	HadMessages *bool `json:"hadMessages,omitempty"`
 }

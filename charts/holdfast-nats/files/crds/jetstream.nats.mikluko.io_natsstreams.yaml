@@ -63,9 +63,9 @@ spec:
               adoptionPolicy:
                 default: Never
                 description: |-
-                  adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and replaces
-                  the configuration in this spec with the server's. AdoptOrCreate applies this spec, then fills in omitted fields from
-                  the server. Defaults to Never.
+                  adoptionPolicy selects how an existing object is handled. Never leaves it untouched. Adopt requires it, and changes
+                  nothing: it blocks if a declared field differs. AdoptOrCreate applies harmless differences, such as a higher limit,
+                  and blocks on all others. Both fill in omitted fields from the server. Defaults to Never.
                 enum:
                 - Never
                 - Adopt
@@ -403,6 +403,11 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              recreateOnLoss:
+                description: |-
+                  recreateOnLoss creates the stream again, empty, whenever the server reports that it no longer exists, instead of
+                  reporting DataLossSuspected. Use it for caches in Memory storage, which a restart can remove. Defaults to false.
+                type: boolean
               replicas:
                 description: replicas is the number of replicas. Defaults to 1.
                 format: int32
@@ -613,6 +618,25 @@ spec:
             description: status is the observed state.
             minProperties: 1
             properties:
+              applied:
+                description: applied describes the last spec that was applied. It
+                  distinguishes an edit of a limit from drift.
+                properties:
+                  generation:
+                    description: generation is the metadata.generation that was applied.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  limits:
+                    additionalProperties:
+                      type: string
+                    description: limits maps field names of the JetStream API to their
+                      values. A long value is stored as a digest.
+                    maxProperties: 32
+                    type: object
+                required:
+                - generation
+                type: object
               conditions:
                 description: conditions include Ready and Synced. Terminal, Stalled,
                   Adopted and ReferencesResolved appear when they apply.
@@ -734,7 +758,7 @@ spec:
                     type: string
                   hadMessages:
                     description: hadMessages is true if the stream has ever stored
-                      a message. Such a stream is not recreated automatically.
+                      a message. Such a stream is recreated only on request.
                     type: boolean
                   leader:
                     description: leader is the server that leads the object's Raft

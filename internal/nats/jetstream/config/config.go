@@ -48,6 +48,16 @@ func (c Config) Text(field string) string {
 	return value
 }
 
+// Texts returns the value of a field that is a list of strings.
+func (c Config) Texts(field string) (texts []string) {
+	items, _ := c[field].([]any)
+	for _, item := range items {
+		text, _ := item.(string)
+		texts = append(texts, text)
+	}
+	return texts
+}
+
 // With returns a copy of c in which the given fields are replaced. A nil value removes a field.
 func (c Config) With(fields Config) Config {
 	next := Config{}

@@ -28,6 +28,12 @@ func Merge(current, declared Config) Config {
 	return merged
 }
 
+// Differences returns the declared fields whose value on the server is another. It ignores the ownership marker.
+func Differences(current, declared Config) []string {
+	owner := current.Owner()
+	return Diff(current.OwnedBy(owner), current.With(declared).OwnedBy(owner))
+}
+
 // conflicts returns the fields that are invalid because of another field's value.
 func conflicts(c Config) []string {
 	var fields []string

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"regexp"
@@ -76,8 +77,8 @@ func keySubjects(bucket string) string { return "$KV." + bucket + ".>" }
 
 // Fits reports whether an existing object has the layout of this kind. Only buckets have requirements.
 func (s Spec) Fits(current Config) bool {
-	subjects, _ := current["subjects"].([]any)
-	stores := func(subject any) bool { return slices.Contains(subjects, subject) }
+	subjects := current.Texts("subjects")
+	stores := func(subject string) bool { return slices.Contains(subjects, subject) }
 	switch s.Fields.(type) {
 	case *v1beta1.KeyValueConfig:
 		return current.Int("max_msgs_per_subject") > 0 && (len(subjects) == 0 || stores(keySubjects(s.Name)))
@@ -126,12 +127,6 @@ func (s Spec) expandOrigins(c Config) Config {
 	return c.With(Config{"sources": sources})
 }
 
-// Replace sets every field to its value in current.
-func (s Spec) Replace(current Config) {
-	reflect.ValueOf(s.Fields).Elem().SetZero()
-	s.Fill(current)
-}
-
 // Omittable returns the JetStream API names of the unset fields that contain one of the paths, such as
 // spec.sources[0].name. It excludes deliverSubject, whose absence declares a pull consumer.
 func (s Spec) Omittable(paths []string) (names []string) {
@@ -171,4 +166,32 @@ func (s Spec) FieldNames(fields []string) string {
 		}
 	}
 	return strings.Join(names, ", ")
+}
+
+// Compare describes the values that the spec and the server have for the given fields, for a message.
+func (s Spec) Compare(fields []string, current Config) string {
+	const maxValue, maxText = 40, 600
+	ours := reflect.ValueOf(s.Fields).Elem()
+	theirs := reflect.New(ours.Type())
+	Spec{Name: s.Name, Fields: theirs.Interface()}.Fill(current)
+	show := func(value reflect.Value) string {
+		text, _ := json.Marshal(value.Interface())
+		if value.IsZero() {
+			return "unset"
+		} else if len(text) > maxValue {
+			return "a long value"
+		}
+		return strings.NewReplacer(`\u003e`, ">", `"`, "").Replace(string(text))
+	}
+	var parts []string
+	for _, field := range taggedFields(ours.Type()) {
+		if slices.Contains(fields, field.Tag.Get("nats")) {
+			parts = append(parts, fmt.Sprintf("%s (spec: %s, server: %s)",
+				specName(field), show(ours.FieldByIndex(field.Index)), show(theirs.Elem().FieldByIndex(field.Index))))
+		}
+	}
+	if text := strings.Join(parts, ", "); len(text) <= maxText {
+		return text
+	}
+	return s.FieldNames(fields)
 }

@@ -31,7 +31,7 @@ var connectionStatus = status.Kind[natsv1beta1.NatsConnectionStatus]{
 	Conditions: func(s natsv1beta1.NatsConnectionStatus) []metav1.Condition { return s.Conditions },
 	EventRules: events.Rules{Types: []string{v1beta1.ConditionReady}, Warnings: []string{
 		natsv1beta1.ReasonDisconnected, natsv1beta1.ReasonConnectFailed,
-		natsv1beta1.ReasonSecretNotFound, natsv1beta1.ReasonInvalidSecret,
+		natsv1beta1.ReasonSecretNotFound, natsv1beta1.ReasonInvalidSecret, natsv1beta1.ReasonInvalidURL,
 	}},
 }
 

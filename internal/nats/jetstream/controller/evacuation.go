@@ -35,6 +35,8 @@ type evacuation struct {
 	*pass
 	self     *v1beta1.NatsClusterEvacuation
 	progress placement.Progress
+	// unverified explains why a source that lists no streams is not known to be empty.
+	unverified error
 }
 
 // run starts the next moves, and returns the time until the next pass.
@@ -60,6 +62,9 @@ func (e *evacuation) run(ctx context.Context) (time.Duration, error) {
 	e.announce(eventMoveDone, "Moved", e.progress.Done)
 	if ready := e.ready(); ready.Reason == v1beta1.ReasonTargetTagsInSource && ready.Reason != previous {
 		e.events.Warning(e.self, nil, eventEvacuationRefused, "Move", ready.Message)
+	}
+	if e.unverified != nil { // usually a replica that is still being removed
+		idle = min(idle, redialInterval)
 	}
 	if len(state.Requested) == 0 {
 		return idle, nil
@@ -97,6 +102,9 @@ func (e *evacuation) observe(ctx context.Context) error {
 		Requested: state.Requested, Now: time.Now(),
 	})
 	e.progress = p
+	if p.Remaining == 0 && readyReason(state.MoverStatus) != v1beta1.ReasonEvacuated {
+		e.unverified = e.system().CheckLoaded(limited, snapshot.Servers, from)
+	}
 	state.Moved, state.Remaining = new(ptr.Deref(state.Moved, 0)+int32(len(p.Done))), new(p.Remaining)
 	state.Requested, state.Planned, state.SourceServerIDs = p.Requested, nil, p.SourceIDs
 	state.Pinned, state.StalePlacement = p.Pinned[:min(len(p.Pinned), maxReported)], accountStreams(p.Stale)
@@ -179,6 +187,9 @@ func (e *evacuation) ready() metav1.Condition {
 	case len(p.Tagged) > 0:
 		return blocked(v1beta1.ReasonTargetTagsInSource, "The target tags match "+msgfmt.Names(p.Tagged)+
 			" in the source. Recreate the evacuation with a tag that only the target servers have.")
+	case e.unverified != nil:
+		return blocked(v1beta1.ReasonSourceUnverified, fmt.Sprintf("NATS cluster %s lists no streams, but can store "+
+			"some that it has not loaded: %v. Do not delete it until this is resolved.", from, e.unverified))
 	case p.Remaining == 0:
 		return condition(v1beta1.ConditionReady, true, v1beta1.ReasonEvacuated, "NATS cluster "+from+" has no streams.")
 	case len(e.refused) > 0:

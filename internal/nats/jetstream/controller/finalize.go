@@ -23,7 +23,7 @@ func (s *session) finalize(ctx context.Context) error {
 	if s.DeletionPolicy == v1beta1.DeletionDelete {
 		err := s.connect(ctx)
 		if err == nil {
-			err = s.deleteIfOwned(ctx, s.DeletionPolicy)
+			err = s.deleteIfOwned(ctx, "the resource is deleted with deletionPolicy Delete")
 		}
 		if err != nil {
 			if !s.mayAbandon(ctx, s.key, err) {
@@ -38,11 +38,12 @@ func (s *session) finalize(ctx context.Context) error {
 }
 
 // mayAbandon reports whether the resource is released although its server object could not be deleted. That is the
-// case if it no longer has a usable reference, or if waiting would block the deletion of its namespace.
+// case if it no longer has a usable reference, if its policy does not cover the loss, or if waiting would block the
+// deletion of its namespace.
 func (c *Controller) mayAbandon(ctx context.Context, key client.ObjectKey, cause error) bool {
 	if p, ok := errors.AsType[*problem](cause); ok && slices.Contains([]string{
 		v1beta1.ReasonConnectionNotFound, v1beta1.ReasonStreamNotFound,
-		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonRejected,
+		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonRejected, v1beta1.ReasonWouldDiscard,
 	}, p.reason) {
 		return true
 	}
@@ -55,8 +56,8 @@ func (c *Controller) mayAbandon(ctx context.Context, key client.ObjectKey, cause
 }
 
 // deleteIfOwned deletes the server object if it carries the resource's marker. It first rereads both, because the user
-// may just have changed the policy.
-func (s *session) deleteIfOwned(ctx context.Context, policy v1beta1.DeletionPolicy) error {
+// may just have changed the policy. cause names the consent.
+func (s *session) deleteIfOwned(ctx context.Context, cause string) error {
 	live := s.kind.newObject()
 	if err := s.live.Get(ctx, s.key, live); err != nil {
 		return err
@@ -71,12 +72,19 @@ func (s *session) deleteIfOwned(ctx context.Context, policy v1beta1.DeletionPoli
 	if info == nil {
 		return nil
 	}
-	if !lifecycle.MayDelete(policy, s.uid(), info.Config.Owner().UID) {
+	if !lifecycle.MayDelete(v1beta1.DeletionDelete, s.uid(), info.Config.Owner().UID) {
 		s.events.Action(s.object, nil, "Retained", "Delete",
 			fmt.Sprintf("Did not delete %s, because this resource does not own it.", s.title()))
 		return nil
 	}
-	if err := s.api.Delete(ctx, s.spec.ServerName()); err != nil {
+	lost, err := s.deletionLoss(ctx, info)
+	if err != nil {
+		return err
+	}
+	if err = s.api.Delete(ctx, s.spec.ServerName()); !jsapi.IsRefused(err) {
+		s.events.Discard(s.object, nil, cause, lost)
+	}
+	if err != nil {
 		return err
 	}
 	s.events.Action(s.object, nil, "Deleted", "Delete", fmt.Sprintf("Deleted %s.", s.title()))

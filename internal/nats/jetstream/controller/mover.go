@@ -164,8 +164,9 @@ type pass struct {
 	key client.ObjectKey
 	// object has the status that the pass is building, and stored the last one that was written.
 	object, stored client.Object
-	// conn is set by connect.
+	// conn and send are set by connect.
 	conn *nats.Conn
+	send jsapi.Transport
 }
 
 // Reconcile implements reconcile.Reconciler.
@@ -217,6 +218,7 @@ func (p *pass) connect(ctx context.Context) (err error) {
 	if p.conn, err = p.connection(ctx, from, ref); err != nil {
 		return err
 	}
+	p.send = p.transport(p.conn, from, ref, natsv1beta1.ObjectReference{})
 	if p.conn.ConnectedClusterName() == "" && !p.conn.IsClosed() {
 		return problemf(v1beta1.ReasonNotClustered, "The server is not part of a NATS cluster, so no stream can move.")
 	}
@@ -224,11 +226,11 @@ func (p *pass) connect(ctx context.Context) (err error) {
 }
 
 func (p *pass) system() survey.System {
-	return survey.System{Send: p.Transport(p.conn), ServerID: p.conn.ConnectedServerId()}
+	return survey.System{Send: p.send, ServerID: p.conn.ConnectedServerId()}
 }
 
 func (p *pass) mover(account string) jsapi.Mover {
-	return jsapi.Mover{Transport: p.Transport(p.conn), Account: account, System: p.kind.name != v1beta1.KindNatsBalancer}
+	return jsapi.Mover{Transport: p.send, Account: account, System: p.kind.name != v1beta1.KindNatsBalancer}
 }
 
 // resolveOwners sets the owner of each group. The creation time identifies a stream whose marker a client has removed.

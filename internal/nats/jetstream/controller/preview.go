@@ -41,51 +41,50 @@ func Preview(ctx context.Context, c client.Client, pool *connect.Pool, object cl
 }
 
 func (s *session) preview(ctx context.Context) (preview.Steps, error) {
-	declared, err := s.declared()
-	if err := cmp.Or(err, s.spec.CheckName()); err != nil {
-		return nil, problemf(v1beta1.ReasonRejected, "%v", err)
+	if _, err := s.declared(); cmp.Or(err, s.spec.CheckName()) != nil {
+		return nil, problemf(v1beta1.ReasonRejected, "%v", cmp.Or(err, s.spec.CheckName()))
 	}
-	info, err := s.readOnce(ctx)
+	if err := s.connectOnce(ctx); err != nil {
+		return nil, err
+	}
+	next, err := s.plan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	switch action, err := s.decide(ctx, info, declared); {
-	case err != nil:
-		return nil, err
-	case action == lifecycle.Create:
-		return preview.Only(preview.Create, s.title()), nil
-	case action == lifecycle.Recreate:
-		return preview.Only(preview.Replace, s.title()+" is recreated and loses its position"), nil
-	case action == lifecycle.Import:
-		return preview.Only(preview.Adopt, s.title()+" keeps its configuration"), nil
-	}
 	var steps preview.Steps
-	owner, adopting := s.marker()
-	if adopting {
-		steps.Note(preview.Adopt, s.title())
+	switch next.action {
+	case lifecycle.Create:
+		steps.Note(preview.Create, s.title())
+	case lifecycle.Recreate:
+		steps.Note(preview.Replace, s.title()+" is recreated and loses its position")
+	case lifecycle.Import:
+		steps.Note(preview.Adopt, s.title()+" keeps its configuration")
+	default:
+		owner, adopting := s.marker()
+		if adopting {
+			steps.Note(preview.Adopt, s.title())
+		}
+		if changed := config.Diff(next.current.Config.OwnedBy(owner), next.desired); len(changed) > 0 {
+			steps.Note(preview.Update, s.title()+": "+s.spec.FieldNames(changed))
+		}
 	}
-	changed := config.Diff(info.Config.OwnedBy(owner), config.Merge(info.Config, declared).OwnedBy(owner))
-	if len(changed) > 0 {
-		steps.Note(preview.Update, s.title()+": "+s.spec.FieldNames(changed))
-	}
+	steps.Discard(next.cause, next.lost)
 	return steps, nil
 }
 
-// readOnce connects and returns the server's object, or nil if it does not exist.
-func (s *session) readOnce(ctx context.Context) (*jsapi.Info, error) {
+// connectOnce sets s.api, and waits for the connection.
+func (s *session) connectOnce(ctx context.Context) error {
 	stream, ref, err := s.resolveStream(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	connection := &natsv1beta1.NatsConnection{}
 	if err := s.follow(ctx, s.referrer(), ref, connection); err != nil {
-		return nil, err
+		return err
 	}
 	conn, err := s.pool.Get(ctx, connection)
-	if err != nil {
-		return nil, err
-	}
-	return jsapi.Client{Transport: jsapi.Over(conn), Stream: stream}.Get(ctx, s.spec.ServerName())
+	s.api = jsapi.Client{Transport: jsapi.Over(conn), Stream: stream}
+	return err
 }
 
 // unindexed answers lookups by UID without the manager's cache.

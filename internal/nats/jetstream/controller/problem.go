@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
@@ -20,7 +21,7 @@ func problemf(reason, format string, args ...any) *problem {
 func (p *problem) Error() string { return p.message }
 
 var terminalReasons = []string{
-	v1beta1.ReasonOwnedByOther, v1beta1.ReasonNotABucket, v1beta1.ReasonExistsUnowned,
+	v1beta1.ReasonOwnedByOther, v1beta1.ReasonNotABucket, v1beta1.ReasonExistsUnowned, v1beta1.ReasonSpecDiffers,
 	v1beta1.ReasonImmutableField, v1beta1.ReasonRejected,
 }
 
@@ -52,16 +53,15 @@ func (s *session) explain(err error) *problem {
 }
 
 // explainBlock describes a reason that lifecycle.Decide returned.
-func (s *session) explainBlock(reason string, immutable []string) *problem {
+func (s *session) explainBlock(reason string, next step) *problem {
 	switch reason {
 	case v1beta1.ReasonDataLossSuspected:
 		advice := "no longer exists. Restore it, or create an empty one"
 		if s.seen.server.Created != "" {
 			advice = "was replaced by a new one at " + string(s.seen.server.Created) + ". Restore it, or accept the loss"
 		}
-		return problemf(reason, "The %s had data and %s with: kubectl annotate -n %s %s %s --overwrite %s=%s",
-			s.title(), advice,
-			s.key.Namespace, strings.ToLower(s.kind.name), s.key.Name, v1beta1.AnnotationRecreate, s.status.Server.Created)
+		return problemf(reason, "The %s had data and %s with: %s",
+			s.title(), advice, s.annotateCommand(v1beta1.AnnotationRecreate, s.status.Server.Created))
 	case v1beta1.ReasonNotFound:
 		return problemf(reason, "The %s does not exist. To create it, set spec.adoptionPolicy to AdoptOrCreate.", s.title())
 	case v1beta1.ReasonOwnedByOther:
@@ -72,10 +72,20 @@ func (s *session) explainBlock(reason string, immutable []string) *problem {
 		return problemf(reason, "Stream %s exists, but is not a bucket. Recreate the resource with another name.",
 			s.spec.ServerName())
 	case v1beta1.ReasonImmutableField:
-		return problemf(reason, "The server cannot update %s. Revert the change, or set spec.recreateOnImmutableChange "+
-			"once this resource owns the consumer. Recreating discards its position.", s.spec.FieldNames(immutable))
+		immutable := config.ImmutableChanges(next.current.Config, next.current.Config.With(next.declared))
+		return problemf(reason, "The server cannot update %s. Revert the change, or set spec.recreateOnImmutableChange. "+
+			"Recreating the consumer discards its position.", s.spec.FieldNames(immutable))
+	case v1beta1.ReasonSpecDiffers:
+		return problemf(reason, "The existing %s is not adopted, because the spec differs from it in %s. In the manifest "+
+			"that you apply, remove these fields or set the server's values. You can change them after the adoption.",
+			s.title(), s.spec.Compare(config.Differences(next.current.Config, next.declared), next.current.Config))
 	default:
-		return problemf(reason, "The %s already exists. To manage it unchanged, set spec.adoptionPolicy to Adopt. "+
-			"AdoptOrCreate applies this spec instead, and lower stream limits delete messages.", s.title())
+		return problemf(reason, "The %s already exists. To manage it, set spec.adoptionPolicy to Adopt. "+
+			"The adoption changes nothing, and blocks if a declared field differs from the server.", s.title())
 	}
+}
+
+func (s *session) annotateCommand(annotation string, created v1beta1.Timestamp) string {
+	return fmt.Sprintf("kubectl annotate -n %s %s %s --overwrite %s=%s",
+		s.key.Namespace, strings.ToLower(s.kind.name), s.key.Name, annotation, created)
 }

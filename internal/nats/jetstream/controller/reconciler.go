@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -22,7 +23,8 @@ const (
 	pollInterval = time.Second
 	// recheckInterval applies to states that end without a Kubernetes event, such as a missing stream.
 	recheckInterval = 30 * time.Second
-	// unusedInterval applies to streams without a first message, whose loss could not be detected yet.
+	// unusedInterval applies to streams without a first message, whose loss could not be detected yet, and to
+	// streams with recreateOnLoss.
 	unusedInterval = time.Minute
 	// catchUpWindow is how long after a change the controller polls for replicas to become current.
 	catchUpWindow = 30 * time.Second
@@ -122,7 +124,7 @@ func (s *session) run(ctx context.Context) outcome.Outcome {
 // scheduleResync aligns resyncs to multiples of the period, so that the resources of a connection can share a list.
 func (s *session) scheduleResync() outcome.Outcome {
 	period := s.ResyncPeriod
-	if s.api.Stream == "" && s.status.Server.HadMessages == nil {
+	if s.api.Stream == "" && s.status.Server.HadMessages == nil || ptr.Deref(s.RecreateOnLoss, false) {
 		period = min(period, unusedInterval)
 	}
 	s.memo.uid, s.memo.generation, s.memo.digest = s.uid(), s.object.GetGeneration(), s.seen.digest

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -35,7 +36,7 @@ func (s *session) connect(ctx context.Context) error {
 	if !s.slots.acquire(s.key, s.keyOf(ref)) {
 		return errNoSlot
 	}
-	s.api = jsapi.Client{Transport: s.Transport(s.conn), Stream: stream}
+	s.api = jsapi.Client{Transport: s.transport(s.conn, s.referrer(), ref, s.streamRef), Stream: stream}
 	return nil
 }
 
@@ -86,10 +87,25 @@ func (c *Controller) connection(
 	return conn, err
 }
 
+// transport checks the grants for a NatsConnection and an optional NatsStream again before every request that can
+// change something. It bypasses the cache, which can learn of a deleted resource before it learns of a withdrawn grant.
+func (c *Controller) transport(
+	conn *nats.Conn, from grants.Referrer, connection, stream natsv1beta1.ObjectReference,
+) jsapi.Transport {
+	return c.Transport(conn).Guarded(func(ctx context.Context) error {
+		return explainDenial(cmp.Or(
+			grants.Check(ctx, c.live, c.client.Scheme(), from, connection, &natsv1beta1.NatsConnection{}),
+			grants.Check(ctx, c.live, c.client.Scheme(), from, stream, &v1beta1.NatsStream{})))
+	})
+}
+
 func (c *Controller) follow(
 	ctx context.Context, from grants.Referrer, ref natsv1beta1.ObjectReference, target client.Object,
 ) error {
-	err := grants.Get(ctx, c.client, c.client.Scheme(), from, ref, target)
+	return explainDenial(grants.Get(ctx, c.client, c.client.Scheme(), from, ref, target))
+}
+
+func explainDenial(err error) error {
 	if denied, ok := errors.AsType[*grants.DeniedError](err); ok {
 		return problemf(v1beta1.ReasonReferenceNotPermitted, "%v", denied)
 	}

@@ -96,6 +96,10 @@ func (r resource) has(conditionType string) bool {
 	return c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == r.object.GetGeneration()
 }
 
+func (r resource) mayAdopt() bool {
+	return r.AdoptionPolicy == v1beta1.AdoptionAdopt || r.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate
+}
+
 // needsLateInit reports whether omitted fields are still to be filled in from the server. That happens once, so that
 // the user can remove a field again.
 func (r resource) needsLateInit() bool {

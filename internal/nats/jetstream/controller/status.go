@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/status"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 )
 
 // Synced has the most specific reason in every state, so it is the only source of transition events.
@@ -21,7 +22,7 @@ var resourceStatus = status.Kind[v1beta1.ResourceStatus]{
 	EventRules: events.Rules{Types: []string{v1beta1.ConditionSynced}, Warnings: append([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonConnectionNotFound, v1beta1.ReasonConnectionFailed,
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
-		v1beta1.ReasonSyncFailed, v1beta1.ReasonDriftCorrected,
+		v1beta1.ReasonSyncFailed, v1beta1.ReasonDriftCorrected, v1beta1.ReasonWouldDiscard,
 	}, terminalReasons...)},
 }
 
@@ -39,7 +40,8 @@ func (s *session) writeStatus(ctx context.Context, p *problem) error {
 	next.Conditions = status.Set(next.Conditions, generation, now, s.conditions(p, next.Ownership)...)
 	writer := resourceStatus
 	if p == nil {
-		next.Transfer = s.transfer
+		declared, _ := s.spec.Declared() // valid, because it was applied
+		next.Transfer, next.Applied = s.transfer, discard.Record(generation, declared)
 		if !equality.Semantic.DeepEqual(next, *s.status) {
 			next.LastSyncedTime = new(metav1.NewTime(now))
 		}
@@ -115,7 +117,7 @@ func (p *problem) conditions() []metav1.Condition {
 	case p.isTerminal():
 		ready.Reason = v1beta1.ReasonTerminal
 		return []metav1.Condition{ready, synced, stalled, condition(v1beta1.ConditionTerminal, true, p.reason, p.message)}
-	case p.reason == v1beta1.ReasonDataLossSuspected:
+	case p.reason == v1beta1.ReasonDataLossSuspected, p.reason == v1beta1.ReasonWouldDiscard:
 		return []metav1.Condition{ready, synced, stalled}
 	case p.reason == v1beta1.ReasonReferenceNotPermitted:
 		denied := condition(v1beta1.ConditionReferencesResolved, false, v1beta1.ReasonNoGrant, p.message)

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
@@ -36,7 +37,7 @@ func (s *session) sync(ctx context.Context) error {
 		}
 		s.transfer = s.observeTransfer(ctx, info.Cluster)
 		if s.needsLateInit() {
-			if err := s.copyToSpec(ctx, info.Config, config.Spec.Fill); err != nil {
+			if err := s.fillSpec(ctx, info.Config); err != nil {
 				return err
 			}
 		}
@@ -62,58 +63,23 @@ func (s *session) isListedUnchanged(ctx context.Context) bool {
 
 // converge reads the server object, takes the next step of its lifecycle and returns the resulting state.
 func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
-	declared, err := s.declared()
+	next, err := s.plan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	info, err := s.api.Get(ctx, s.spec.ServerName())
-	if err != nil {
-		return nil, err
-	}
-	action, err := s.decide(ctx, info, declared)
-	if err != nil {
-		return nil, err
-	}
-	switch action {
+	switch next.action {
 	case lifecycle.Create:
-		return s.create(ctx, declared)
+		return s.create(ctx, next.declared)
 	case lifecycle.Recreate:
-		return s.recreate(ctx, declared)
+		return s.recreate(ctx, next)
 	case lifecycle.Import:
-		// The spec comes first. Once the object is marked, the next reconcile would apply the old spec to it.
-		if err := s.copyToSpec(ctx, info.Config, config.Spec.Replace); err != nil {
+		if err := s.fillSpec(ctx, next.current.Config); err != nil {
 			return nil, err
 		}
-		return s.update(ctx, info, nil)
+		return s.update(ctx, next)
 	default:
-		return s.update(ctx, info, declared)
+		return s.update(ctx, next)
 	}
-}
-
-// decide returns the next action, or a problem if the resource is blocked.
-func (s *session) decide(ctx context.Context, info *jsapi.Info, declared config.Config) (lifecycle.Action, error) {
-	in := lifecycle.Input{
-		UID: s.uid(), Adoption: s.AdoptionPolicy, MayRecreate: s.mayRecreate, Status: *s.status,
-		AcceptedLoss: s.object.GetAnnotations()[v1beta1.AnnotationRecreate],
-	}
-	var immutable []string
-	if info != nil {
-		s.seen = observe(info)
-		exists, err := s.ownerExists(ctx, s.seen.owner.UID)
-		if err != nil {
-			return lifecycle.Block, err
-		}
-		immutable = config.ImmutableChanges(info.Config, info.Config.With(declared))
-		in.Object = &lifecycle.Object{
-			Created: s.seen.server.Created, Owner: s.seen.owner.UID, OwnerExists: exists,
-			WrongLayout: !s.spec.Fits(info.Config), ImmutableChange: len(immutable) > 0,
-		}
-	}
-	plan := lifecycle.Decide(in)
-	if plan.Action == lifecycle.Block {
-		return plan.Action, s.explainBlock(plan.Reason, immutable)
-	}
-	return plan.Action, nil
 }
 
 func (s *session) create(ctx context.Context, declared config.Config) (*jsapi.Info, error) {
@@ -123,40 +89,46 @@ func (s *session) create(ctx context.Context, declared config.Config) (*jsapi.In
 		return nil, err
 	}
 	s.recordChange(info, declared)
-	s.events.Action(s.object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.title()))
-	if s.has(v1beta1.ConditionReady) {
+	switch {
+	case ptr.Deref(s.status.Server.HadMessages, false):
+		s.events.Warning(s.object, nil, "Recreated", "Create",
+			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.title()))
+		return info, nil
+	case s.has(v1beta1.ConditionReady):
 		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.title())
 	}
+	s.events.Action(s.object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.title()))
 	return info, nil
 }
 
-func (s *session) recreate(ctx context.Context, declared config.Config) (*jsapi.Info, error) {
-	if err := s.api.ValidateConsumer(ctx, config.Merge(s.spec.Defaults(), declared)); err != nil {
+func (s *session) recreate(ctx context.Context, next step) (*jsapi.Info, error) {
+	if err := s.api.ValidateConsumer(ctx, config.Merge(s.spec.Defaults(), next.declared)); err != nil {
 		return nil, err
 	}
-	if err := s.deleteIfOwned(ctx, v1beta1.DeletionDelete); err != nil {
+	if err := s.deleteIfOwned(ctx, next.cause); err != nil {
 		return nil, err
 	}
-	return s.create(ctx, declared)
+	return s.create(ctx, next.declared)
 }
 
 // update applies the declared fields and the ownership marker to an existing object.
-func (s *session) update(ctx context.Context, current *jsapi.Info, declared config.Config) (*jsapi.Info, error) {
-	owner, adopting := s.marker()
-	desired := config.Merge(current.Config, declared).OwnedBy(owner)
-	// The digest prevents a loop if the server overrides a declared value.
-	if s.seen.digest == s.memo.digest || len(config.Diff(current.Config, desired)) == 0 {
+func (s *session) update(ctx context.Context, next step) (*jsapi.Info, error) {
+	current, request := next.current, next.desired
+	if len(config.Diff(current.Config, request)) == 0 {
 		return current, nil
 	}
-	step := desired
 	if current.Cluster.Name != "" {
-		step = config.NextUpdate(current.Config, desired)
+		request = config.NextUpdate(current.Config, request)
 	}
-	info, err := s.api.Update(ctx, s.spec.ServerName(), step)
+	_, adopting := s.marker()
+	info, err := s.api.Update(ctx, s.spec.ServerName(), request)
+	if !jsapi.IsRefused(err) {
+		s.events.Discard(s.object, nil, next.cause, next.lost)
+	}
 	if err != nil {
 		return nil, err
 	}
-	s.recordChange(info, declared)
+	s.recordChange(info, next.declared)
 	switch changed := s.spec.FieldNames(config.Diff(current.Config, info.Config)); {
 	case adopting:
 		s.events.Action(s.object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.title()))
@@ -166,7 +138,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, declared conf
 	default:
 		s.events.Action(s.object, nil, "Updated", "Update", fmt.Sprintf("Updated %s: %s.", s.title(), changed))
 	}
-	if len(config.Diff(step, desired)) > 0 {
+	if len(config.Diff(request, next.desired)) > 0 {
 		return nil, errReconfiguring
 	}
 	return info, nil
@@ -185,26 +157,26 @@ func (s *session) marker() (owner v1beta1.Ownership, adopting bool) {
 
 func (s *session) recordChange(info *jsapi.Info, declared config.Config) {
 	s.seen, s.memo.changed = observe(info), time.Now()
-	s.memo.overridden = s.spec.FieldNames(config.Diff(info.Config, info.Config.With(declared).OwnedBy(s.seen.owner)))
+	s.memo.overridden = s.spec.FieldNames(config.Differences(info.Config, declared))
 }
 
-// copyToSpec writes the server's configuration into the spec. An undeclared field whose value the schema rejects stays
+// fillSpec sets the spec's omitted fields to the server's values. A field whose value the schema rejects stays
 // unmanaged, which preserves its value on the server.
-func (s *session) copyToSpec(ctx context.Context, current config.Config, write func(config.Spec, config.Config)) error {
-	err := s.editSpec(ctx, func(spec config.Spec) { write(spec, current) })
+func (s *session) fillSpec(ctx context.Context, current config.Config) error {
+	err := s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) })
 	if skipped := s.spec.Omittable(invalidPaths(err)); len(skipped) > 0 {
 		current = maps.Clone(current)
 		for _, field := range skipped {
 			delete(current, field)
 		}
-		if err = s.editSpec(ctx, func(spec config.Spec) { write(spec, current) }); err == nil {
+		if err = s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) }); err == nil {
 			s.events.Warning(s.object, nil, "FieldsUnmanaged", "Adopt", fmt.Sprintf(
 				"The spec cannot express the server's value of: %s. The server keeps that value.", s.spec.FieldNames(skipped)))
 		}
 	}
 	if apierrors.IsInvalid(err) {
 		return problemf(v1beta1.ReasonRejected, "Cannot copy the server's configuration into the spec: %v. "+
-			"Remove that field from the spec, or change it on the server and set spec.terminalPolicy to Retry.", err)
+			"Change that value on the server and set spec.terminalPolicy to Retry.", err)
 	}
 	return err
 }
@@ -243,8 +215,10 @@ func (s *session) declared() (config.Config, error) {
 	if err != nil {
 		return nil, problemf(v1beta1.ReasonRejected, "The spec is invalid: %v.", err)
 	}
-	if s.kind.name == v1beta1.KindNatsConsumer && !s.needsLateInit() {
-		declared["deliver_subject"] = declared.Text("deliver_subject") // omitting it declares a pull consumer
+	// Omitting deliverSubject declares a pull consumer, except in a manifest that adopts: it can be applied again.
+	adopts := s.mayAdopt() && s.status.Ownership.Origin != v1beta1.OriginCreated
+	if s.kind.name == v1beta1.KindNatsConsumer && !adopts {
+		declared["deliver_subject"] = declared.Text("deliver_subject")
 	}
 	return declared, nil
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,20 @@ func Over(conn *nats.Conn) Transport {
 	}
 }
 
+var readOnly = regexp.MustCompile(`^\$SYS\.|^\$JS\.API\.(STREAM|CONSUMER)\.(INFO|LIST)(\.|$)`)
+
+// Guarded returns a Transport that sends a request that can change something only if allow returns nil.
+func (t Transport) Guarded(allow func(context.Context) error) Transport {
+	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
+		if !readOnly.MatchString(subject) {
+			if err := allow(ctx); err != nil {
+				return nil, fmt.Errorf("%w: %w", errNotSent, err)
+			}
+		}
+		return t(ctx, subject, body)
+	}
+}
+
 // isDenied reports whether err is a permission violation for subject or for the reply inbox.
 func isDenied(err error, subject string) bool {
 	return errors.Is(err, nats.ErrPermissionViolation) &&
@@ -56,13 +71,33 @@ func isDenied(err error, subject string) bool {
 type Info struct {
 	Config  config.Config `json:"config"`
 	Created time.Time     `json:"created"`
+	// Time is the server's clock at the time of the reply.
+	Time    time.Time `json:"ts"`
+	Cluster Cluster   `json:"cluster"`
 	// State is zero for consumers.
-	State struct {
-		Messages int64  `json:"messages"`
-		Bytes    int64  `json:"bytes"`
-		LastSeq  uint64 `json:"last_seq"`
-	} `json:"state"`
-	Cluster Cluster `json:"cluster"`
+	State State `json:"state"`
+
+	// Only consumers have these counters.
+	Pending     int64 `json:"num_pending"`
+	AckPending  int64 `json:"num_ack_pending"`
+	Redelivered int64 `json:"num_redelivered"`
+	Delivered   struct {
+		Count uint64 `json:"consumer_seq"`
+	} `json:"delivered"`
+}
+
+// Name returns the name of the stream or consumer.
+func (i *Info) Name() string { return cmp.Or(i.Config.Text("name"), i.Config.Text("durable_name")) }
+
+// State describes the contents of a stream.
+type State struct {
+	Messages  int64     `json:"messages"`
+	Bytes     int64     `json:"bytes"`
+	Subjects  int64     `json:"num_subjects"`
+	Consumers int64     `json:"consumer_count"`
+	LastSeq   uint64    `json:"last_seq"`
+	FirstTime time.Time `json:"first_ts"`
+	LastTime  time.Time `json:"last_ts"`
 }
 
 // Cluster describes the Raft group of a stream or consumer.
@@ -167,6 +202,11 @@ func (c Client) Get(ctx context.Context, name string) (*Info, error) {
 	return info, err
 }
 
+// Parent returns the stream whose consumers the client manages. It is an error if the stream does not exist.
+func (c Client) Parent(ctx context.Context) (*Info, error) {
+	return Client{Transport: c.Transport}.requestInfo(ctx, "INFO", c.Stream, nil)
+}
+
 // List calls visit for each object. It can miss objects that are offline or that shift between pages.
 func (c Client) List(ctx context.Context, visit func(name string, info *Info)) error {
 	for offset := 0; offset < maxListed; {
@@ -175,7 +215,7 @@ func (c Client) List(ctx context.Context, visit func(name string, info *Info)) e
 			return err
 		}
 		for _, info := range slices.Concat(page.Streams, page.Consumers) {
-			visit(cmp.Or(info.Config.Text("name"), info.Config.Text("durable_name")), &info)
+			visit(info.Name(), &info)
 		}
 		if offset += page.Limit; page.Limit <= 0 || offset >= page.Total {
 			break
@@ -226,7 +266,7 @@ func (c Client) ValidateConsumer(ctx context.Context, desired config.Config) err
 		return err
 	}
 	// The server checks the rules of work queues only at creation.
-	stream, err := Client{Transport: c.Transport}.requestInfo(ctx, "INFO", c.Stream, nil)
+	stream, err := c.Parent(ctx)
 	if err != nil || stream.Config.Text("retention") != "workqueue" {
 		return err
 	}

@@ -40,7 +40,10 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s (error %d)", e.Description, e.Code) }
 
-var errWorkQueue = errors.New("a consumer of a WorkQueue stream needs ackPolicy Explicit and deliverPolicy All")
+var (
+	errWorkQueue = errors.New("a consumer of a WorkQueue stream needs ackPolicy Explicit and deliverPolicy All")
+	errNotSent   = errors.New("the request was not sent")
+)
 
 func hasCode(err error, codes ...int) bool {
 	reply, ok := errors.AsType[*Error](err)

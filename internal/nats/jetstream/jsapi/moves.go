@@ -68,5 +68,6 @@ func (m Mover) request(ctx context.Context, verb, stream string, body any) (*rep
 // IsRefused reports whether a request certainly had no effect. After any other error, the outcome is unknown.
 func IsRefused(err error) bool {
 	_, replied := errors.AsType[*Error](err)
-	return replied || errors.Is(err, nats.ErrNoResponders) || errors.Is(err, nats.ErrPermissionViolation)
+	return replied || errors.Is(err, errNotSent) ||
+		errors.Is(err, nats.ErrNoResponders) || errors.Is(err, nats.ErrPermissionViolation)
 }

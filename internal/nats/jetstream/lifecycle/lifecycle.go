@@ -18,6 +18,8 @@ type Input struct {
 	Adoption v1beta1.AdoptionPolicy
 	// MayRecreate is spec.recreateOnImmutableChange.
 	MayRecreate bool
+	// RecreateOnLoss is spec.recreateOnLoss. For a consumer, it reports that its stream was recreated.
+	RecreateOnLoss bool
 	// AcceptedLoss is the value of the recreate annotation.
 	AcceptedLoss string
 	// Status is the resource's status before this reconcile.
@@ -36,6 +38,9 @@ type Object struct {
 	WrongLayout bool
 	// ImmutableChange is true if the spec differs in a field that the server cannot update.
 	ImmutableChange bool
+	// Differs is true if a declared field has another value on the server, and Harmful if applying it can lose messages,
+	// now or later.
+	Differs, Harmful bool
 }
 
 // Action is the next step for a resource.
@@ -47,7 +52,7 @@ const (
 	Block Action = iota
 	// Create creates the object.
 	Create
-	// Import copies the object's configuration into the spec, then marks the object.
+	// Import fills in the spec's omitted fields, then marks the object.
 	Import
 	// Update applies the spec and the marker, if either differs.
 	Update
@@ -104,7 +109,7 @@ func (in Input) hadMessages() bool {
 // A restored backup can have a new creation time, but it still carries the marker.
 func (in Input) suspectsLoss() bool {
 	created := in.Status.Server.Created
-	if !in.hadMessages() || in.AcceptedLoss == string(created) {
+	if !in.hadMessages() || in.RecreateOnLoss || in.AcceptedLoss == string(created) {
 		return false
 	}
 	return in.Object == nil || in.Object.Owner != in.UID && in.Object.Created != created
@@ -114,8 +119,8 @@ func decideMissing(in Input) Plan {
 	if in.hadMessages() { // the user accepted the loss
 		return Plan{Action: Create}
 	}
-	resumesRecreate := in.wasOwner() && in.MayRecreate
-	if in.Adoption == v1beta1.AdoptionAdopt && !resumesRecreate {
+	recreates := in.wasOwner() && (in.MayRecreate || in.RecreateOnLoss)
+	if in.Adoption == v1beta1.AdoptionAdopt && !recreates {
 		return Plan{Reason: v1beta1.ReasonNotFound}
 	}
 	return Plan{Action: Create}
@@ -131,6 +136,10 @@ func refuseAdoption(in Input) string {
 	}
 	if in.Adoption != v1beta1.AdoptionAdopt && in.Adoption != v1beta1.AdoptionAdoptOrCreate {
 		return v1beta1.ReasonExistsUnowned
+	}
+	// Adopt must not overwrite a declared value either: the next apply of the manifest would restore it as an edit.
+	if in.Object.Harmful || in.Object.Differs && in.Adoption == v1beta1.AdoptionAdopt {
+		return v1beta1.ReasonSpecDiffers
 	}
 	return ""
 }

@@ -50,6 +50,15 @@ func TestDecide(t *testing.T) {
 			Input{Adoption: either, Status: owned, Object: &Object{Owner: "x", Created: "t1"}}, block("OwnedByOther"),
 		},
 
+		"Adopt differs":    {Input{Adoption: adopt, Object: &Object{Differs: true}}, block("SpecDiffers")},
+		"harmless":         {Input{Adoption: either, Object: &Object{Differs: true}}, do(Update)},
+		"harmful":          {Input{Adoption: either, Object: &Object{Differs: true, Harmful: true}}, block("SpecDiffers")},
+		"later edit":       {Input{Adoption: adopt, Object: &Object{Owner: "me", Differs: true, Harmful: true}}, do(Update)},
+		"used, lost":       {Input{Status: used, Adoption: adopt, RecreateOnLoss: true}, do(Create)},
+		"unused, lost":     {Input{Status: owned, Adoption: adopt, RecreateOnLoss: true}, do(Create)},
+		"never owned":      {Input{Adoption: adopt, RecreateOnLoss: true}, block("NotFound")},
+		"client was first": {Input{Status: used, RecreateOnLoss: true, Object: replacement}, block("ExistsUnowned")},
+
 		"immutable change":    {Input{Object: changed}, block("ImmutableField")},
 		"recreation allowed":  {Input{MayRecreate: true, Object: changed}, do(Recreate)},
 		"recreation unneeded": {Input{MayRecreate: true, Object: &Object{Owner: "me"}}, do(Update)},

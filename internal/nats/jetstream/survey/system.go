@@ -26,7 +26,7 @@ type System struct {
 	ServerID string
 }
 
-// report is a JSZ or STATSZ reply.
+// report is a JSZ, STATSZ or HEALTHZ reply.
 type report struct {
 	Error  *jsapi.Error `json:"error"`
 	Server struct {
@@ -43,6 +43,10 @@ type report struct {
 }
 
 type jsz struct {
+	// Status and Error are set only in a HEALTHZ reply.
+	Status string `json:"status"`
+	Error  string `json:"error"`
+
 	// Meta is empty until the server has recovered its streams.
 	Meta     jsapi.Cluster `json:"meta_cluster"`
 	Total    int           `json:"total"`
@@ -107,6 +111,29 @@ func (s System) Supercluster(ctx context.Context) (*Snapshot, error) {
 		return nil, err
 	}
 	return r.readServers(ctx, r.metaMembers(ctx), false), nil
+}
+
+// CheckLoaded returns an error unless the servers of a NATS cluster have loaded every stream that is assigned to them.
+// JSZ omits the streams of an account that a server cannot resolve or has disabled, and only HEALTHZ reports them.
+func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, cluster string) error {
+	r, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	return forEach(ctx, len(servers), func(i int) error {
+		if servers[i].Cluster != cluster {
+			return nil
+		}
+		health, err := r.query(ctx, "HEALTHZ", servers[i].Name, nil)
+		if err != nil {
+			return fmt.Errorf("cannot query %s, for which the user must be allowed to publish to "+
+				"$SYS.REQ.SERVER.PING.HEALTHZ: %w", servers[i].Name, err)
+		}
+		if health.Data.Status != "ok" {
+			return fmt.Errorf("%s reports %q", servers[i].Name, health.Data.Error)
+		}
+		return nil
+	})
 }
 
 // A reader builds one snapshot.

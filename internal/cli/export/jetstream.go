@@ -1,0 +1,147 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// JetStream exports the account of a NatsConnection.
+func (e *Exporter) JetStream(ctx context.Context, name string) error {
+	connection, ref := &natsv1beta1.NatsConnection{}, natsv1beta1.ObjectReference{Name: name}
+	owners, err := e.jetStreamOwners(ctx)
+	key := client.ObjectKey{Namespace: e.Session.Namespace, Name: name}
+	if err := cmp.Or(err, e.Session.Get(ctx, key, connection)); err != nil {
+		return err
+	}
+	pool := e.Session.NATSConnections(e.Session)
+	defer pool.Close()
+	conn, err := pool.Get(ctx, connection)
+	if err != nil {
+		return err
+	}
+	return each(ctx, jsapi.Client{Transport: jsapi.Over(conn)}, func(stream *jsapi.Info) error {
+		if strings.HasPrefix(stream.Name(), "$MQTT_") {
+			return nil // internal to the server
+		}
+		if !e.addManaged("stream "+stream.Name(), stream, owners) {
+			e.addStream(ref, stream.Name(), stream.Config)
+		}
+		consumers := jsapi.Client{Transport: jsapi.Over(conn), Stream: stream.Name()}
+		return each(ctx, consumers, func(consumer *jsapi.Info) error {
+			what := "consumer " + stream.Name() + "/" + consumer.Name()
+			if consumer.Config.Text("durable_name") == "" {
+				e.Skip(what, "it is not durable")
+			} else if !e.addManaged(what, consumer, owners) {
+				e.addConsumer(ref, stream.Name(), consumer.Name(), consumer.Config)
+			}
+			return nil
+		})
+	})
+}
+
+// jetStreamOwners reserves the names of the existing resources. It returns the resources by their UID, and by the
+// creation time of their server object, which identifies one whose marker a client has removed.
+func (e *Exporter) jetStreamOwners(ctx context.Context) (map[string]*unstructured.Unstructured, error) {
+	owners := map[string]*unstructured.Unstructured{}
+	e.taken = map[string]bool{}
+	for _, name := range []string{
+		natsjetstream.KindNatsStream, natsjetstream.KindNatsConsumer,
+		natsjetstream.KindNatsKeyValue, natsjetstream.KindNatsObjectStore,
+	} {
+		kind := natsjetstream.GroupVersion.WithKind(name)
+		objects, err := kube.List(ctx, e.Session, kind)
+		if apierrors.IsForbidden(err) {
+			objects, err = kube.List(ctx, e.Session, kind, client.InNamespace(e.Session.Namespace))
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, object := range objects {
+			created, _, _ := unstructured.NestedString(object.Object, "status", "server", "created")
+			owners[string(object.GetUID())], owners[created] = &object, &object
+			if object.GetNamespace() == e.Session.Namespace {
+				e.taken[name+"/"+object.GetName()] = true
+			}
+		}
+	}
+	return owners, nil
+}
+
+// addManaged exports or skips an object that has or had an owner. It returns false if the object needs a manifest that
+// adopts it.
+func (e *Exporter) addManaged(what string, info *jsapi.Info, owners map[string]*unstructured.Unstructured) bool {
+	uid := info.Config.Owner().UID
+	switch owner := owners[cmp.Or(uid, info.Created.UTC().Format(time.RFC3339Nano))]; {
+	case owner == nil && (uid == "" || e.All):
+		return false
+	case !e.All:
+		e.Skip(what, alreadyManaged)
+	case owner.GetNamespace() != e.Session.Namespace:
+		e.Skip(what, "a resource in namespace "+owner.GetNamespace()+" manages it")
+	default:
+		e.addExisting(owner)
+	}
+	return true
+}
+
+// each visits the streams or consumers in the order of their names.
+func each(ctx context.Context, api jsapi.Client, visit func(*jsapi.Info) error) error {
+	found := map[string]*jsapi.Info{}
+	if err := api.List(ctx, func(name string, info *jsapi.Info) { found[name] = info }); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if err := visit(found[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *Exporter) addStream(connection natsv1beta1.ObjectReference, stream string, current config.Config) {
+	// as exports the stream as the kind, if it has that kind's name and layout.
+	as := func(kind, name string, spec, fields any, lifecycle *natsjetstream.StreamLifecycle) bool {
+		target := config.Spec{Name: name, Fields: fields}
+		if target.ServerName() != stream || !target.Fits(current) {
+			return false
+		}
+		target.Fill(current)
+		lifecycle.Name, lifecycle.ConnectionRef = name, connection
+		lifecycle.AdoptionPolicy, lifecycle.DeletionPolicy = natsjetstream.AdoptionAdopt, natsjetstream.DeletionRetain
+		e.add(natsjetstream.GroupVersion.WithKind(kind), name, spec)
+		return true
+	}
+	var (
+		kv    natsjetstream.NatsKeyValueSpec
+		store natsjetstream.NatsObjectStoreSpec
+		plain natsjetstream.NatsStreamSpec
+	)
+	_, bucketName, _ := strings.Cut(stream, "_")
+	if !as(natsjetstream.KindNatsKeyValue, bucketName, &kv, &kv.KeyValueConfig, &kv.StreamLifecycle) &&
+		!as(natsjetstream.KindNatsObjectStore, bucketName, &store, &store.ObjectStoreConfig, &store.StreamLifecycle) {
+		as(natsjetstream.KindNatsStream, stream, &plain, &plain.StreamConfig, &plain.StreamLifecycle)
+	}
+}
+
+func (e *Exporter) addConsumer(connection natsv1beta1.ObjectReference, stream, name string, current config.Config) {
+	spec := natsjetstream.NatsConsumerSpec{
+		Lifecycle:     natsjetstream.Lifecycle{Name: name, AdoptionPolicy: natsjetstream.AdoptionAdopt},
+		ConnectionRef: connection, Stream: stream, DeletionPolicy: natsjetstream.DeletionRetain,
+	}
+	config.Spec{Name: name, Fields: &spec.ConsumerConfig}.Fill(current)
+	e.add(natsjetstream.GroupVersion.WithKind(natsjetstream.KindNatsConsumer), stream+"-"+name, spec)
+}

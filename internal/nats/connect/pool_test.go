@@ -1,0 +1,45 @@
+package connect
+
+import (
+	"errors"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+)
+
+// noSuchHost fails as the resolver does.
+type noSuchHost struct{}
+
+func (noSuchHost) Dial(_, address string) (net.Conn, error) {
+	return nil, &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: address}}
+}
+
+func TestErrorsDoNotQuoteURLs(t *testing.T) {
+	const invalid, valid = natsv1beta1.ReasonInvalidURL, natsv1beta1.ReasonConnectFailed
+	for servers, want := range map[string]string{
+		"nats://app:CANARY@q:4222": valid, "app:CANARY@q": valid, "tls://CANARY@q": valid, "app:a%2FCANARY@[::1]:1": valid,
+		"nats://app:CANARY@CANARY@q:4222": valid, "wss://app:CANARY@q/path": valid, "nats://CANARY|CANARY@q": valid,
+
+		"nats://app:ab/CANARY@q:4222": invalid, "nats://app:CANARY/ab@q": invalid, "nats://CANARY:12/CANARY@q": invalid,
+		"nats://CANARY/ab@q": invalid, "nats://CANARY#ab@q": invalid, "nats://CANARY?ab@q": invalid,
+		"nats://app:CANARY#a@q": invalid, "nats://app:CANARY?a@q": invalid, "nats://app:%xCANARY@q": invalid,
+		"nats://app:a CANARY@q": invalid, "app:ab/CANARY@q": invalid, "app:CANARY://a@q": invalid,
+		"nats://app:CANARY,a@q": invalid, "nats://app:CANARY|a@q": invalid, "nats://q|nats://app:a/CANARY@q": invalid,
+		"nats://q,nats://app:CANARY@q": invalid, "nats://app:CANARY@": invalid, "nats://CANARY:99999": invalid,
+		"nats://app:CANARY:4222": invalid,
+	} {
+		pool := &Pool{Preset: "test", Dialer: func(string) nats.CustomDialer { return noSuchHost{} }}
+		_, err := pool.Get(t.Context(), &natsv1beta1.NatsConnection{
+			Spec: natsv1beta1.NatsConnectionSpec{Servers: strings.Split(servers, "|")},
+		})
+		if failure, ok := errors.AsType[*Error](err); !ok || failure.Reason != want ||
+			want == valid && !strings.Contains(failure.Message, "no such host") ||
+			strings.Contains(strings.ToUpper(failure.Message), "CANARY") {
+			t.Errorf("%s: got %#v, want reason %s", servers, err, want)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+// Package discard computes what nats-server deletes when a stream or consumer is updated or deleted. The controller
+// and the plan command use the same functions.
+package discard
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// horizon is how soon a message must expire under a lower maxAge to count as discarded by that change.
+const horizon = 10 * time.Minute
+
+// An Effect is what an update discards.
+type Effect struct {
+	// Fields names the changed fields that cause the loss, as in the JetStream API.
+	Fields []string
+	Loss   loss.Loss
+}
+
+// A bound is a number of messages, or an upper limit of it.
+type bound struct {
+	count int64
+	exact bool
+}
+
+// A rule describes one way in which a stream update removes messages.
+type rule struct {
+	fields []string
+	// tightens reports whether the update can remove messages from some stream, and removes counts them for this one.
+	tightens func(current, desired config.Config) bool
+	removes  func(stream *jsapi.Info, desired config.Config) bound
+}
+
+// rules follow stream.updateWithAdvisory and the UpdateConfig methods of the stores in nats-server.
+var rules = []rule{
+	{[]string{"max_msgs", "discard"}, evicts("max_msgs"), func(s *jsapi.Info, desired config.Config) bound {
+		return bound{s.State.Messages - desired.Int("max_msgs"), true}
+	}},
+	{[]string{"max_bytes", "discard"}, evicts("max_bytes"), func(s *jsapi.Info, desired config.Config) bound {
+		return allIf(s.State.Bytes > desired.Int("max_bytes"), s, false)
+	}},
+	{[]string{"max_age"}, shortensAge, func(s *jsapi.Info, desired config.Config) bound {
+		oldest := s.Time.Add(-time.Duration(desired.Int("max_age")))
+		return allIf(s.State.FirstTime.Before(oldest.Add(horizon)), s, s.State.LastTime.Before(oldest))
+	}},
+	{[]string{"max_msgs_per_subject"}, lowers("max_msgs_per_subject"), func(s *jsapi.Info, desired config.Config) bound {
+		// In the worst case, every subject but one has a single message.
+		limit, subjects := desired.Int("max_msgs_per_subject"), max(s.State.Subjects, 1)
+		return bound{s.State.Messages - (subjects - 1) - limit, limit == 1 || subjects == 1}
+	}},
+	{[]string{"retention"}, becomesInterest, func(s *jsapi.Info, _ config.Config) bound {
+		return bound{s.State.Messages, s.State.Consumers == 0}
+	}},
+	{[]string{"allow_msg_ttl", "subject_delete_marker_ttl"}, enablesTTL, func(s *jsapi.Info, _ config.Config) bound {
+		return bound{count: s.State.Messages}
+	}},
+}
+
+func allIf(affected bool, stream *jsapi.Info, exact bool) bound {
+	if !affected {
+		return bound{}
+	}
+	return bound{stream.State.Messages, exact}
+}
+
+// lowers returns a function that reports whether a limit becomes stricter. Zero and -1 mean unlimited.
+func lowers(field string) func(current, desired config.Config) bool {
+	return func(current, desired config.Config) bool {
+		return desired.Int(field) > 0 && (current.Int(field) <= 0 || desired.Int(field) < current.Int(field))
+	}
+}
+
+// evicts is lowers for the limits that remove messages only under the discard policy Old.
+func evicts(field string) func(current, desired config.Config) bool {
+	return func(current, desired config.Config) bool {
+		if desired.Text("discard") == "new" || desired["sealed"] == true {
+			return false
+		}
+		return lowers(field)(current, desired) || desired.Int(field) > 0 && current.Text("discard") == "new"
+	}
+}
+
+func shortensAge(current, desired config.Config) bool {
+	return desired["sealed"] != true && lowers("max_age")(current, desired)
+}
+
+func isInterest(stream config.Config) bool { return stream.Text("retention") == "interest" }
+
+func becomesInterest(current, desired config.Config) bool {
+	return isInterest(desired) && !isInterest(current)
+}
+
+// enablesTTL reports whether stored TTL headers take effect. Only replicated messages can have one already.
+func enablesTTL(current, desired config.Config) bool {
+	return current["allow_msg_ttl"] != true && (current["mirror"] != nil || current["sources"] != nil) &&
+		(desired["allow_msg_ttl"] == true || desired.Int("subject_delete_marker_ttl") > 0)
+}
+
+// StreamUpdate returns what replacing the configuration of a stream discards.
+func StreamUpdate(stream *jsapi.Info, desired config.Config) Effect {
+	var effect Effect
+	var total bound
+	for _, r := range rules {
+		if !r.tightens(stream.Config, desired) {
+			continue
+		}
+		removed := r.removes(stream, desired)
+		if removed.count <= 0 && isAuthoritative(stream) {
+			continue
+		}
+		total = bound{total.count + removed.count, removed.exact && len(effect.Fields) == 0}
+		effect.Fields = append(effect.Fields, changed(stream.Config, desired, r.fields...)...)
+	}
+	if len(effect.Fields) > 0 {
+		effect.Loss = messages(stream, total)
+	}
+	fewer := stream.Config.Int("num_replicas") - max(desired.Int("num_replicas"), 1)
+	if fewer > 0 && (stream.State.Messages > 0 || !isAuthoritative(stream)) {
+		effect.Fields = append(effect.Fields, "num_replicas")
+		effect.Loss = append(effect.Loss, loss.Exactly("stream", stream.Name(), uint64(fewer), "replica"))
+	}
+	slices.Sort(effect.Fields)
+	effect.Fields = slices.Compact(effect.Fields)
+	return effect
+}
+
+// StreamDeletion returns what deleting a stream discards.
+func StreamDeletion(stream *jsapi.Info) loss.Loss {
+	lost := messages(stream, bound{stream.State.Messages, true})
+	if stream.State.Consumers > 0 {
+		lost = append(lost, loss.Exactly("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
+	}
+	return lost
+}
+
+// isAuthoritative reports whether a leader replied. Without one, a replica that is behind can answer.
+func isAuthoritative(info *jsapi.Info) bool {
+	return info.Cluster.Name == "" || info.Cluster.Leader != ""
+}
+
+func messages(stream *jsapi.Info, removed bound) loss.Loss {
+	count := uint64(max(min(removed.count, stream.State.Messages), 0))
+	switch {
+	case !isAuthoritative(stream):
+		return loss.Loss{loss.Unknown("stream", stream.Name(), "message")}
+	case count == 0:
+		return nil
+	case removed.exact:
+		return loss.Loss{loss.Exactly("stream", stream.Name(), count, "message")}
+	}
+	return loss.Loss{loss.AtMost("stream", stream.Name(), count, "message")}
+}
+
+func changed(current, desired config.Config, fields ...string) []string {
+	return slices.DeleteFunc(slices.Clone(fields), func(field string) bool { return config.Same(current, desired, field) })
+}

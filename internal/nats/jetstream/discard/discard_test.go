@@ -1,0 +1,160 @@
+package discard
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+func parse(t *testing.T, fields string) (c config.Config) {
+	t.Helper()
+	text, err := yaml.YAMLToJSON([]byte("{" + fields + "}"))
+	if err != nil || c.UnmarshalJSON(text) != nil {
+		t.Fatalf("cannot parse %s: %v", fields, err)
+	}
+	return c
+}
+
+// stream has 100 messages on 10 subjects, which are between one and two hours old.
+func stream(t *testing.T, fields string) *jsapi.Info {
+	t.Helper()
+	now := time.Unix(1e9, 0)
+	return &jsapi.Info{Time: now, Config: parse(t, "name: s, num_replicas: 3").With(parse(t, fields)), State: jsapi.State{
+		Messages: 100, Bytes: 1000, Subjects: 10, FirstTime: now.Add(-2 * time.Hour), LastTime: now.Add(-time.Hour),
+	}}
+}
+
+func describe(e Effect) string {
+	return strings.TrimSpace(strings.Join(e.Fields, ",") + " " + strings.ReplaceAll(e.Loss.String(), " of stream s", ""))
+}
+
+func TestStreamUpdate(t *testing.T) {
+	empty := func(s *jsapi.Info) { s.State = jsapi.State{} }
+	leaderless := func(s *jsapi.Info) { s.State, s.Cluster.Name = jsapi.State{}, "east" }
+	for _, c := range []struct {
+		current, change string
+		prepare         func(*jsapi.Info)
+		want            string
+	}{
+		{"max_msgs: -1", "max_msgs: 10", nil, "max_msgs 90 messages"},
+		{"max_msgs: 200", "max_msgs: 99", nil, "max_msgs 1 message"},
+		{"max_msgs: 200", "max_msgs: 100", nil, ""},
+		{"max_msgs: 100", "max_msgs: -1", nil, ""},
+		{"discard: new", "max_msgs: 10, max_bytes: 1", nil, ""},
+		{"", "max_msgs: 10, max_age: 1, sealed: true", nil, ""},
+		{"discard: new, max_msgs: 10", "discard: old", nil, "discard 90 messages"},
+		{"", "max_bytes: 999", nil, "max_bytes up to 100 messages"},
+		{"", "max_bytes: 1000", nil, ""},
+		{"", "max_age: 60000000000", nil, "max_age 100 messages"},
+		{"", "max_age: 5400000000000", nil, "max_age up to 100 messages"},
+		{"", "max_age: 7500000000000", nil, "max_age up to 100 messages"}, // the oldest expires in five minutes
+		{"", "max_age: 10800000000000", nil, ""},
+		{"max_age: 1", "max_age: 2", nil, ""},
+		{"discard: new", "max_msgs_per_subject: 1", nil, "max_msgs_per_subject 90 messages"},
+		{"max_msgs_per_subject: 64", "max_msgs_per_subject: 5", nil, "max_msgs_per_subject up to 86 messages"},
+		{"", "max_msgs_per_subject: 91", nil, ""},
+		{"", "retention: interest", nil, "retention 100 messages"},
+		{"", "retention: interest", func(s *jsapi.Info) { s.State.Consumers = 1 }, "retention up to 100 messages"},
+		{"retention: interest", "retention: limits", nil, ""},
+		{"mirror: {name: a}", "allow_msg_ttl: true", nil, "allow_msg_ttl up to 100 messages"},
+		{"", "allow_msg_ttl: true", nil, ""},
+		{"", "num_replicas: 1", nil, "num_replicas 2 replicas"},
+		{"", "num_replicas: 5", nil, ""},
+		{"", "max_msgs: 10, max_msgs_per_subject: 1", nil, "max_msgs,max_msgs_per_subject up to 100 messages"},
+		{"", "max_msgs: 1, max_age: 1, retention: interest, num_replicas: 1", empty, ""},
+		{"", "max_msgs: 1", leaderless, "max_msgs an unknown number of messages"},
+		{"", "description: a", leaderless, ""},
+	} {
+		s := stream(t, c.current)
+		if c.prepare != nil {
+			c.prepare(s)
+		}
+		if got := describe(StreamUpdate(s, s.Config.With(parse(t, c.change)))); got != c.want {
+			t.Errorf("%q to %q: got %q, want %q", c.current, c.change, got, c.want)
+		}
+	}
+}
+
+func TestConsumerUpdate(t *testing.T) {
+	for _, c := range []struct{ retention, current, change, want string }{
+		{"interest", "", "filter_subject: a", "filter_subject up to 7 messages"},
+		{"interest", "filter_subject: a.>", "filter_subject: a.*", "filter_subject up to 7 messages"},
+		{"interest", "filter_subject: a", "filter_subject: a.>", "filter_subject up to 7 messages"},
+		{"interest", "filter_subjects: [a, b]", "filter_subjects: [a]", "filter_subjects up to 7 messages"},
+		{"interest", "filter_subjects: [a.b, b]", `filter_subjects: ["*", "a.*"]`, ""},
+		{"interest", "filter_subject: a", "filter_subject: null", ""},
+		{"limits", "", "filter_subject: a", ""},
+		{"workqueue", "", "filter_subject: a", ""},
+		{"interest", "", "inactive_threshold: 5", "inactive_threshold up to 7 messages, the position of consumer c"},
+		{"limits", "inactive_threshold: 9", "inactive_threshold: 5", "inactive_threshold the position of consumer c"},
+		{"interest", "inactive_threshold: 5", "inactive_threshold: 9", ""},
+	} {
+		s, consumer := stream(t, "retention: "+c.retention), &jsapi.Info{Config: parse(t, "name: c, "+c.current)}
+		s.State.Consumers, consumer.Pending, consumer.Delivered.Count = 2, 7, 1
+		desired := consumer.Config.With(parse(t, c.change))
+		if got := describe(ConsumerUpdate(consumer, s, desired)); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestUnprocessed(t *testing.T) {
+	led, leaderless := jsapi.Cluster{Name: "east", Leader: "a"}, jsapi.Cluster{Name: "east"}
+	for name, c := range map[string]struct {
+		consumer  jsapi.Info
+		consumers int64
+		cluster   jsapi.Cluster
+		want      string
+	}{
+		"last consumer":     {consumers: 1, want: "100 messages"},
+		"caught up":         {consumers: 2},
+		"behind":            {jsapi.Info{Pending: 1, AckPending: 2, Redelivered: 4, Cluster: led}, 2, led, "up to 7 messages"},
+		"starting consumer": {consumers: 2, cluster: led, want: "up to 100 messages"},
+		"leaderless stream": {jsapi.Info{Cluster: led}, 2, leaderless, "an unknown number of messages"},
+	} {
+		s := stream(t, "retention: interest")
+		s.State.Consumers, s.Cluster = c.consumers, c.cluster
+		if got := describe(Effect{Loss: Unprocessed(&c.consumer, s)}); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAnEditOfTheCauseIsConsent(t *testing.T) {
+	effect, declared := Effect{Fields: []string{"max_msgs", "filter_subject"}}, parse(t, "max_msgs: 5, max_age: 1")
+	for name, c := range map[string]struct {
+		applied v1beta1.AppliedSpec
+		want    []string
+	}{
+		"edited":         {Record(1, parse(t, "max_msgs: 9")), nil},
+		"added":          {Record(1, nil), nil},
+		"drift":          {Record(1, declared), []string{"max_msgs"}},
+		"unrelated edit": {Record(1, parse(t, "max_msgs: 5")), []string{"max_msgs"}},
+		"no record":      {v1beta1.AppliedSpec{}, []string{"max_msgs"}},
+	} {
+		if got := effect.Unrequested(c.applied, declared); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestIsHarmless(t *testing.T) {
+	current := parse(t, "max_msgs: 5, max_age: 0, subjects: [a.b], num_replicas: 3, retention: limits")
+	for change, want := range map[string]bool{
+		"max_msgs: 6": true, "max_msgs: -1": true, "max_msgs: 4": false, "max_age: 99": false,
+		"subjects: [a.>]": true, "subjects: [c]": false, "num_replicas: 5": true, "num_replicas: 1": false,
+		"description: a": true, "retention: interest": false, "future_field: 1": false,
+	} {
+		field, _, _ := strings.Cut(change, ":")
+		if got := IsHarmless(current, current.With(parse(t, change)), field); got != want {
+			t.Errorf("%s: got %t", change, got)
+		}
+	}
+}

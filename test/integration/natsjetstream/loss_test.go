@@ -1,0 +1,248 @@
+//go:build integration
+
+package natsjetstream
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	eventsv1 "k8s.io/api/events/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+)
+
+func (f *fixture) publish(subject string, n int) {
+	f.Helper()
+	for range n {
+		f.ok(f.js.Publish(f.Context(), subject, nil))
+	}
+}
+
+func (f *fixture) expectMessages(stream string, n int) {
+	f.Helper()
+	f.Expect(f.stream(stream).State.Msgs).To(gomega.BeEquivalentTo(n))
+}
+
+// notes returns the type and text of all events.
+func (f *fixture) notes() (text string) {
+	var list eventsv1.EventList
+	f.must(f.env.Client.List(f.Context(), &list, client.InNamespace(f.namespace)))
+	for _, event := range list.Items {
+		text += event.Type + " " + event.Note + "\n"
+	}
+	return text
+}
+
+func (f *fixture) awaitNote(part string) {
+	f.Helper()
+	f.Eventually(f.notes).Should(gomega.ContainSubstring(part))
+}
+
+// reapply applies a resource on the connection "demo" as Flux does.
+func (f *fixture) reapply(kind, name, spec string) object {
+	f.Helper()
+	o := env.Decode(f.TB, fmt.Appendf(nil, "{apiVersion: %s, kind: Nats%s, metadata: {name: %s, namespace: %s}, "+
+		"spec: {connectionRef: {name: demo}, %s}}", v1beta1.GroupVersion, kind, name, f.namespace, spec))[0]
+	f.must(f.env.Client.Apply(f.Context(), client.ApplyConfigurationFromUnstructured(o),
+		client.FieldOwner("flux"), client.ForceOwnership))
+	return o
+}
+
+func TestAdoptionBlocksOnDifferingFields(t *testing.T) {
+	f := start(t)
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "s", Subjects: []string{"s", "t"}}))
+	f.ok(f.js.CreatePushConsumer(t.Context(), "s", jetstream.ConsumerConfig{Durable: "c", DeliverSubject: "out"}))
+	f.ok(f.js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "kv", History: 5}))
+	f.ok(f.js.CreateObjectStore(t.Context(), jetstream.ObjectStoreConfig{Bucket: "files"}))
+	f.publish("s", 100)
+	for _, c := range []struct{ kind, name, common, field, listed string }{
+		{"Stream", "s", "subjects: [s, t], ", "maxMsgs: 10", "maxMsgs (spec: 10, server: -1)"},
+		{"Consumer", "c", "stream: s, recreateOnImmutableChange: true, ", "filterSubject: t", "filterSubject (spec: t,"},
+		{"KeyValue", "kv", "", "history: 1", "history (spec: 1, server: 5)"},
+		{"ObjectStore", "files", "", "ttl: 1s", "ttl (spec: 1s, server: 0s)"},
+	} {
+		writes := f.sent("UPDATE") + f.sent("CREATE")
+		f.await(f.reapply(c.kind, c.name, c.common+c.field), "Terminal=True/ExistsUnowned")
+		for _, policy := range []string{"Adopt", "Adopt", "AdoptOrCreate"} {
+			o := f.reapply(c.kind, c.name, c.common+c.field+", adoptionPolicy: "+policy)
+			f.await(o, "Terminal=True/SpecDiffers", "Stalled=True", c.listed)
+		}
+		f.Expect(f.sent("UPDATE") + f.sent("CREATE")).To(gomega.Equal(writes))
+		for range 2 {
+			f.await(f.reapply(c.kind, c.name, c.common+"adoptionPolicy: Adopt"), synced, "Adopted=True")
+		}
+	}
+	// kubectl replace also removes the fields that the adoption filled in.
+	f.edit(f.reapply("Consumer", "c", "stream: s, recreateOnImmutableChange: true, adoptionPolicy: Adopt"),
+		"deliverSubject: null", synced)
+	f.Expect(f.sent("DELETE")).To(gomega.BeZero())
+	f.expectMessages("s", 100)
+
+	f.await(f.reapply("Stream", "s", "adoptionPolicy: Adopt, subjects: [s, t], maxMsgs: 10"), synced)
+	f.expectMessages("s", 10)
+	f.awaitNote("Warning Discarding 90 messages of stream s, because the spec changes maxMsgs")
+}
+
+func TestDriftCorrectionDiscardsNothing(t *testing.T) {
+	f := newFixture(t, 1)
+	f.serve(1, nil)
+	f.connect()
+	stop := f.run(f.user, f.intercept)
+	o := f.createSynced("Stream", "s", "maxMsgs: 5, deletionPolicy: Delete")
+	stop()
+	f.ok(f.js.UpdateStream(t.Context(), jetstream.StreamConfig{Name: "s", MaxMsgs: 50}))
+	f.publish("s", 20)
+	f.run(f.user, f.intercept)
+	f.await(o, "Ready=False/WouldDiscard", "Stalled=True", "maxMsgs (spec: 5, server: 50)")
+	f.edit(o, "description: unrelated", "Ready=False/WouldDiscard")
+	f.edit(o, "maxMsgs: 50", synced)
+	f.expectMessages("s", 20)
+	f.edit(o, "maxMsgs: 5", synced)
+	f.expectMessages("s", 5)
+	f.remove(o)
+	f.awaitNote("Warning Discarding 5 messages of stream s, because the resource is deleted")
+}
+
+// TestPredictedLossIsWhatTheServerDiscards checks each rule on a stream with ten messages on each of two subjects.
+func TestPredictedLossIsWhatTheServerDiscards(t *testing.T) {
+	f := start(t)
+	for i, c := range []struct {
+		before, edit, predicted string
+		left                    int
+	}{
+		{"discard: New, maxMsgs: 20", "maxMsgs: 3", "", 20},
+		{"", "maxBytes: 1", "up to 20 messages", 0},
+		{"duplicates: 100ms", "maxAge: 100ms", "20 messages", 0},
+		{"", "maxMsgsPerSubject: 1", "18 messages", 2},
+		{"", "retention: Interest", "20 messages", 0},
+	} {
+		name := fmt.Sprint("s", i)
+		o := f.createSynced("Stream", name, "subjects: ["+name+".*], "+c.before)
+		f.publish(name+".a", 10)
+		f.publish(name+".b", 10)
+		f.edit(o, c.edit, synced)
+		f.Eventually(f.stream).WithArguments(name).Should(gomega.HaveField("State.Msgs", uint64(c.left)), c.edit)
+		if c.predicted != "" {
+			f.awaitNote(c.predicted + " of stream " + name)
+		}
+	}
+	f.Expect(f.notes()).NotTo(gomega.ContainSubstring("of stream s0"))
+}
+
+func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {
+	f := start(t)
+	const streamSpec = "subjects: [jobs, other], retention: Interest, adoptionPolicy: AdoptOrCreate"
+	const consumerSpec = "stream: jobs, adoptionPolicy: AdoptOrCreate"
+	stream, consumer := f.createSynced("Stream", "jobs", streamSpec), f.createSynced("Consumer", "worker", consumerSpec)
+	acknowledge := func(created v1beta1.Timestamp) {
+		f.patch(consumer, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationDiscardMessages, created))
+	}
+	f.publish("jobs", 100)
+	f.remove(consumer)
+	f.remove(stream)
+	f.awaitNote("Warning Did not delete consumer worker: deleting it would discard 100 messages of stream jobs")
+	f.createSynced("Stream", "jobs", streamSpec)
+	consumer = f.createSynced("Consumer", "worker", consumerSpec)
+
+	first := f.edit(consumer, "recreateOnImmutableChange: true, deliverPolicy: New", "Ready=False/WouldDiscard").Server
+	f.await(consumer, v1beta1.AnnotationDiscardMessages+"="+string(first.Created))
+	f.expectMessages("jobs", 100)
+	acknowledge(first.Created)
+	f.await(consumer, synced)
+	f.expectMessages("jobs", 0)
+	f.awaitNote("Warning Discarding 100 messages of stream jobs")
+
+	// The annotation does not cover the new consumer.
+	f.publish("jobs", 3)
+	f.publish("other", 4)
+	f.edit(consumer, "deliverPolicy: All", "Ready=False/WouldDiscard")
+	second := f.edit(consumer, "deliverPolicy: New, filterSubject: jobs", synced).Server
+	f.awaitNote("up to 7 messages of stream jobs, because the spec changes filterSubject")
+	f.expectMessages("jobs", 3)
+	acknowledge(second.Created)
+	f.remove(consumer)
+	f.Expect(f.consumer("jobs", "worker")).To(gomega.BeNil())
+}
+
+func TestMemoryStreamsAreRecreatedOnRequest(t *testing.T) {
+	f := start(t)
+	const optIn = "storage: Memory, recreateOnLoss: true"
+	held := f.createSynced("Stream", "held", "storage: Memory")
+	streams := map[string]object{
+		"cache": f.createSynced("Stream", "cache", optIn), "$KV.kv.a": f.createSynced("KeyValue", "kv", optIn),
+		"$O.files.M.a": f.createSynced("ObjectStore", "files", optIn), "held": held,
+	}
+	f.ok(f.js.CreateConsumer(t.Context(), "cache", jetstream.ConsumerConfig{Durable: "adopted"}))
+	f.createSynced("Consumer", "adopted", "stream: cache, adoptionPolicy: Adopt")
+	f.createSynced("Consumer", "w", "streamRef: {name: cache}")
+	for subject := range streams {
+		f.publish(subject, 1)
+	}
+	for _, o := range streams {
+		f.Eventually(f.status).WithArguments(o).Should(gomega.HaveField("Server.Messages", int64(1)))
+	}
+
+	// An account that is not loaded is not a loss.
+	creations := f.sent("CREATE")
+	f.inject(func(context.Context, string, func() ([]byte, error)) ([]byte, error) {
+		return []byte(`{"error":{"code":503,"err_code":10039,"description":"jetstream not enabled for account"}}`), nil
+	})
+	f.await(streams["cache"], "Ready=False/SyncFailed")
+	f.Expect(f.sent("CREATE")).To(gomega.Equal(creations))
+
+	f.must(f.servers[0].Stop())
+	f.inject(nil)
+	f.must(f.servers[0].Start())
+	f.js = f.dial()
+	f.await(held, "Ready=False/DataLossSuspected")
+	for _, name := range []string{"cache", "KV_kv", "OBJ_files"} {
+		f.Eventually(f.stream).WithArguments(name).ShouldNot(gomega.BeNil())
+	}
+	f.Eventually(f.stream).WithArguments("cache").Should(gomega.HaveField("State.Consumers", 2))
+	f.awaitNote("Warning The stream cache was lost with its messages")
+}
+
+func TestPasswordInURLWorksAndIsNeverReported(t *testing.T) {
+	f := newFixture(t, 1)
+	f.serve(1, map[string]any{"authorization": map[string]any{"user": "app", "password": "ab/CANARY"}},
+		nats.UserInfo("app", "ab/CANARY"))
+	f.run(f.user, f.intercept)
+	servers := func(password string) string {
+		return fmt.Sprintf("servers: [%q]", strings.Replace(f.servers[0].Client, "://", "://app:"+password+"@", 1))
+	}
+	connection, stream := f.create("Connection", "demo", servers("ab/CANARY")), f.create("Stream", "s", "")
+	check := func(reason, text string) {
+		f.await(connection, "Ready=False/"+reason)
+		f.await(stream, "Ready=False/ConnectionFailed", text)
+		f.awaitNote(text)
+		f.Expect(f.conditions(connection) + f.conditions(stream) + f.notes()).
+			NotTo(gomega.MatchRegexp("CANARY|REDACTED"))
+	}
+	check("InvalidURL", "percent-encode")
+	f.edit(connection, servers("CANARY"))
+	check("ConnectFailed", "Authorization")
+	f.edit(connection, servers("ab%2FCANARY"))
+	f.await(stream, synced)
+}
+
+func TestWithdrawnGrantStopsARunningDeletion(t *testing.T) {
+	f, _, grant, ref := shareConnection(t)
+	stream := f.createSynced("Stream", "s", ref+", deletionPolicy: Delete")
+	f.inject(func(ctx context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
+		latest := stream.DeepCopy()
+		if f.env.Client.Get(ctx, client.ObjectKeyFromObject(latest), latest) == nil &&
+			latest.GetDeletionTimestamp() != nil && strings.Contains(subject, "INFO") {
+			_ = f.env.Client.Delete(ctx, grant)
+		}
+		return send()
+	})
+	f.remove(stream.DeepCopy())
+	f.Expect(f.stream("s")).NotTo(gomega.BeNil())
+}

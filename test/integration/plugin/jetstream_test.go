@@ -1,0 +1,120 @@
+//go:build integration
+
+package plugin
+
+import (
+	"archive/zip"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	"github.com/prometheus/client_golang/prometheus"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
+	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+func (f *fixture) runJetStreamController() {
+	f.runController("holdfast-nats", jetstreamcontroller.ManagerOptions(),
+		func(mgr ctrlmanager.Manager, o controller.Options) error {
+			return (&jetstreamcontroller.Controller{
+				ResyncPeriod: time.Minute, Metrics: metrics.New(prometheus.NewRegistry(), "nats"), Transport: jsapi.Over,
+				Registry: prometheus.NewRegistry(),
+			}).Setup(f.Context(), mgr, o)
+		})
+}
+
+// connectToExternalNATS starts a server outside Kubernetes, the NatsConnection demo and the JetStream controller.
+func (f *fixture) connectToExternalNATS() jetstream.JetStream {
+	program, err := realnats.Program()
+	f.must(err)
+	servers, err := realnats.Make(program, f.TempDir(), 1, func(string) map[string]any { return map[string]any{} })
+	f.must(err)
+	f.must(servers[0].Start())
+	f.Cleanup(func() { f.must(servers[0].Kill()) })
+	var conn *nats.Conn
+	f.Eventually(func() (err error) {
+		conn, err = nats.Connect(servers[0].Client)
+		return err
+	}).Should(gomega.Succeed())
+	f.Cleanup(conn.Close)
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
+	f.must(err)
+	f.must(f.apply(manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", servers[0].Client))))
+	f.runJetStreamController()
+	return js
+}
+
+func TestPlanNamesDiscardedMessagesAndExportChangesNothing(t *testing.T) {
+	f := newFixture(t)
+	js := f.connectToExternalNATS()
+	stream := manifest("NatsStream", "mine", "connectionRef: {name: demo}, name: ORDERS, deletionPolicy: Delete")
+	f.must(f.apply(strings.Replace(stream, "{name: mine}", "{name: mine, labels: {pool: a}}", 1) +
+		manifest("NatsConsumer", "billing", "streamRef: {name: mine}")))
+	f.await("status", 0, "NatsStream 1/1", "NatsConsumer 1/1")
+	for range 1000 {
+		f.ok(js.PublishAsync("ORDERS", nil))
+	}
+	<-js.PublishAsyncComplete()
+	limited := func(limit string) string {
+		return "plan -f " + f.file(strings.Replace(stream, "name: ORDERS", "name: ORDERS, maxMsgs: "+limit, 1))
+	}
+	f.expect(limited("1"), cli.ExitLoss, "999 messages of stream ORDERS, because the spec changes maxMsgs", "DATA LOSS")
+	f.expect(limited("1000"), 0, "Update")
+
+	// An unmanaged stream must not take the name of an existing resource.
+	f.ok(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "MINE"}))
+	before := get(f, "mine", &natsjetstream.NatsStream{})
+	exported := f.expect("export natsconnection/demo --all", 0, "name: mine-2").stdout
+	f.Expect(f.expect("plan -f "+f.file(exported), 0, "Adopt").stdout).NotTo(gomega.ContainSubstring("Change"))
+	f.must(f.apply(exported))
+	f.await("status", 0, "NatsStream 2/2", "NatsConsumer 1/1")
+	after := get(f, "mine", &natsjetstream.NatsStream{})
+	f.Expect(after.Generation).To(gomega.Equal(before.Generation))
+	f.Expect(after.Labels).To(gomega.Equal(before.Labels))
+}
+
+func TestPluginNeverPrintsAPasswordFromAURL(t *testing.T) {
+	f := newFixture(t)
+	f.runJetStreamController()
+	var printed strings.Builder
+	for i, servers := range []string{
+		"nats://app:ab/CANARY@q.invalid:4222", "app:CANARY#a@q.invalid", `nats://app:CANARY", "CANARY@q.invalid`,
+		"nats://app:CANARY@127.0.0.1:1",
+	} {
+		name := fmt.Sprint("c", i)
+		stream := manifest("NatsStream", name, "connectionRef: {name: "+name+"}")
+		f.must(f.apply(manifest("NatsConnection", name, `servers: ["`+servers+`"]`) + stream))
+		f.Eventually(func() any { return get(f, name, &natsjetstream.NatsStream{}).Status.Conditions }).
+			ShouldNot(gomega.BeEmpty())
+		fmt.Fprintln(&printed, f.run("export natsconnection/"+name), f.run("plan -f "+f.file(stream+
+			manifest("NatsConnection", name, "servers: [q]")+
+			manifest("NatsConnection", "refused", `servers: ["`+servers+` CANARY,CANARY@q"]`))))
+	}
+	file := filepath.Join(f.TempDir(), "report.zip")
+	fmt.Fprintln(&printed, f.run("status"), f.run("report "+file))
+	archive, err := zip.OpenReader(file)
+	f.must(err)
+	defer archive.Close()
+	for _, entry := range archive.File {
+		content, err := fs.ReadFile(archive, entry.Name)
+		f.must(err)
+		printed.Write(content)
+	}
+	f.Expect(printed.String()).To(gomega.ContainSubstring("InvalidURL"))
+	for line := range strings.Lines(printed.String()) {
+		f.Expect(line).NotTo(gomega.ContainSubstring("CANARY"))
+	}
+}
