@@ -117,6 +117,9 @@ func (o *Options) Validate() error {
 		return errors.New("--max-concurrent-reconciles must be at least 1")
 	case o.ResyncPeriod < time.Second:
 		return errors.New("--resync-period must be at least 1s")
+	case o.LogLevel < slog.LevelDebug:
+		// At higher verbosity, client-go logs the bodies of requests and responses, including Secrets.
+		return errors.New("--log-level must be debug, info, warn or error")
 	case o.RetryPeriod <= 0:
 		return errors.New("--leader-elect-retry-period must be positive")
 	case float64(o.RenewDeadline) <= leaderelection.JitterFactor*float64(o.RetryPeriod):

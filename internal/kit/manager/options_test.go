@@ -50,6 +50,7 @@ func TestBind(t *testing.T) {
 		"empty namespace name": {arguments: []string{"--watch-namespaces=a,"}, fails: `"" is not a namespace`},
 		"wildcard namespace":   {arguments: []string{"--watch-namespaces=*"}, fails: `"*" is not a namespace`},
 		"an unknown level":     {arguments: []string{"--log-level=loud"}, fails: "log-level"},
+		"a verbose level":      {arguments: []string{"--log-level=debug-4"}, fails: "log-level"},
 		"no workers":           {arguments: []string{"--max-concurrent-reconciles=0"}, fails: "at least 1"},
 		"no resync":            {arguments: []string{"--resync-period=0"}, fails: "at least 1s"},
 		"no retry period":      {arguments: []string{"--leader-elect-retry-period=0"}, fails: "positive"},
